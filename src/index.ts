@@ -1,7 +1,7 @@
 // Proconsul's public surface: an agent for a platform of one's own, and the types that it takes. Ready platforms are in
 // `proconsul/node`, `proconsul/bun` and `proconsul/deno`; the typed client is `proconsul/client`.
 import type { AgentOptions } from "./agent/agent.ts";
-import { poolWays } from "./agent/pool-ways.ts";
+import { poolWays } from "./agent/pool/pool-constructors.ts";
 import { type RunningAgent, startAgent } from "./http/running-agent.ts";
 
 export type { AgentOptions } from "./agent/agent.ts";

@@ -1,5 +1,5 @@
 // The platform of an agent in a page, a worker or a service worker. It calls and is not called: to the others it is a leaf.
-import { atLeast, formatText } from "../../src/agent/logs.ts";
+import { atLeast, formatText } from "../../src/agent/telemetry/logs.ts";
 import { MemoryLogStore } from "../../src/host/memory-store.ts";
 import { TIMER_MS_MAX } from "../../src/util/duration.ts";
 import type { Blobs, Cipher, LogLevel, LogStore, Peers, Platform, ReportEvent } from "../../src/platform.ts";

@@ -1,7 +1,7 @@
 // Some 200 checks of a datacenter, run from one region by an object of their own: its alarm begins each round
 // (src/check/rounds.ts), and what it finds goes to the datacenter's object when it is news, until that has it. Between rounds nothing
 // keeps it in memory. What it is to run, and what must outlive a sleep of each check, stand in its SQLite.
-import { probe, type ProbeMeans } from "../../src/agent/check-probe.ts";
+import { probe, type ProbeMeans } from "../../src/agent/local/check-probe.ts";
 import type { CheckerAnswer, CheckerTask } from "../../src/check/checker-orders.ts";
 import { type KeptResult, Rounds, type RoundsEffect, type RoundsInput } from "../../src/check/rounds.ts";
 import { MachineHost } from "../../src/host/machine-host.ts";

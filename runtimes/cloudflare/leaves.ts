@@ -1,6 +1,6 @@
 // Agents on machines as clients of an object's datacenter: each holds a WebSocket open to it, by which the object knows that they
-// live (src/agent/anchor-pool.ts). What an agent has said of itself is its socket's attachment; its pings are answered by the platform.
-import { CLOSED, LEAF_PATH } from "../../src/agent/leaf-messages.ts";
+// live (src/agent/pool/anchor-pool.ts). What an agent has said of itself is its socket's attachment; its pings are answered by the platform.
+import { CLOSED, LEAF_PATH } from "../../src/agent/pool/leaf-messages.ts";
 import type { Anchor, AnchorLink } from "../../src/platform.ts";
 import type { ObjectSocket } from "./object-state.ts";
 import { attach, attachmentOf, hangUp, type ObjectSockets, type SocketPurpose } from "./sockets.ts";

@@ -1,7 +1,7 @@
 // The platform of a Durable Object. While something is asked of it, its one timer is `setTimeout`; a pending one would keep
 // the object in memory, and billed, for ever, so when it has been idle for a moment that timer is dropped, and the
 // object's one alarm stands for what must happen all the same.
-import { atLeast, formatText } from "../../src/agent/logs.ts";
+import { atLeast, formatText } from "../../src/agent/telemetry/logs.ts";
 import type { CheckSpec } from "../../src/check/spec.ts";
 import { TIMER_MS_MAX } from "../../src/util/duration.ts";
 import type { Anchor, Checkers, HttpProbe, LogLevel, Platform, ReportEvent, TcpProbe } from "../../src/platform.ts";

@@ -1,6 +1,6 @@
 // HTTP and TCP checks as a Worker can do them: by `fetch` and by the sockets of workerd. What they cannot do is refused when a
 // check is registered (check-refusal.ts), rather than found critical for ever.
-import { followRedirects, type Redirectable } from "../../src/agent/probe-redirects.ts";
+import { followRedirects, type Redirectable } from "../../src/agent/local/probe-redirects.ts";
 import type { HttpProbe, HttpProbeRequest, TcpProbe } from "../../src/platform.ts";
 
 /** An alarm, as any other event, may send so many requests, redirects among them: 50 on Cloudflare's free plan. */

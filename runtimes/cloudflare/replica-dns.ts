@@ -1,6 +1,6 @@
 // DNS at a replica: names of services and nodes are made from the answers that it keeps, by the agent's own DNS service and settings.
 // What it cannot answer so (prepared queries, names of addresses, other datacenters) it sends on to the datacenter's object.
-import { dnsConfig, dnsQueryOptions } from "../../src/agent/dns-settings.ts";
+import { dnsConfig, dnsQueryOptions } from "../../src/agent/dns/dns-settings.ts";
 import { RCODE } from "../../src/dns/record.ts";
 import { DnsService } from "../../src/dns/service.ts";
 import type { DnsInstance, DnsSource } from "../../src/dns/source.ts";

@@ -3,7 +3,7 @@
 import { type ClientRequest, type IncomingMessage, request as httpRequest } from "node:http";
 import { request as httpsRequest, type RequestOptions } from "node:https";
 import { Readable } from "node:stream";
-import { followRedirects, type Redirectable } from "../../src/agent/probe-redirects.ts";
+import { followRedirects, type Redirectable } from "../../src/agent/local/probe-redirects.ts";
 import type { HttpProbe, HttpProbeRequest } from "../../src/platform.ts";
 import { checkLookup } from "./check-lookup.ts";
 import { checkTlsOptions } from "./check-tls.ts";

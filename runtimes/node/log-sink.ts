@@ -3,7 +3,7 @@ import { closeSync, fstatSync, openSync, readdirSync, renameSync, unlinkSync, wr
 import { basename, dirname, extname, join } from "node:path";
 import { isatty } from "node:tty";
 import type { LogEvent, LogLevel, ReportEvent } from "../../src/platform.ts";
-import { atLeast, formatJson, formatText } from "../../src/agent/logs.ts";
+import { atLeast, formatJson, formatText } from "../../src/agent/telemetry/logs.ts";
 import { OperationalError } from "../../src/types/error.ts";
 
 export interface LogSinkOptions {

@@ -6,7 +6,7 @@ import type { AgentConfig, ListenAddress } from "../../src/config/agent-config.t
 import { MemoryBlobs, MemoryLogStore } from "../../src/host/memory-store.ts";
 import type { GossipPool } from "../../src/config/config-types.ts";
 import { lonelyAdvice, refusalAdvice } from "../../src/config/start-advice.ts";
-import { CLUSTER_ID_BLOB } from "../../src/agent/cluster-id.ts";
+import { CLUSTER_ID_BLOB } from "../../src/agent/pool/cluster-id.ts";
 import { createAgent, type RunningAgent } from "../../src/index.ts";
 import type { Blobs, LogStore, Peers } from "../../src/platform.ts";
 import { OperationalError } from "../../src/types/error.ts";

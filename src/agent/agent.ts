@@ -21,34 +21,40 @@ import { type Member, poolNodes } from "../server/reconcile.ts";
 import type { Server } from "../server/server.ts";
 import { assert } from "../util/assert.ts";
 import { Random, seedOf } from "../util/random.ts";
-import { type AgentInstruments, agentInstruments } from "./agent-instruments.ts";
-import { agentGauges } from "./agent-gauges.ts";
-import { BACKUP_PATHS, type Backups, makeBackups } from "./backups.ts";
-import { ClientCluster } from "./client-cluster.ts";
-import { CoordinateSync } from "./coordinate-sync.ts";
-import { Encryption } from "./encryption.ts";
-import { DnsTiming } from "./dns-timing.ts";
-import { Metrics } from "./metrics.ts";
-import { Watches } from "./watches.ts";
-import { DATACENTER_CALL_PATHS, DatacenterCalls } from "./datacenter-calls.ts";
+import { type AgentInstruments, agentInstruments } from "./telemetry/agent-metrics.ts";
+import { agentGauges } from "./telemetry/agent-gauges.ts";
+import { BACKUP_PATHS, type Backups, makeBackups } from "./serving/backups.ts";
+import { ClientCluster } from "./pool/client-cluster-id.ts";
+import { CoordinateSync } from "./pool/coordinate-sync.ts";
+import { Encryption } from "./keys/encryption.ts";
+import { DnsTiming } from "./dns/dns-timing.ts";
+import { Metrics } from "./telemetry/metrics.ts";
+import { Watches } from "./watch/watches.ts";
+import { DATACENTER_CALL_PATHS, DatacenterCalls } from "./serving/datacenter-calls.ts";
 import { encodeEvent, Events } from "./events.ts";
 import { DnsService } from "../dns/service.ts";
-import { dnsConfig, dnsQueryOptions } from "./dns-settings.ts";
-import { dnsSource } from "./dns-source.ts";
-import { gatewayPeers } from "./gateway-tokens.ts";
-import { Keyring, KEYRING_PATHS } from "./keyring.ts";
-import { KEYRING_EVENT } from "./keyring-pool.ts";
-import { LanPools } from "./lan-pools.ts";
-import { LocalAgent } from "./local-agent.ts";
-import { serversOf, serverWithId } from "./known-servers.ts";
-import { type Logger, Logs } from "./logs.ts";
-import { catalogMember, serverTags, shownMember } from "./member-tags.ts";
-import type { PoolEvent } from "./pool.ts";
-import type { PoolWays } from "./pool-ways.ts";
-import { forceLeave, joinThrough } from "./pool-operations.ts";
-import { LAST_ANSWERS_MS, RESTORE_PATH, serverAddress, ServerPart, type ServerPartOptions } from "./server-part.ts";
-import { describeAgent, statistics } from "./self.ts";
-import { ORIGIN, Wan } from "./wan.ts";
+import { dnsConfig, dnsQueryOptions } from "./dns/dns-settings.ts";
+import { dnsSource } from "./dns/dns-source.ts";
+import { gatewayPeers } from "./wan/gateway-tokens.ts";
+import { Keyring, KEYRING_PATHS } from "./keys/keyring.ts";
+import { KEYRING_EVENT } from "./keys/keyring-pool.ts";
+import { LanPools } from "./pool/choose-lan-pool.ts";
+import { LocalAgent } from "./local/local-agent.ts";
+import { serversOf, serverWithId } from "./pool/known-servers.ts";
+import { type Logger, Logs } from "./telemetry/logs.ts";
+import { catalogMember, serverTags, shownMember } from "./pool/member-tags.ts";
+import type { PoolEvent } from "./pool/gossip-pool.ts";
+import type { PoolWays } from "./pool/pool-constructors.ts";
+import { forceLeave, joinThrough } from "./pool/join-and-force-leave.ts";
+import {
+  LAST_ANSWERS_MS,
+  RESTORE_PATH,
+  serverAddress,
+  ServerPart,
+  type ServerPartOptions,
+} from "./serving/server-role.ts";
+import { describeAgent, statistics } from "./telemetry/self.ts";
+import { ORIGIN, Wan } from "./wan/wan.ts";
 
 /** What an agent is made with. */
 export interface AgentOptions {

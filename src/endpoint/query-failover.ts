@@ -1,6 +1,6 @@
 // Where a prepared query looks when its own datacenter has no instance that fits:
 // https://developer.hashicorp.com/consul/docs/manage-traffic/failover/prepared-query. A server walks the datacenters that the
-// query names, and each answers for itself; who walks, and how long he waits, is the agent's (`agent/prepared-queries.ts`).
+// query names, and each answers for itself; who walks, and how long he waits, is the agent's (`agent/serving/prepared-queries.ts`).
 import type { InstanceHealth } from "../state/read.ts";
 import type { PreparedQuery } from "../types/records.ts";
 import type { CommandEndpoint, Prepared, QueryEndpoint } from "./endpoint.ts";

@@ -150,7 +150,7 @@ export const queryExecute: QueryEndpoint<ExecuteArgs, QueryExecution> = {
     const topics = [...resolved.topics, ...read.topics];
     let from = near === "" ? query.Service.Near : near;
     if (from === "_agent") from = agent;
-    // Nobody knows here who asks: `agent/prepared-queries.ts` looks for his node, and asks again.
+    // Nobody knows here who asks: `agent/serving/prepared-queries.ts` looks for his node, and asks again.
     if (from === "_ip") from = "";
     if (from !== "") {
       nodes = byDistance(state, nodes, from, (row) => row.Node.Node);

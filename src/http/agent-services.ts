@@ -6,7 +6,7 @@ import {
   serviceHealth,
   serviceHealthByName,
   worstHealth,
-} from "../agent/local-view.ts";
+} from "../agent/local/local-view.ts";
 import { decodeServiceDefinition } from "../config/service-definition.ts";
 import { nodeServiceFields } from "../filter/fields.ts";
 import { OperationalError } from "../types/error.ts";

@@ -1,5 +1,5 @@
 // /v1/agent: https://developer.hashicorp.com/consul/api-docs/agent. The agent itself: what it is, whom it knows, its life.
-import { formatJson, formatText } from "../agent/logs.ts";
+import { formatJson, formatText } from "../agent/telemetry/logs.ts";
 import { parseLogLevel } from "../config/log-level.ts";
 import { memberFields } from "../filter/fields.ts";
 import { compileFilter } from "../filter/filter.ts";

@@ -1,7 +1,7 @@
 // What a watch says, as a sequence of messages: first how things are, then each change, nothing missed and nothing twice, every
 // message with a place from which a later watch goes on. It is pulled: who reads slowly is told less often, of more at once,
 // and nothing is kept for him meanwhile. The waiting is that of blocking queries, so it is the same on every agent.
-import { unlessAborted } from "../agent/unless-aborted.ts";
+import { unlessAborted } from "../host/unless-aborted.ts";
 import { OperationalError } from "../types/error.ts";
 import { stringifyJson } from "../util/json.ts";
 

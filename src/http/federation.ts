@@ -7,8 +7,8 @@ import {
   planPrimaryMove,
   type PrimaryPlan,
   seenDatacenters,
-} from "../agent/primary-move.ts";
-import type { SeenDatacenter } from "../agent/primary-move.ts";
+} from "../agent/serving/primary-move.ts";
+import type { SeenDatacenter } from "../agent/serving/primary-move.ts";
 import { OperationalError } from "../types/error.ts";
 import type { Context } from "./context.ts";
 import type { Reply } from "./reply.ts";

@@ -1,5 +1,5 @@
 // /v1/agent/metrics: https://developer.hashicorp.com/consul/api-docs/agent#view-metrics.
-import { metricsSummary, PROMETHEUS_TYPE, prometheusText } from "../agent/metrics-format.ts";
+import { metricsSummary, PROMETHEUS_TYPE, prometheusText } from "../agent/telemetry/metrics-format.ts";
 import { utf8 } from "../util/bytes.ts";
 import { stringifyJson } from "../util/json.ts";
 import type { Context } from "./context.ts";

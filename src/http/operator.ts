@@ -14,7 +14,7 @@ import {
   usageShape,
 } from "../endpoint/operator.ts";
 import type { ServerGroup } from "../endpoint/server-group.ts";
-import type { KeyringOperation } from "../agent/keyring-pool.ts";
+import type { KeyringOperation } from "../agent/keys/keyring-pool.ts";
 import { type RecoveryPlan } from "../server/recovery-plan.ts";
 import type { Server } from "../server/server.ts";
 import { parseBool } from "../config/flags.ts";

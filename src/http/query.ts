@@ -9,7 +9,7 @@ import {
   queryList,
   queryUpdate,
 } from "../endpoint/query.ts";
-import { executeQuery } from "../agent/prepared-queries.ts";
+import { executeQuery } from "../agent/serving/prepared-queries.ts";
 import { healthShape } from "../endpoint/health.ts";
 import { OperationalError } from "../types/error.ts";
 import type { PreparedQuery } from "../types/records.ts";

@@ -2,7 +2,7 @@
 // `limits.rpc_rate`: how many requests a client agent passes on to servers
 // (https://developer.hashicorp.com/consul/docs/manage/rate-limit). Bursts of ten seconds' worth go through.
 import type { AgentConfig } from "../config/agent-config.ts";
-import type { Logger } from "../agent/logs.ts";
+import type { Logger } from "../agent/telemetry/logs.ts";
 import { TokenBucket } from "../util/token-bucket.ts";
 import { type Reply, textReply } from "./reply.ts";
 

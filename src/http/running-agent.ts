@@ -1,8 +1,8 @@
 // A whole agent: the API on top of it, and the doors that a runtime calls.
 import { Agent, type AgentOptions } from "../agent/agent.ts";
-import type { PoolWays } from "../agent/pool-ways.ts";
-import { bootstrapEntries } from "../agent/bootstrap-entries.ts";
-import { refuseUnsupported } from "../agent/support.ts";
+import type { PoolWays } from "../agent/pool/pool-constructors.ts";
+import { bootstrapEntries } from "../agent/serving/bootstrap-config-entries.ts";
+import { refuseUnsupported } from "../agent/unsupported-settings.ts";
 import type { AgentConfig } from "../config/agent-config.ts";
 import { HttpApp } from "./app.ts";
 import type { Reply } from "./reply.ts";

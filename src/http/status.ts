@@ -1,6 +1,6 @@
 // /v1/status: https://developer.hashicorp.com/consul/api-docs/status. Answered from what this agent's server
 // knows; open to all.
-import type { GroupStatus } from "../agent/datacenter-calls.ts";
+import type { GroupStatus } from "../agent/serving/datacenter-calls.ts";
 import type { Context } from "./context.ts";
 import type { Reply } from "./reply.ts";
 import type { RouteRow } from "./route-table.ts";

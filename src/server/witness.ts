@@ -46,7 +46,7 @@ interface Identity {
 
 const BLOB = "witness";
 const NOTHING = encode(true);
-/** The shortest that servers have (agent/server-part.ts): where theirs are longer, a leader's lease says so. */
+/** The shortest that servers have (agent/serving/server-role.ts): where theirs are longer, a leader's lease says so. */
 const TIMINGS = { heartbeatMs: 100, electionTimeoutMs: 500, leaseMs: 0, commitNotifyMs: 0 };
 /** The memory of the place is small. */
 const LIMITS = { maxInflight: 4, maxInflightBytes: 4 * 1024 * 1024, trailingBytes: 4 * 1024 * 1024 };

@@ -1,10 +1,10 @@
 // The pool of a datacenter that sleeps: who is alive by the sockets of its agents, on a clock of the test's own.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { AnchorPool } from "../../src/agent/anchor-pool.ts";
-import { decodeAnchorMessage, encodeMessage, type AnchorMessage } from "../../src/agent/leaf-messages.ts";
-import { Logs } from "../../src/agent/logs.ts";
-import { poolSettings } from "../../src/agent/pool-settings.ts";
+import { AnchorPool } from "../../src/agent/pool/anchor-pool.ts";
+import { decodeAnchorMessage, encodeMessage, type AnchorMessage } from "../../src/agent/pool/leaf-messages.ts";
+import { Logs } from "../../src/agent/telemetry/logs.ts";
+import { poolSettings } from "../../src/agent/pool/gossip-settings.ts";
 import { buildConfig } from "../../src/config/agent-config.ts";
 import { Timers } from "../../src/host/timers.ts";
 import { MemoryBlobs } from "../../src/host/memory-store.ts";

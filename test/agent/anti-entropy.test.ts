@@ -1,9 +1,9 @@
 // Anti-entropy against a catalog with faults, on virtual time.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { AntiEntropy } from "../../src/agent/anti-entropy.ts";
-import type { NodeIdentity, SyncTokens } from "../../src/agent/catalog-diff.ts";
-import { LocalState } from "../../src/agent/local-state.ts";
+import { AntiEntropy } from "../../src/agent/local/anti-entropy.ts";
+import type { NodeIdentity, SyncTokens } from "../../src/agent/local/catalog-diff.ts";
+import { LocalState } from "../../src/agent/local/local-state.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import { Random } from "../../src/util/random.ts";
 import { FakeCatalog, gate } from "./fake-catalog.ts";

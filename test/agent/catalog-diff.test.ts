@@ -8,8 +8,8 @@ import {
   pendingRequests,
   type SyncRequest,
   type SyncTokens,
-} from "../../src/agent/catalog-diff.ts";
-import { LocalState } from "../../src/agent/local-state.ts";
+} from "../../src/agent/local/catalog-diff.ts";
+import { LocalState } from "../../src/agent/local/local-state.ts";
 import type { HealthCheck, Node, NodeService } from "../../src/types/records.ts";
 import { check, service } from "./local-fixture.ts";
 

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import { test } from "node:test";
-import { probe, type ProbeMeans, type ProbeOutcome } from "../../src/agent/check-probe.ts";
+import { probe, type ProbeMeans, type ProbeOutcome } from "../../src/agent/local/check-probe.ts";
 import { boundedSpec, type CheckSpec, noTiming } from "../../src/check/spec.ts";
 import type { ExecOptions, ExecResult, Http2Place, HttpProbeRequest } from "../../src/platform.ts";
 import { hex, utf8 } from "../../src/util/bytes.ts";

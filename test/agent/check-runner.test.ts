@@ -1,8 +1,8 @@
 // The runner of checks: scheduler, local state and a fake platform together, on virtual time.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type AliasQuery, CheckRunner, type CheckRunnerOptions } from "../../src/agent/check-runner.ts";
-import { LocalState } from "../../src/agent/local-state.ts";
+import { type AliasQuery, CheckRunner, type CheckRunnerOptions } from "../../src/agent/local/check-runner.ts";
+import { LocalState } from "../../src/agent/local/local-state.ts";
 import type { AliasedCheck } from "../../src/check/alias.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import type { CheckStatus } from "../../src/types/records.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { CoordinateSync } from "../../src/agent/coordinate-sync.ts";
+import { CoordinateSync } from "../../src/agent/pool/coordinate-sync.ts";
 import type { Route } from "../../src/rpc/route.ts";
 import { Random } from "../../src/util/random.ts";
 import { startTestAgent, type TestAgent } from "../support/agent.ts";

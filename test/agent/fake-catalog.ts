@@ -1,6 +1,6 @@
 // A catalog of one node in memory, with faults: what anti-entropy is tested against.
-import type { CatalogClient } from "../../src/agent/anti-entropy.ts";
-import type { CatalogNode, NodeIdentity } from "../../src/agent/catalog-diff.ts";
+import type { CatalogClient } from "../../src/agent/local/anti-entropy.ts";
+import type { CatalogNode, NodeIdentity } from "../../src/agent/local/catalog-diff.ts";
 import type { CatalogDeregister, CatalogRegister } from "../../src/state/command.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import type { HealthCheck, NodeService } from "../../src/types/records.ts";

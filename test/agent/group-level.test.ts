@@ -1,7 +1,7 @@
 // When the servers of a datacenter work at a higher level: only once none of them could still be of an older version.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
-import { GroupLevel, spokenLevels } from "../../src/agent/group-level.ts";
+import { GroupLevel, spokenLevels } from "../../src/agent/serving/group-level.ts";
 import type { Server } from "../../src/server/server.ts";
 import { LEVELS } from "../../src/version.ts";
 

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { cipher } from "../../runtimes/node/cipher.ts";
-import { KEYRING_EVENT } from "../../src/agent/keyring-pool.ts";
+import { KEYRING_EVENT } from "../../src/agent/keys/keyring-pool.ts";
 import { encode } from "../../src/codec/value.ts";
 import type { AgentConfig } from "../../src/config/config-types.ts";
 import type { TestReply } from "../support/agent.ts";

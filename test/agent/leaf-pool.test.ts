@@ -1,10 +1,10 @@
 // A leaf and its anchor's address, on virtual time: when it calls, and when not any more.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { encodeMessage } from "../../src/agent/leaf-messages.ts";
-import { LeafPool } from "../../src/agent/leaf-pool.ts";
-import { Logs } from "../../src/agent/logs.ts";
-import { poolSettings } from "../../src/agent/pool-settings.ts";
+import { encodeMessage } from "../../src/agent/pool/leaf-messages.ts";
+import { LeafPool } from "../../src/agent/pool/leaf-pool.ts";
+import { Logs } from "../../src/agent/telemetry/logs.ts";
+import { poolSettings } from "../../src/agent/pool/gossip-settings.ts";
 import type { SocketListener } from "../../src/platform.ts";
 import type { PeerClient } from "../../src/rpc/peer-door.ts";
 import { testConfig } from "../support/agent.ts";

@@ -1,15 +1,15 @@
 // What the tests of the agent's local state share: definitions as the API takes them, virtual time, a recording logger.
 import { decodeCheckDefinition } from "../../src/config/check-definition.ts";
 import { decodeServiceDefinition } from "../../src/config/service-definition.ts";
-import type { LocalChange, LocalState } from "../../src/agent/local-state.ts";
-import type { Logger } from "../../src/agent/logs.ts";
+import type { LocalChange, LocalState } from "../../src/agent/local/local-state.ts";
+import type { Logger } from "../../src/agent/telemetry/logs.ts";
 import {
   type CheckRegistration,
   checkRegistration,
   type ServiceRegistration,
   serviceRegistration,
   type Source,
-} from "../../src/agent/registration.ts";
+} from "../../src/agent/local/registration.ts";
 import { Timers } from "../../src/host/timers.ts";
 
 /** A service as the body of `/v1/agent/service/register` has it. */

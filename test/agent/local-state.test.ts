@@ -1,7 +1,7 @@
 // The agent's local state: what registrations make of it, what it tells, and how the API shows it.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { LocalState } from "../../src/agent/local-state.ts";
+import { LocalState } from "../../src/agent/local/local-state.ts";
 import {
   agentChecks,
   agentServices,
@@ -10,7 +10,7 @@ import {
   serviceHealth,
   serviceHealthByName,
   worstHealth,
-} from "../../src/agent/local-view.ts";
+} from "../../src/agent/local/local-view.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import { changesOf, check, service } from "./local-fixture.ts";
 

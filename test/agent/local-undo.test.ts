@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { LocalState } from "../../src/agent/local-state.ts";
-import { undoable } from "../../src/agent/local-undo.ts";
-import { checkRegistration, serviceRegistration } from "../../src/agent/registration.ts";
+import { LocalState } from "../../src/agent/local/local-state.ts";
+import { undoable } from "../../src/agent/local/local-undo.ts";
+import { checkRegistration, serviceRegistration } from "../../src/agent/local/registration.ts";
 import { decodeCheckDefinition, decodeServiceDefinition } from "../../src/config/service-definition.ts";
 
 const service = (body: Record<string, unknown>, replace = false) =>

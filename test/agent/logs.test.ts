@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { formatText } from "../../src/agent/logs.ts";
+import { formatText } from "../../src/agent/telemetry/logs.ts";
 
 test("log: what others put into a name neither begins a line nor commands the terminal that shows it", () => {
   const fields = { service: "a\u001b[2Jb", check: "c d\u009b2J" };

@@ -7,10 +7,10 @@ import {
   memberTags,
   serverTags,
   shownMember,
-} from "../../src/agent/member-tags.ts";
-import { plainIp, resolveAddresses, splitHostPort, withPort } from "../../src/agent/pool-address.ts";
-import { poolSettings } from "../../src/agent/pool-settings.ts";
-import { formatMemory, parseMemory } from "../../src/agent/pool-snapshot.ts";
+} from "../../src/agent/pool/member-tags.ts";
+import { plainIp, resolveAddresses, splitHostPort, withPort } from "../../src/agent/pool/member-address.ts";
+import { poolSettings } from "../../src/agent/pool/gossip-settings.ts";
+import { formatMemory, parseMemory } from "../../src/agent/pool/saved-members.ts";
 import type { AgentConfig } from "../../src/config/agent-config.ts";
 import { checkOptions } from "../../src/gossip/options.ts";
 import type { MemberView, Tags } from "../../src/gossip/types.ts";

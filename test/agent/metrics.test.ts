@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { metricsSummary, prometheusText } from "../../src/agent/metrics-format.ts";
-import { type Interval, Metrics } from "../../src/agent/metrics.ts";
+import { metricsSummary, prometheusText } from "../../src/agent/telemetry/metrics-format.ts";
+import { type Interval, Metrics } from "../../src/agent/telemetry/metrics.ts";
 import type { TelemetryConfig } from "../../src/config/config-types.ts";
 import { Timers } from "../../src/host/timers.ts";
 import { toUserMap } from "../../src/util/user-map.ts";

@@ -2,10 +2,10 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { test } from "node:test";
-import { CheckRunner } from "../../src/agent/check-runner.ts";
-import { LocalState } from "../../src/agent/local-state.ts";
-import { agentChecks, agentServices } from "../../src/agent/local-view.ts";
-import { LocalPersistence } from "../../src/agent/persistence.ts";
+import { CheckRunner } from "../../src/agent/local/check-runner.ts";
+import { LocalState } from "../../src/agent/local/local-state.ts";
+import { agentChecks, agentServices } from "../../src/agent/local/local-view.ts";
+import { LocalPersistence } from "../../src/agent/local/persistence.ts";
 import { MemoryBlobs, MemoryLogStore } from "../../src/host/memory-store.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import { text, utf8 } from "../../src/util/bytes.ts";

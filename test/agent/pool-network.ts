@@ -2,16 +2,16 @@
 // between them that delays and cuts. The same seed gives the same run. Time passes only in `advance`, `until` and `run`.
 import assert from "node:assert/strict";
 import { setImmediate } from "node:timers/promises";
-import { Logs } from "../../src/agent/logs.ts";
+import { Logs } from "../../src/agent/telemetry/logs.ts";
 import { Counter, Sample } from "../../src/util/instrument.ts";
-import { Pool, type PoolEvent } from "../../src/agent/pool.ts";
-import { type PoolKind, poolSettings } from "../../src/agent/pool-settings.ts";
+import { Pool, type PoolEvent } from "../../src/agent/pool/gossip-pool.ts";
+import { type PoolKind, poolSettings } from "../../src/agent/pool/gossip-settings.ts";
 import type { AgentConfig } from "../../src/config/agent-config.ts";
 import type { GossipPool } from "../../src/config/config-types.ts";
 import type { MemberEventKind, MemberStatus, MemberView } from "../../src/gossip/types.ts";
 import { MemoryBlobs } from "../../src/host/memory-store.ts";
 import { Timers } from "../../src/host/timers.ts";
-import { formatText } from "../../src/agent/logs.ts";
+import { formatText } from "../../src/agent/telemetry/logs.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import { Heap } from "../../src/util/heap.ts";
 import { Random } from "../../src/util/random.ts";

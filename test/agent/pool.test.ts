@@ -1,14 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { encodeRequest } from "../../src/codec/gossip-message.ts";
-import { openAnswer, requestHead } from "../../src/agent/pool-envelope.ts";
+import { openAnswer, requestHead } from "../../src/agent/pool/gossip-envelope.ts";
 import { decodeAnswer } from "../../src/codec/gossip-message.ts";
 import { parseCidr } from "../../src/util/ip-address.ts";
 import { suspicionTimeoutMs } from "../../src/gossip/scaling.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import { concat, text, utf8 } from "../../src/util/bytes.ts";
 import { Random } from "../../src/util/random.ts";
-import { joinError } from "../../src/agent/pool-join.ts";
+import { joinError } from "../../src/agent/pool/retry-join.ts";
 import { PoolNetwork, type TestMember } from "./pool-network.ts";
 
 const others = (network: PoolNetwork, one: TestMember): TestMember[] => network.members.filter((each) => each !== one);

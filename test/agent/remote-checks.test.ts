@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createTables } from "../../runtimes/cloudflare/schema.ts";
 import { SqlTables } from "../../runtimes/cloudflare/tables.ts";
-import { RemoteChecks } from "../../src/agent/remote-checks.ts";
+import { RemoteChecks } from "../../src/agent/local/remote-checks.ts";
 import type { CheckerAnswer, CheckerOrder, CheckerTask } from "../../src/check/checker-orders.ts";
 import { boundedSpec, type CheckSpec, noTiming } from "../../src/check/spec.ts";
 import type { CheckStatus } from "../../src/types/records.ts";

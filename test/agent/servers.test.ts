@@ -1,7 +1,7 @@
 // How a server finds out about the others.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Servers, type ServersOptions } from "../../src/agent/servers.ts";
+import { Servers, type ServersOptions } from "../../src/agent/serving/bootstrap-directory.ts";
 import type { Peer } from "../../src/rpc/peer-door.ts";
 import { VirtualTime } from "./local-fixture.ts";
 

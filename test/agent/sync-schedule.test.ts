@@ -1,7 +1,7 @@
 // When anti-entropy runs: transcripts on a virtual clock.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { scaleFactor, type SyncInput, SyncSchedule } from "../../src/agent/sync-schedule.ts";
+import { scaleFactor, type SyncInput, SyncSchedule } from "../../src/agent/local/sync-schedule.ts";
 import { Random } from "../../src/util/random.ts";
 
 /** Runs a schedule: each synchronisation takes `tookMs` and ends as `outcome` says. */

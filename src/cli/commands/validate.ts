@@ -1,6 +1,6 @@
 // `validate`: judges configuration files as the agent would, without starting one.
-import { bootstrapEntries } from "../../agent/bootstrap-entries.ts";
-import { refuseUnsupported } from "../../agent/support.ts";
+import { bootstrapEntries } from "../../agent/serving/bootstrap-config-entries.ts";
+import { refuseUnsupported } from "../../agent/unsupported-settings.ts";
 import type { ConfigFormat } from "../../config/merge.ts";
 import { buildConfig } from "../../config/agent-config.ts";
 import { OperationalError } from "../../types/error.ts";

@@ -12,7 +12,7 @@ export const AGENT_BUGS: readonly Bug[] = [
     upgrade: true,
     edits: [
       edit(
-        "agent/group-level.ts",
+        "agent/serving/group-level.ts",
         "      if (answer === undefined || before.get(id) !== answer.life) return;\n",
         "      if (answer === undefined) continue;\n",
       ),
@@ -21,7 +21,7 @@ export const AGENT_BUGS: readonly Bug[] = [
   {
     name: "registration-not-durable",
     what: "a registration is acknowledged before it is written down",
-    edits: [edit("agent/local-agent.ts", "    try {\n      await this.settled();\n", "    try {\n")],
+    edits: [edit("agent/local/local-agent.ts", "    try {\n      await this.settled();\n", "    try {\n")],
   },
   {
     name: "deregistration-not-durable",
@@ -37,22 +37,32 @@ export const AGENT_BUGS: readonly Bug[] = [
   {
     name: "deregistration-forgotten",
     what: "a service that was deregistered is there again after a restart",
-    edits: [edit("agent/persistence.ts", '        if (change.persist) this.#forget("services/", change.id);\n', "")],
+    edits: [
+      edit("agent/local/persistence.ts", '        if (change.persist) this.#forget("services/", change.id);\n', ""),
+    ],
   },
   {
     name: "zombies-kept",
     what: "what the catalog has of a node and its agent does not know stays there",
     edits: [
-      edit("agent/anti-entropy.ts", "for (const id of found.extraServices) {", "for (const id of [] as string[]) {"),
+      edit(
+        "agent/local/anti-entropy.ts",
+        "for (const id of found.extraServices) {",
+        "for (const id of [] as string[]) {",
+      ),
     ],
   },
   {
     name: "removal-not-repeated",
     what: "the removal of a service from the catalog is not tried again",
     edits: [
-      edit("agent/anti-entropy.ts", "for (const id of found.extraServices) {", "for (const id of [] as string[]) {"),
       edit(
-        "agent/anti-entropy.ts",
+        "agent/local/anti-entropy.ts",
+        "for (const id of found.extraServices) {",
+        "for (const id of [] as string[]) {",
+      ),
+      edit(
+        "agent/local/anti-entropy.ts",
         "    let blocked = false;\n",
         '    let blocked = false;\n    if (isRemoval) local.removedServices.delete(key.kind === "service" ? key.id : "");\n',
       ),
@@ -63,7 +73,7 @@ export const AGENT_BUGS: readonly Bug[] = [
     what: "an agent compares itself with the catalog when it starts, and never again",
     edits: [
       edit(
-        "agent/sync-schedule.ts",
+        "agent/local/sync-schedule.ts",
         "      this.#fullAt = now + this.#intervalMs + this.#stagger(this.#intervalMs);",
         "      this.#fullAt = now + 1e9;",
       ),

@@ -1,0 +1,159 @@
+// One run of one check: a request, a connection, a program. Whatever happens it ends, within the check's timeout,
+// with a state and a sentence; it never throws.
+// https://developer.hashicorp.com/consul/docs/register/health-check/vm
+import type { CheckOutcome } from "../../check/alias.ts";
+import { HEALTH_METHOD, healthOutcome, healthRequest } from "../../check/grpc-health.ts";
+import {
+  httpFailure,
+  httpOutcome,
+  scriptOutcome,
+  scriptTimeout,
+  splitAddress,
+  tcpFailure,
+  tcpSuccess,
+} from "../../check/outcome.ts";
+import type { CheckSpec } from "../../check/spec.ts";
+import type { Timers } from "../../host/timers.ts";
+import type { Platform } from "../../platform.ts";
+import { text } from "../../util/bytes.ts";
+import { unreachable } from "../../util/assert.ts";
+import { reasonOf } from "../../util/reason-of.ts";
+import { exchange } from "./http-exchange.ts";
+import { inTime, unlessAborted } from "../../host/unless-aborted.ts";
+
+/** What came of one run. */
+export interface ProbeOutcome extends CheckOutcome {
+  /** The check did not run as it should have: thresholds do not count. */
+  bypass: boolean;
+}
+
+/** What a run is done with. */
+export interface ProbeMeans {
+  platform: Pick<Platform, "fetch" | "http" | "http2" | "tcp" | "exec">;
+  timers: Timers;
+}
+
+type HttpSpec = CheckSpec & { kind: "http" };
+type Http2Spec = CheckSpec & { kind: "grpc" | "h2ping" };
+
+/** Runs a check once. An abort of `signal` ends it early; what it says then does not matter. */
+export async function probe(spec: CheckSpec, means: ProbeMeans, signal: AbortSignal): Promise<ProbeOutcome> {
+  switch (spec.kind) {
+    case "http":
+      return { ...(await probeHttp(spec, means, signal)), bypass: false };
+    case "tcp":
+      return { ...(await probeTcp(spec, means)), bypass: false };
+    case "grpc":
+    case "h2ping":
+      return { ...(await probeHttp2(spec, means, signal)), bypass: false };
+    case "script":
+      return probeScript(spec, means, signal);
+    case "ttl":
+    case "alias":
+      throw new Error(`nobody runs ${spec.kind} checks`);
+    default:
+      return unreachable(spec);
+  }
+}
+
+async function probeHttp(spec: HttpSpec, means: ProbeMeans, signal: AbortSignal): Promise<CheckOutcome> {
+  const { url, body, timeoutMs, outputBytesMax: bodyBytesMax, disableRedirects, tlsServerName, tlsSkipVerify } = spec;
+  const method = spec.method === "" ? "GET" : spec.method;
+  const asked = {
+    url,
+    method,
+    headers: probeHeaders(spec),
+    body,
+    followRedirects: !disableRedirects,
+    tlsServerName,
+    tlsSkipVerify,
+  };
+  try {
+    const answer = await exchange(asked, { timeoutMs, bodyBytesMax }, means, signal);
+    return httpOutcome(method, url, answer.status, answer.reason, text(answer.body));
+  } catch (error) {
+    return httpFailure(method, url, reasonOf(error));
+  }
+}
+
+/** The check's own headers, and Consul's where it has none. */
+function probeHeaders(spec: HttpSpec): [string, string][] {
+  const headers: [string, string][] = [];
+  const names = new Set<string>();
+  for (const [name, values] of Object.entries(spec.headers)) {
+    names.add(name.toLowerCase());
+    for (const value of values) headers.push([name, value]);
+  }
+  if (!names.has("user-agent")) headers.push(["User-Agent", "Consul Health Check"]);
+  if (!names.has("accept")) headers.push(["Accept", "text/plain, text/*, */*"]);
+  // A connection kept from the last run may be dead by now, which says nothing about the service.
+  if (!names.has("connection")) headers.push(["Connection", "close"]);
+  return headers;
+}
+
+async function probeTcp(spec: CheckSpec & { kind: "tcp" }, { platform, timers }: ProbeMeans): Promise<CheckOutcome> {
+  if (platform.tcp === undefined) return tcpFailure("TCP checks cannot be run: this runtime has no sockets");
+  const address = splitAddress(spec.address);
+  if (typeof address === "string") return tcpFailure(`dial tcp: address ${spec.address}: ${address}`);
+  let timer = null;
+  try {
+    const late = new Promise<never>((_, reject) => {
+      timer = timers.after(spec.timeoutMs, () => reject(new Error(`dial tcp ${spec.address}: i/o timeout`)));
+    });
+    const tls = spec.useTls ? spec : undefined;
+    await Promise.race([platform.tcp.connect(address.host, address.port, spec.timeoutMs, tls), late]);
+    return tcpSuccess(spec.address, spec.useTls);
+  } catch (error) {
+    return tcpFailure(reasonOf(error));
+  } finally {
+    timers.cancel(timer);
+  }
+}
+
+async function probeHttp2(
+  spec: Http2Spec,
+  { platform, timers }: ProbeMeans,
+  signal: AbortSignal,
+): Promise<CheckOutcome> {
+  const { kind, address, timeoutMs, useTls } = spec;
+  const target = kind === "grpc" && spec.service !== "" ? `${address}/${spec.service}` : address;
+  const failed = (why: string): CheckOutcome => ({ status: "critical", output: `${kind} check ${target}: ${why}` });
+  const { http2 } = platform;
+  if (http2 === undefined) return failed("this runtime has no HTTP/2 of its own");
+  const place = splitAddress(address);
+  if (typeof place === "string") return failed(place);
+  try {
+    return await inTime(timers, timeoutMs, signal, async (inner) => {
+      const to = { address, tls: useTls ? spec : null, signal: inner };
+      if (kind === "h2ping") {
+        await unlessAborted(http2.ping(to), inner);
+        return { status: "passing", output: "HTTP2 ping was successful" };
+      }
+      const headers = { "content-type": "application/grpc", te: "trailers", "user-agent": "Consul Health Check" };
+      const call = http2.post(to, HEALTH_METHOD, headers, healthRequest(spec.service));
+      const answer = await unlessAborted(call, inner);
+      return healthOutcome(target, answer.headers, answer.body);
+    });
+  } catch (error) {
+    return failed(reasonOf(error));
+  }
+}
+
+async function probeScript(
+  spec: CheckSpec & { kind: "script" },
+  { platform }: ProbeMeans,
+  signal: AbortSignal,
+): Promise<ProbeOutcome> {
+  if (platform.exec === undefined) {
+    const output = "script checks cannot be run: this runtime does not run programs";
+    return { status: "critical", output, bypass: true };
+  }
+  try {
+    const { timeoutMs, outputBytesMax: outputBytes } = spec;
+    const ended = await platform.exec.run(spec.args, { timeoutMs, outputBytes, signal });
+    if (ended.timedOut) return { ...scriptTimeout(timeoutMs, ended.output, ended.outputTotal), bypass: true };
+    return { ...scriptOutcome(ended.exitCode, ended.output, ended.outputTotal), bypass: false };
+  } catch (error) {
+    return { status: "critical", output: reasonOf(error), bypass: true };
+  }
+}

@@ -1,0 +1,351 @@
+// The pool of a datacenter that sleeps, as its only server is in it. Nobody gossips with who is not there: the other members are
+// leaves, agents that each hold a WebSocket open to this one. Who is alive is what the runtime says of those sockets; what is known
+// of a leaf stands in its socket, and of one that has failed in a blob, so that a sleep forgets nobody and costs nothing.
+//
+//   a socket closes        the leaf may come back for `GRACE_MS`, then it has failed
+//   it says nothing        pings are missed at the next look, `LOOK_MS` apart: the only thing that wakes the agent for a leaf
+//   a start without it     the runtime has dropped all sockets (a new build): leaves have `RETURN_MS` to come back
+import type { MemberEventKind, MemberView, Tags } from "../../gossip/types.ts";
+import type { Timer } from "../../host/timers.ts";
+import type { Anchor, AnchorLink, Blobs } from "../../platform.ts";
+import type { PoolNode } from "../../server/reconcile.ts";
+import { OperationalError } from "../../types/error.ts";
+import type { UserMap } from "../../types/records.ts";
+import { isUuid, text, utf8 } from "../../util/bytes.ts";
+import { toUserMap } from "../../util/user-map.ts";
+import { byName, LAN_PATH, type LanPool, poolStatistics } from "./lan-pool.ts";
+import { CLOSED, decodeLeafMessage, encodeMessage, type AnchorMessage, type LeafRecord } from "./leaf-messages.ts";
+import type { Logger } from "../telemetry/logs.ts";
+import { MEMBER_VERSIONS } from "./member-tags.ts";
+import { EVENT_WORDS, type PoolListener, type PoolOptions } from "./gossip-pool.ts";
+
+/** What it works with. */
+export interface AnchorPoolOptions extends Pick<PoolOptions, "gossip" | "datacenter" | "timers"> {
+  readonly anchor: Anchor;
+  readonly blobs: Pick<Blobs, "read" | "write">;
+  readonly log: Logger;
+  readonly listener: Pick<PoolListener, "member" | "userEvent">;
+  /** Failed members are forgotten after this long. */
+  readonly reconnectTimeoutMs: number;
+  /** Milliseconds since the epoch: these outlast a sleep. */
+  wall(): number;
+  /** Null while the catalog cannot be read. */
+  nodes(): readonly PoolNode[] | null;
+}
+
+const GRACE_MS = 5000;
+const RETURN_MS = 30_000;
+const LOOK_MS = 60_000;
+/** Leaves ping every ten seconds. */
+const SILENT_MS = 35_000;
+const GONE_BLOB = "serf/gone-leaves.json";
+const NAME_CHARS_MAX = 255;
+const RECORD_CHARS_MAX = 6000;
+const MESSAGE_CHARS_MAX = 65_536;
+
+interface Known {
+  readonly view: MemberView;
+  readonly link: AnchorLink | null;
+  /** By when it must be back, when it is alive and has no link; when it went, when it has failed or left. Epoch milliseconds. */
+  readonly atMs: number;
+}
+
+/** What is kept of a member that has failed. */
+interface Gone extends LeafRecord {
+  readonly atMs: number;
+}
+
+/** The pool of an anchor. */
+export class AnchorPool implements LanPool {
+  readonly #options: AnchorPoolOptions;
+  readonly #known = new Map<string, Known>();
+  #self: MemberView;
+  #timer: Timer | null = null;
+  #lookedAtMs = 0;
+  #eventTime = 0;
+  #isStarted = false;
+  /** The nodes of the catalog are among the known. */
+  #isFilled = false;
+
+  constructor(options: AnchorPoolOptions) {
+    this.#options = options;
+    const { name, address, tags, versions } = options.gossip;
+    this.#self = { name, address, anchor: null, tags, versions, status: "alive", incarnation: 0 };
+  }
+
+  readonly path: string = LAN_PATH;
+  readonly coordinate = null;
+
+  get self(): MemberView {
+    return this.#self;
+  }
+
+  get members(): MemberView[] {
+    this.#fill();
+    return [this.#self, ...Array.from(this.#known.values(), ({ view }) => view)].sort(byName);
+  }
+
+  async start(tags?: Tags): Promise<void> {
+    const { anchor, blobs, wall, listener } = this.#options;
+    if (tags !== undefined) this.#self = { ...this.#self, tags };
+    for (const { atMs, ...record } of readGone(await blobs.read(GONE_BLOB)))
+      this.#known.set(record.name, { view: this.#view(record, "failed"), link: null, atMs });
+    for (const link of anchor.links()) {
+      // One that has not said who it is yet will do so.
+      if (link.record === "") continue;
+      const record = JSON.parse(link.record) as LeafRecord;
+      this.#known.set(record.name, { view: this.#view(record, "alive"), link, atMs: wall() });
+    }
+    this.#isStarted = true;
+    listener.member("join", this.#self);
+    this.#look();
+  }
+
+  /** A leaf, or who wants to be one, has sent this. */
+  message(link: AnchorLink, sent: string): void {
+    const message = sent.length > MESSAGE_CHARS_MAX ? null : decodeLeafMessage(sent);
+    if (message === null) return refuse(link, "this is no message that an agent of this version sends");
+    if (message.type === "hello") return this.#hello(link, message);
+    const known = this.#linked(link);
+    if (known === undefined) return refuse(link, "it has not said who it is, or is not a member any more");
+    switch (message.type) {
+      case "leave":
+        this.#gone(known, "left");
+        say(link, { type: "left" });
+        return link.close(CLOSED.left, "it has left");
+      case "event": {
+        const { ref, name, payload, coalesce } = message;
+        const fault = this.#fire(name, payload, coalesce);
+        return say(link, { type: "done", ref, found: true, why: fault ?? "" });
+      }
+      case "force-leave": {
+        const { ref, name, prune } = message;
+        return say(link, { type: "done", ref, found: this.#forceLeave(name, prune), why: "" });
+      }
+    }
+  }
+
+  /** The socket of a leaf is closed, by whomever. */
+  closed(link: AnchorLink): void {
+    const known = this.#linked(link);
+    if (known === undefined) return;
+    this.#known.set(known.view.name, { view: known.view, link: null, atMs: this.#options.wall() + GRACE_MS });
+    this.#arm();
+  }
+
+  join(): Promise<never> {
+    const why = "this datacenter is joined, by the address of its Worker, and joins nobody";
+    return Promise.reject(new OperationalError("refused", why));
+  }
+
+  forceLeave(name: string, prune: boolean): Promise<boolean> {
+    this.#fill();
+    return Promise.resolve(this.#forceLeave(name, prune));
+  }
+
+  fire(name: string, payload: Uint8Array, coalesce: boolean): Promise<void> {
+    const fault = this.#fire(name, payload, coalesce);
+    return fault === null ? Promise.resolve() : Promise.reject(new OperationalError("refused", fault));
+  }
+
+  setTags(tags: Tags): Promise<void> {
+    this.#self = { ...this.#self, tags };
+    if (this.#isStarted) this.#tell("update", this.#self);
+    return Promise.resolve();
+  }
+
+  loopDelay(): void {}
+
+  /** Its leaves would have nobody: it ends without a word, and is there again when somebody asks. */
+  leave(): Promise<void> {
+    return Promise.resolve();
+  }
+
+  stop(): Promise<void> {
+    this.#isStarted = false;
+    this.#options.timers.cancel(this.#timer);
+    return Promise.resolve();
+  }
+
+  statistics(): UserMap {
+    return poolStatistics(this.members, this.#eventTime);
+  }
+
+  // ---------------------------------------------------------------------------------------------------------- changes
+
+  #hello(link: AnchorLink, { name, tags, versions }: LeafRecord): void {
+    this.#fill();
+    const record = JSON.stringify({ name, tags, versions });
+    const fault = record.length > RECORD_CHARS_MAX ? "its tags are too long" : this.#fault(link, name, tags);
+    if (fault !== null) {
+      this.#options.log.warn("an agent may not come in", { name, error: fault });
+      return refuse(link, fault);
+    }
+    // A node under another name than before: it is one node all the same.
+    for (const known of this.#known.values())
+      if (known.view.name !== name && known.view.tags["id"] === tags["id"] && known.view.status !== "left")
+        this.#gone(known, "left");
+    const before = this.#known.get(name);
+    if (before?.link !== undefined && before.link !== null && before.link.id !== link.id)
+      before.link.close(CLOSED.replaced, "another connection took its place");
+    link.keep(record);
+    const view = this.#view({ name, tags, versions }, "alive");
+    this.#known.set(name, { view, link, atMs: this.#options.wall() });
+    if (before?.view.status === "failed") this.#keepGone();
+    const isNew = before?.view.status !== "alive";
+    const isSame = !isNew && JSON.stringify(before?.view.tags) === JSON.stringify(view.tags);
+    say(link, { type: "welcome", members: this.members });
+    // The catalog is looked at in any case; the others need not hear that a leaf has a new socket.
+    if (isSame) this.#options.listener.member("update", view);
+    else this.#tell(isNew ? "join" : "update", view, link);
+    this.#arm();
+  }
+
+  /** Why this leaf may not come in. */
+  #fault(link: AnchorLink, name: string, tags: Tags): string | null {
+    const { datacenter } = this.#options;
+    if (tags["dc"] !== datacenter) return `this is datacenter '${datacenter}', not '${tags["dc"] ?? ""}'`;
+    if (tags["role"] !== "node") return "only clients may come in, not servers";
+    if (name === "" || name.length > NAME_CHARS_MAX) return "it has no proper name";
+    const id = tags["id"] ?? "";
+    if (!isUuid(id)) return "its node id is no UUID";
+    if (name === this.#self.name || id === this.#self.tags["id"]) return "its name or node id is the datacenter's own";
+    for (const { view, link: other } of this.#known.values()) {
+      if (other === null || other.id === link.id) continue;
+      if (view.name === name && view.tags["id"] !== id)
+        return `another agent is there as '${name}': give it another name`;
+      if (view.name !== name && view.tags["id"] === id) return `member '${view.name}' has the same node id`;
+    }
+    return null;
+  }
+
+  #linked(link: AnchorLink): Known | undefined {
+    if (link.record === "") return undefined;
+    const known = this.#known.get((JSON.parse(link.record) as LeafRecord).name);
+    return known?.link?.id === link.id ? known : undefined;
+  }
+
+  #gone({ view: before }: Known, status: "failed" | "left"): void {
+    const view: MemberView = { ...before, status };
+    this.#known.set(view.name, { view, link: null, atMs: this.#options.wall() });
+    if (status === "failed" || before.status === "failed") this.#keepGone();
+    this.#tell(status === "left" ? "leave" : "failed", view);
+    this.#arm();
+  }
+
+  /** False: no member has that name. One that is alive stays. */
+  #forceLeave(name: string, prune: boolean): boolean {
+    const known = this.#known.get(name);
+    if (known === undefined) return name === this.#self.name;
+    if (known.view.status === "failed") this.#gone(known, "left");
+    if (prune && known.view.status !== "alive") {
+      this.#known.delete(name);
+      this.#tell("reap", { ...known.view, status: "left" });
+    }
+    return true;
+  }
+
+  /** Why the event cannot be sent; null when it was. */
+  #fire(name: string, payload: Uint8Array, coalesce: boolean): string | null {
+    const { gossip, wall, listener } = this.#options;
+    const { userEventBytes } = gossip.limits;
+    if (name.length + payload.length > userEventBytes) return `user event exceeds the limit of ${userEventBytes} bytes`;
+    // A counter would not outlast a sleep.
+    this.#eventTime = Math.max(this.#eventTime + 1, wall());
+    const event = { time: this.#eventTime, name, payload, coalesce };
+    this.#broadcast({ type: "event", ...event }, null);
+    listener.userEvent(event);
+    return null;
+  }
+
+  #tell(event: MemberEventKind, member: MemberView, except: AnchorLink | null = null): void {
+    const { log, listener } = this.#options;
+    log.info(`serf: ${EVENT_WORDS[event]}: ${member.name} ${member.tags["addr"] ?? ""}`);
+    listener.member(event, member);
+    this.#broadcast({ type: "member", event, member }, except);
+  }
+
+  #broadcast(message: AnchorMessage, except: AnchorLink | null): void {
+    const sent = encodeMessage(message);
+    for (const { link } of this.#known.values()) if (link !== null && link.id !== except?.id) link.send(sent);
+  }
+
+  // --------------------------------------------------------------------------------------------------------- liveness
+
+  /** Who has been silent for too long, has not come back, or was remembered long enough. */
+  #look(): void {
+    const { wall, reconnectTimeoutMs } = this.#options;
+    const now = wall();
+    this.#lookedAtMs = now;
+    for (const known of Array.from(this.#known.values())) {
+      const { view, link, atMs } = known;
+      if (link !== null) {
+        if (now - link.heardAtMs <= SILENT_MS) continue;
+        link.close(CLOSED.silent, "it has not pinged for too long");
+        this.#gone(known, "failed");
+      } else if (view.status === "alive") {
+        if (atMs <= now) this.#gone(known, "failed");
+      } else if (atMs + reconnectTimeoutMs <= now) {
+        this.#known.delete(view.name);
+        if (view.status === "failed") this.#keepGone();
+        this.#tell("reap", view);
+      }
+    }
+    this.#arm();
+  }
+
+  /** Sets the one timer, which outlasts a sleep, to what is due next. */
+  #arm(): void {
+    const { timers, wall, reconnectTimeoutMs } = this.#options;
+    timers.cancel(this.#timer);
+    this.#timer = null;
+    let dueMs = Infinity;
+    for (const { view, link, atMs } of this.#known.values()) {
+      const isAlive = view.status === "alive";
+      dueMs = Math.min(dueMs, link !== null ? this.#lookedAtMs + LOOK_MS : isAlive ? atMs : atMs + reconnectTimeoutMs);
+    }
+    if (this.#isStarted && dueMs < Infinity) this.#timer = timers.after(dueMs - wall(), () => this.#look(), true);
+  }
+
+  /** Nodes that were members when the sockets were dropped are members still, for a while. */
+  #fill(): void {
+    if (this.#isFilled || !this.#isStarted) return;
+    const { nodes, wall, datacenter } = this.#options;
+    const found = nodes();
+    if (found === null) return;
+    this.#isFilled = true;
+    let isKept = true;
+    for (const { name, id, address, isPassing } of found) {
+      if (name === this.#self.name || this.#known.has(name)) continue;
+      const tags = toUserMap(Object.entries({ role: "node", dc: datacenter, id, addr: address }));
+      const view = this.#view({ name, tags, versions: MEMBER_VERSIONS }, isPassing ? "alive" : "failed");
+      this.#known.set(name, { view, link: null, atMs: wall() + (isPassing ? RETURN_MS : 0) });
+      isKept &&= isPassing;
+    }
+    if (!isKept) this.#keepGone();
+    this.#arm();
+  }
+
+  #view({ name, tags, versions }: LeafRecord, status: "alive" | "failed"): MemberView {
+    return { name, address: "", anchor: this.#self.name, tags, versions, status, incarnation: 0 };
+  }
+
+  #keepGone(): void {
+    const gone = Array.from(this.#known.values()).flatMap(({ view, atMs }): Gone[] =>
+      view.status === "failed" ? [{ name: view.name, tags: view.tags, versions: view.versions, atMs }] : [],
+    );
+    this.#options.blobs
+      .write(GONE_BLOB, utf8(JSON.stringify(gone)))
+      .catch((error: unknown) => this.#options.log.error("failed to note which members have failed", { error }));
+  }
+}
+
+const readGone = (bytes: Uint8Array | null): readonly Gone[] =>
+  bytes === null ? [] : (JSON.parse(text(bytes)) as readonly Gone[]);
+
+const say = (link: AnchorLink, message: AnchorMessage): void => link.send(encodeMessage(message));
+
+function refuse(link: AnchorLink, why: string): void {
+  say(link, { type: "refused", why });
+  link.close(CLOSED.refused, why);
+}

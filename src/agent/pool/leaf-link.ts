@@ -1,0 +1,96 @@
+// One WebSocket of a leaf to its anchor. Its pings are answered by the anchor's platform, so they cost nothing; a socket on which
+// nothing has come since the last one is given up, since a connection that was cut says nothing.
+import type { Timer, Timers } from "../../host/timers.ts";
+import type { Platform, Socket } from "../../platform.ts";
+import {
+  type AnchorMessage,
+  decodeAnchorMessage,
+  encodeMessage,
+  type LeafMessage,
+  PING_TEXT,
+  PONG_TEXT,
+} from "./leaf-messages.ts";
+
+/** What it is opened with. */
+export interface LeafLinkOptions {
+  readonly open: NonNullable<Platform["webSocket"]>;
+  readonly url: string;
+  readonly token: string;
+  readonly timers: Timers;
+  /** What is said first. */
+  readonly hello: () => LeafMessage;
+  message(message: AnchorMessage): void;
+  /** Called once; nothing comes after it. */
+  closed(code: number, why: string): void;
+}
+
+const PING_MS = 10_000;
+/** What a socket that was lost is said to have been closed with (RFC 6455, 7.4.1). */
+const LOST = 1006;
+const GOING_AWAY = 1001;
+const PROTOCOL_ERROR = 1002;
+
+/** Open from the start until `closed` is called, or `close`. */
+export class LeafLink {
+  readonly #options: LeafLinkOptions;
+  readonly #socket: Socket;
+  #timer: Timer | null = null;
+  #isHeard = false;
+  #isClosed = false;
+
+  constructor(options: LeafLinkOptions) {
+    this.#options = options;
+    const { open, url, token } = options;
+    this.#socket = open(url, token === "" ? {} : { Authorization: `Bearer ${token}` }, {
+      opened: () => this.send(options.hello()),
+      message: (text) => this.#heard(text),
+      closed: (code, reason) => this.#lost(code, reason === "" ? "the connection was lost" : reason),
+    });
+    this.#watch();
+  }
+
+  send(message: LeafMessage): void {
+    if (!this.#isClosed) this.#socket.send(encodeMessage(message));
+  }
+
+  /** Closes it without a word more to anybody. */
+  close(): void {
+    this.#end(GOING_AWAY, "");
+  }
+
+  #heard(text: string): void {
+    if (this.#isClosed) return;
+    this.#isHeard = true;
+    if (text === PONG_TEXT) return;
+    const message = decodeAnchorMessage(text);
+    if (message !== null) return this.#options.message(message);
+    this.#end(PROTOCOL_ERROR, "not understood");
+    this.#options.closed(PROTOCOL_ERROR, "it sent what no anchor of this version sends");
+  }
+
+  #watch(): void {
+    this.#isHeard = false;
+    this.#timer = this.#options.timers.after(PING_MS, () => {
+      if (!this.#isHeard) {
+        this.#end(LOST, "");
+        return this.#options.closed(LOST, "no answer in time");
+      }
+      this.#socket.send(PING_TEXT);
+      this.#watch();
+    });
+  }
+
+  #lost(code: number, why: string): void {
+    if (this.#isClosed) return;
+    this.#isClosed = true;
+    this.#options.timers.cancel(this.#timer);
+    this.#options.closed(code, why);
+  }
+
+  #end(code: number, reason: string): void {
+    if (this.#isClosed) return;
+    this.#isClosed = true;
+    this.#options.timers.cancel(this.#timer);
+    this.#socket.close(code === LOST ? GOING_AWAY : code, reason);
+  }
+}

@@ -1,0 +1,318 @@
+// The pool of a datacenter that a client joins by an address of the web (`retry_join = ["https://…"]`). It calls that anchor and holds
+// a WebSocket open to it, by which the anchor knows that it lives, and it hears who else is there and of events. Nobody calls a leaf.
+import type { RetryJoin } from "../../config/config-types.ts";
+import type { MemberEventKind, MemberView, Tags } from "../../gossip/types.ts";
+import type { Timer } from "../../host/timers.ts";
+import type { Platform } from "../../platform.ts";
+import { PING_PATH } from "../../rpc/call.ts";
+import type { Peer, PeerClient } from "../../rpc/peer-door.ts";
+import { OperationalError } from "../../types/error.ts";
+import type { UserMap } from "../../types/records.ts";
+import { Random, seedOf } from "../../util/random.ts";
+import { byName, LAN_PATH, type LanPool, poolStatistics } from "./lan-pool.ts";
+import { LeafLink } from "./leaf-link.ts";
+import { type AnchorMessage, CLOSED, LEAF_PATH, type LeafMessage } from "./leaf-messages.ts";
+import type { Logger } from "../telemetry/logs.ts";
+import { Joiner, type JoinResult } from "./retry-join.ts";
+import { EVENT_WORDS, type PoolListener, type PoolOptions } from "./gossip-pool.ts";
+
+/** What it works with. */
+export interface LeafPoolOptions extends Pick<PoolOptions, "gossip" | "datacenter" | "timers" | "logs" | "module"> {
+  /** `https://host[:port]`. */
+  readonly anchor: string;
+  readonly token: string;
+  readonly retryJoin: RetryJoin;
+  readonly client: PeerClient;
+  readonly platform: Pick<Platform, "random">;
+  readonly webSocket: NonNullable<Platform["webSocket"]>;
+  readonly listener: Omit<PoolListener, "failed">;
+  /** It has been let in, for the first time or again. */
+  attached(): void;
+}
+
+const TIMEOUT_MS = 10_000;
+const LEAVE_MS = 5000;
+/** Before a lost anchor is called again: so much and up to as much more, then longer and longer. */
+const BACKOFF_MIN_MS = 200;
+const BACKOFF_MAX_MS = 15_000;
+const NOTHING = new Uint8Array(0);
+
+interface Waiter {
+  readonly resolve: (found: boolean) => void;
+  readonly reject: (error: OperationalError) => void;
+  readonly timer: Timer;
+}
+
+/** The pool of a leaf. */
+export class LeafPool implements LanPool {
+  readonly #options: LeafPoolOptions;
+  readonly #log: Logger;
+  readonly #random: Random;
+  readonly #joiner: Joiner;
+  readonly #members = new Map<string, MemberView>();
+  readonly #waiters = new Map<number, Waiter>();
+  #self: MemberView;
+  #link: LeafLink | null = null;
+  /** Told whether the anchor lets this agent in: "" or why not. */
+  #entering: ((why: string) => void) | null = null;
+  /** Told that the anchor has heard that this agent leaves. */
+  #leaving: (() => void) | null = null;
+  #isAttached = false;
+  #wasAttached = false;
+  #isStopped = false;
+  #timer: Timer | null = null;
+  #lastRef = 0;
+  #eventTime = 0;
+
+  constructor(options: LeafPoolOptions) {
+    this.#options = options;
+    const { gossip, timers, logs, module, platform } = options;
+    const { name, tags, versions } = gossip;
+    this.#log = logs.logger(`${module}.lan`);
+    this.#random = new Random(seedOf(platform.random(4)));
+    this.#self = { name, address: "", anchor: null, tags, versions, status: "alive", incarnation: 0 };
+    this.#joiner = new Joiner({
+      kind: "lan",
+      timers,
+      random: this.#random,
+      agentLog: logs.logger("agent"),
+      log: this.#log,
+      join: () => this.#enter(),
+      isInCompany: () => this.#isAttached,
+    });
+  }
+
+  readonly path: string = LAN_PATH;
+  readonly coordinate = null;
+
+  get self(): MemberView {
+    return this.#self;
+  }
+
+  get members(): MemberView[] {
+    return [this.#self, ...this.#members.values()].sort(byName);
+  }
+
+  /** Whom requests go to: the anchor, whether or not the socket stands just now. None before it has let this agent in. */
+  get servers(): Peer[] {
+    return this.#wasAttached ? [{ id: "", address: this.#options.anchor }] : [];
+  }
+
+  start(): Promise<void> {
+    const { retryJoin, listener } = this.#options;
+    listener.member("join", this.#self);
+    void this.#joiner.retryJoin(retryJoin, () => listener.joinExhausted());
+    return Promise.resolve();
+  }
+
+  join(): Promise<never> {
+    const why = `this agent is a client of ${this.#options.anchor} (retry_join) and joins nobody else`;
+    return Promise.reject(new OperationalError("refused", why));
+  }
+
+  forceLeave(name: string, prune: boolean): Promise<boolean> {
+    return this.#ask((ref) => ({ type: "force-leave", ref, name, prune }));
+  }
+
+  async fire(name: string, payload: Uint8Array, coalesce: boolean): Promise<void> {
+    await this.#ask((ref) => ({ type: "event", ref, name, payload, coalesce }));
+  }
+
+  setTags(tags: Tags): Promise<void> {
+    this.#self = { ...this.#self, tags };
+    if (this.#isAttached) this.#link?.send(this.#hello());
+    return Promise.resolve();
+  }
+
+  loopDelay(): void {}
+
+  /** Tells the anchor. Without a connection it cannot, and the others will hold this agent for failed. */
+  async leave(): Promise<void> {
+    this.#joiner.stop();
+    this.#isStopped = true;
+    const link = this.#link;
+    if (link === null || !this.#isAttached) this.#log.warn("leaving without a word: the anchor is not reached");
+    else {
+      await new Promise<void>((resolve) => {
+        const timer = this.#options.timers.after(LEAVE_MS, resolve);
+        this.#leaving = () => {
+          this.#options.timers.cancel(timer);
+          resolve();
+        };
+        link.send({ type: "leave" });
+      });
+    }
+    this.#self = { ...this.#self, status: "left" };
+    await this.stop();
+  }
+
+  stop(): Promise<void> {
+    this.#isStopped = true;
+    this.#joiner.stop();
+    this.#options.timers.cancel(this.#timer);
+    this.#entering?.("the agent ends");
+    this.#link?.close();
+    this.#lost();
+    return Promise.resolve();
+  }
+
+  statistics(): UserMap {
+    return poolStatistics(this.members, this.#eventTime);
+  }
+
+  // --------------------------------------------------------------------------------------------------------- entering
+
+  async #enter(): Promise<JoinResult> {
+    const { anchor } = this.#options;
+    const why = await this.#attempt();
+    if (why === "") return { contacted: 1, names: new Map(), failures: [] };
+    const text = why.startsWith(`${anchor}: `) ? why.slice(anchor.length + 2) : why;
+    return { contacted: 0, names: new Map(), failures: [{ address: anchor, reason: "unreachable", text }] };
+  }
+
+  /** "" when the anchor has let this agent in, else why it has not. Never rejects. */
+  async #attempt(): Promise<string> {
+    const { anchor, datacenter, client, timers, token, webSocket: open } = this.#options;
+    // Of a WebSocket that is refused some runtimes do not say why; of a call they do.
+    try {
+      await client.call({ id: "", address: anchor }, PING_PATH, NOTHING, TIMEOUT_MS);
+    } catch (error) {
+      if (!(error instanceof OperationalError)) throw error;
+      return error.code === "no-path-to-datacenter"
+        ? `no datacenter '${datacenter}' is there (${error.message}): datacenter, or -datacenter, must be its name`
+        : error.message;
+    }
+    if (this.#isStopped) return "the agent ends";
+    return new Promise<string>((resolve) => {
+      this.#entering = (why) => {
+        this.#entering = null;
+        resolve(why);
+      };
+      const url = `${anchor.replace(/^http/, "ws")}${LEAF_PATH}?dc=${encodeURIComponent(datacenter)}`;
+      this.#link = new LeafLink({
+        open,
+        url,
+        token,
+        timers,
+        hello: () => this.#hello(),
+        message: (message) => this.#heard(message),
+        closed: (code, why) => this.#closed(code, why),
+      });
+    });
+  }
+
+  #hello(): LeafMessage {
+    const { name, tags, versions } = this.#self;
+    return { type: "hello", name, tags, versions };
+  }
+
+  #closed(code: number, why: string): void {
+    const { listener, anchor } = this.#options;
+    const wasAttached = this.#isAttached;
+    this.#link = null;
+    this.#lost();
+    this.#entering?.(why);
+    this.#leaving?.();
+    if (!wasAttached || this.#isStopped) return;
+    if (code === CLOSED.replaced) {
+      this.#log.error("another agent has come in with this one's name and node id: this agent must stop");
+      return listener.nameLost(anchor);
+    }
+    this.#log.warn("lost the connection to the anchor", { anchor, error: why });
+    this.#again(BACKOFF_MIN_MS);
+  }
+
+  #again(backoffMs: number): void {
+    this.#timer = this.#options.timers.after(backoffMs * (1 + this.#random.float()), () => {
+      void this.#attempt().then((why) => {
+        if (why === "" || this.#isStopped) return;
+        this.#log.warn("failed to come back to the anchor, will retry", { error: why });
+        this.#again(Math.min(backoffMs * 2, BACKOFF_MAX_MS));
+      });
+    });
+  }
+
+  #lost(): void {
+    this.#isAttached = false;
+    const { timers, anchor } = this.#options;
+    for (const { timer, reject } of this.#waiters.values()) {
+      timers.cancel(timer);
+      reject(new OperationalError("outcome-unknown", `${anchor}: the connection was lost before an answer came`));
+    }
+    this.#waiters.clear();
+  }
+
+  // ----------------------------------------------------------------------------------------------------------- messages
+
+  #heard(message: AnchorMessage): void {
+    const { listener, timers } = this.#options;
+    switch (message.type) {
+      case "welcome":
+        return this.#welcome(message.members);
+      case "refused":
+        this.#entering?.(message.why);
+        return;
+      case "member":
+        return this.#changed(message.event, message.member);
+      case "event":
+        this.#eventTime = Math.max(this.#eventTime, message.time);
+        return listener.userEvent(message);
+      case "done": {
+        const waiter = this.#waiters.get(message.ref);
+        if (waiter === undefined) return;
+        this.#waiters.delete(message.ref);
+        timers.cancel(waiter.timer);
+        if (message.why === "") waiter.resolve(message.found);
+        else waiter.reject(new OperationalError("refused", message.why));
+        return;
+      }
+      case "left":
+        this.#leaving?.();
+    }
+  }
+
+  #welcome(members: readonly MemberView[]): void {
+    this.#isAttached = true;
+    this.#wasAttached = true;
+    const names = new Set(members.map(({ name }) => name));
+    for (const known of this.#members.values()) if (!names.has(known.name)) this.#changed("reap", known);
+    for (const member of members) {
+      const known = this.#members.get(member.name);
+      if (known?.status !== member.status) this.#changed(eventOf(member), member);
+      else if (JSON.stringify(known.tags) !== JSON.stringify(member.tags)) this.#changed("update", member);
+    }
+    this.#entering?.("");
+    this.#options.attached();
+  }
+
+  #changed(event: MemberEventKind, member: MemberView): void {
+    // Of itself this agent knows best.
+    if (member.name === this.#self.name) return;
+    if (event === "reap") this.#members.delete(member.name);
+    else this.#members.set(member.name, member);
+    this.#log.info(`serf: ${EVENT_WORDS[event]}: ${member.name} ${member.tags["addr"] ?? ""}`);
+    this.#options.listener.member(event, member);
+  }
+
+  #ask(message: (ref: number) => LeafMessage): Promise<boolean> {
+    const { timers, anchor } = this.#options;
+    const link = this.#link;
+    if (link === null || !this.#isAttached)
+      return Promise.reject(new OperationalError("unreachable", `${anchor}: there is no connection just now`));
+    this.#lastRef += 1;
+    const ref = this.#lastRef;
+    return new Promise((resolve, reject) => {
+      const timer = timers.after(TIMEOUT_MS, () => {
+        this.#waiters.delete(ref);
+        reject(new OperationalError("timeout", `${anchor}: no answer in time`));
+      });
+      this.#waiters.set(ref, { resolve, reject, timer });
+      link.send(message(ref));
+    });
+  }
+}
+
+function eventOf({ status }: MemberView): MemberEventKind {
+  if (status === "failed") return "failed";
+  return status === "alive" ? "join" : "leave";
+}
