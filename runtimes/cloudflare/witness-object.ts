@@ -1,8 +1,8 @@
-// The third vote of a datacenter that has two servers (src/server/witness.ts), as one Durable Object, named by the datacenter. It
+// The third vote of a datacenter that has two servers (src/server/witness/witness.ts), as one Durable Object, named by the datacenter. It
 // does nothing but answer their calls, and sleeps between them: the only timer it has is that of a campaign, or of a leadership that it
 // is about to hand over.
 import { Timers } from "../../src/host/timers.ts";
-import { Witness } from "../../src/server/witness.ts";
+import { Witness } from "../../src/server/witness/witness.ts";
 import { SqlBlobs } from "./blobs.ts";
 import { startRefusal } from "./failed-start.ts";
 import { SqlLogStore } from "./log-store.ts";

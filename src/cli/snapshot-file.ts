@@ -1,5 +1,5 @@
 // Snapshot files as `snapshot save` writes them: gzip around the archive of util/snapshot-archive.ts, in it the store's
-// records as server/snapshots.ts frames them.
+// records as server/snapshots/snapshot-store.ts frames them.
 import { FrameReader } from "../codec/frame.ts";
 import { decode, encode } from "../codec/value.ts";
 import type { SnapshotRecord } from "../state/snapshot.ts";

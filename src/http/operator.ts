@@ -15,7 +15,7 @@ import {
 } from "../endpoint/operator.ts";
 import type { ServerGroup } from "../endpoint/server-group.ts";
 import type { KeyringOperation } from "../agent/keys/keyring-pool.ts";
-import { type RecoveryPlan } from "../server/recovery-plan.ts";
+import { type RecoveryPlan } from "../server/group/recovery-plan.ts";
 import type { Server } from "../server/server.ts";
 import { parseBool } from "../config/flags.ts";
 import type { Usage } from "../state/read.ts";

@@ -8,7 +8,7 @@ import {
   sessionRenew,
   sessionsOfNode,
 } from "../endpoint/session.ts";
-import { SERF_HEALTH } from "../server/reconcile.ts";
+import { SERF_HEALTH } from "../server/leader/reconcile.ts";
 import { healthService } from "../endpoint/health.ts";
 import { OperationalError } from "../types/error.ts";
 import { type Decoder, duration, list, mapped, nullable, object, optional, string } from "../util/decode.ts";

@@ -6,9 +6,9 @@ import type { Configuration, RaftTimings } from "../raft/types.ts";
 import type { PeerClient } from "../rpc/peer-door.ts";
 import type { KVRuleInput } from "../types/records.ts";
 import type { Meter } from "../util/instrument.ts";
-import type { HealthThresholds, ServerMember } from "./autopilot.ts";
-import type { CareSettings } from "./caretaker.ts";
-import type { Remote } from "./replication-link.ts";
+import type { HealthThresholds, ServerMember } from "./group/server-health.ts";
+import type { CareSettings } from "./group/autopilot.ts";
+import type { Remote } from "./federation/datacenter-link.ts";
 
 /** Everything that a server must be told; who is in the group, and where, comes from outside. */
 export interface ServerOptions {

@@ -6,7 +6,7 @@ import type { SnapshotPoint } from "../raft/types.ts";
 import type { StateMark } from "../state/mark.ts";
 import { StateRestorer, StateStore } from "../state/store.ts";
 import { STATE_TABLES, type StateStorage, type StoredTable, type TableStorage } from "../state/stored-tables.ts";
-import { type LoadedSnapshot, loadSnapshot } from "./snapshots.ts";
+import { type LoadedSnapshot, loadSnapshot } from "./snapshots/snapshot-store.ts";
 
 /** The one row of the table that says where the others stand. */
 const MARK = "mark";

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { healthShape, stateShape } from "../../src/endpoint/operator.ts";
 import { Timers } from "../../src/host/timers.ts";
 import type { Raft } from "../../src/raft/raft.ts";
-import { Autopilot, type ServerMember } from "../../src/server/autopilot.ts";
+import { Autopilot, type ServerMember } from "../../src/server/group/server-health.ts";
 
 /** A leader `a` with voters `b` and `c`, as its Raft machine and the pool see them; a test turns what it likes. */
 class Group {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { GroupHealth, ServerHealth } from "../../src/endpoint/server-group.ts";
-import { type CareSettings, nextChange } from "../../src/server/caretaker.ts";
+import { type CareSettings, nextChange } from "../../src/server/group/autopilot.ts";
 
 const SETTINGS: CareSettings = { cleanupDeadServers: true, minQuorum: 0, stabilizationMs: 10_000 };
 

@@ -5,7 +5,7 @@ import { MemoryLogStore } from "../../src/host/memory-store.ts";
 import type { LogBatch } from "../../src/platform.ts";
 import { makeConfiguration } from "../../src/raft/configuration.ts";
 import type { Entry, Message } from "../../src/raft/types.ts";
-import { Consensus, type Proposal } from "../../src/server/consensus.ts";
+import { Consensus, type Proposal } from "../../src/server/consensus/consensus.ts";
 import type { OperationalError } from "../../src/types/error.ts";
 import { VirtualClock } from "../host/virtual-clock.ts";
 

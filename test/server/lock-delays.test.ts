@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MemoryLogStore } from "../../src/host/memory-store.ts";
 import type { LogBatch } from "../../src/platform.ts";
-import { LockDelays } from "../../src/server/lock-delays.ts";
+import { LockDelays } from "../../src/server/leader/lock-delays.ts";
 import { startTestAgent } from "../support/agent.ts";
 
 /** A log whose writes are durable only when the test says so. */

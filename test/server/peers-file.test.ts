@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { parsePeers } from "../../src/server/peers-file.ts";
+import { parsePeers } from "../../src/server/group/peers-file.ts";
 import { utf8 } from "../../src/util/bytes.ts";
 
 const parse = (text: string): unknown => parsePeers(utf8(text), "a");

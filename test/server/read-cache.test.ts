@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { QueryEndpoint } from "../../src/endpoint/endpoint.ts";
-import { ReadCache } from "../../src/server/read-cache.ts";
+import { ReadCache } from "../../src/server/reads/read-cache.ts";
 import { StateStore } from "../../src/state/store.ts";
 import { Watches } from "../../src/state/watch.ts";
 

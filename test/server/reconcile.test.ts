@@ -1,7 +1,7 @@
 // What the catalog is told of a member of the LAN pool: pure tables, (member, store) → command or nothing.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { absentMembers, type Member, reconcileMember } from "../../src/server/reconcile.ts";
+import { absentMembers, type Member, reconcileMember } from "../../src/server/leader/reconcile.ts";
 import type { Command } from "../../src/state/command.ts";
 import { StateStore } from "../../src/state/store.ts";
 import { toUserMap } from "../../src/util/user-map.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Timers } from "../../src/host/timers.ts";
-import { SessionTimers } from "../../src/server/session-timers.ts";
+import { SessionTimers } from "../../src/server/leader/session-timers.ts";
 import type { Session } from "../../src/types/records.ts";
 import { VirtualClock } from "../host/virtual-clock.ts";
 

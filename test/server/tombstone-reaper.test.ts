@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
 import { Timers } from "../../src/host/timers.ts";
-import { TombstoneReaper } from "../../src/server/tombstone-reaper.ts";
+import { TombstoneReaper } from "../../src/server/leader/tombstone-reaper.ts";
 import { VirtualClock } from "../host/virtual-clock.ts";
 
 test("many tombstones go in steps, between which others have their turn", async () => {

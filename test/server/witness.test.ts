@@ -1,4 +1,4 @@
-// The place where a witness lives, asked as servers ask it and otherwise (src/server/witness.ts).
+// The place where a witness lives, asked as servers ask it and otherwise (src/server/witness/witness.ts).
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { decodeBatch, encodeBatch, encodeMessage } from "../../src/codec/raft-message.ts";
@@ -10,8 +10,8 @@ import type { AppendEntries, Entry, Message } from "../../src/raft/types.ts";
 import { MESSAGE_PATH } from "../../src/rpc/message-sender.ts";
 import { PeerClient } from "../../src/rpc/peer-door.ts";
 import { RequestIds } from "../../src/rpc/request-ids.ts";
-import { Witness } from "../../src/server/witness.ts";
-import { WITNESS_PATH } from "../../src/server/witness-orders.ts";
+import { Witness } from "../../src/server/witness/witness.ts";
+import { WITNESS_PATH } from "../../src/server/witness/witness-orders.ts";
 
 interface Place {
   readonly witness: Witness;

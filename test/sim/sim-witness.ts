@@ -3,7 +3,7 @@
 import type { LogBatch, LogStore, Platform } from "../../src/platform.ts";
 import type { Timers } from "../../src/host/timers.ts";
 import { encode } from "../../src/codec/value.ts";
-import { Witness } from "../../src/server/witness.ts";
+import { Witness } from "../../src/server/witness/witness.ts";
 
 /** What it works with. */
 export interface SimWitnessOptions {

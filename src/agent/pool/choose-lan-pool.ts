@@ -4,7 +4,7 @@ import type { AgentConfig } from "../../config/config-types.ts";
 import type { Timers } from "../../host/timers.ts";
 import type { Peers, Platform } from "../../platform.ts";
 import type { Peer, PeerClient } from "../../rpc/peer-door.ts";
-import type { PoolNode } from "../../server/reconcile.ts";
+import type { PoolNode } from "../../server/leader/reconcile.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { Meter } from "../../util/instrument.ts";
 import { AnchorPool } from "./anchor-pool.ts";

@@ -1,7 +1,7 @@
 // The servers among the members of a pool: whom to call, and whom to look for.
 import type { MemberView } from "../../gossip/types.ts";
 import type { Peer } from "../../rpc/peer-door.ts";
-import type { Member } from "../../server/reconcile.ts";
+import type { Member } from "../../server/leader/reconcile.ts";
 import { catalogMember, serverTags } from "./member-tags.ts";
 
 /** The servers of a datacenter that can be called. */

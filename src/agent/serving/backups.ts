@@ -1,4 +1,4 @@
-// Backups for operators, at any agent: a server stages one of its own state (server/backup.ts); a client has a server do
+// Backups for operators, at any agent: a server stages one of its own state (server/snapshots/backup.ts); a client has a server do
 // so, and pulls it piece by piece; and so does a server with one of another datacenter.
 import { decode, encode } from "../../codec/value.ts";
 import type { Timer, Timers } from "../../host/timers.ts";
@@ -6,7 +6,7 @@ import type { Platform } from "../../platform.ts";
 import type { Upstream } from "../../rpc/authority.ts";
 import type { Peer, PeerClient, PeerDoor } from "../../rpc/peer-door.ts";
 import type { Router } from "../../rpc/router.ts";
-import { type Backup, stageBackup } from "../../server/backup.ts";
+import { type Backup, stageBackup } from "../../server/snapshots/backup.ts";
 import type { Server } from "../../server/server.ts";
 import { OperationalError } from "../../types/error.ts";
 import { concat } from "../../util/bytes.ts";

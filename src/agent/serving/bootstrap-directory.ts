@@ -12,7 +12,7 @@ import { type GroupLevel, type SpokenLevels, spokenLevels } from "./group-level.
 import { isConfiguration, makeConfiguration } from "../../raft/configuration.ts";
 import type { Configuration } from "../../raft/types.ts";
 import type { Peer, PeerClient, PeerDoor } from "../../rpc/peer-door.ts";
-import type { Member } from "../../server/reconcile.ts";
+import type { Member } from "../../server/leader/reconcile.ts";
 import type { Server } from "../../server/server.ts";
 import { OperationalError } from "../../types/error.ts";
 import { isUuid } from "../../util/bytes.ts";
@@ -311,7 +311,7 @@ export class Servers {
   }
 
   /**
-   * The leader takes up servers that came later, without a vote: autopilot gives them one (server/caretaker.ts). Who takes
+   * The leader takes up servers that came later, without a vote: autopilot gives them one (server/group/autopilot.ts). Who takes
    * calls at another address than before is found there from then on, this one too: followers send it what they are asked.
    */
   async #change(levels: ReadonlyMap<string, SpokenLevels>): Promise<void> {

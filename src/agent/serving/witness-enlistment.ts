@@ -1,11 +1,11 @@
 // The leader of two servers takes in the witness of its configuration (`witness`): enlists it for this cluster and adds it to the Raft
-// group; autopilot gives it its vote, and takes it out when there are more servers or fewer (server/caretaker.ts). A witness that
+// group; autopilot gives it its vote, and takes it out when there are more servers or fewer (server/group/autopilot.ts). A witness that
 // has lost its storage is another one under the same address: the old one is removed first.
 import { decode, encode } from "../../codec/value.ts";
 import type { Timer, Timers } from "../../host/timers.ts";
 import type { PeerClient } from "../../rpc/peer-door.ts";
 import type { Server } from "../../server/server.ts";
-import { type WitnessOrder, WITNESS_PATH } from "../../server/witness-orders.ts";
+import { type WitnessOrder, WITNESS_PATH } from "../../server/witness/witness-orders.ts";
 import type { ClusterId } from "../pool/cluster-id.ts";
 
 /** What it works with. */

@@ -256,7 +256,7 @@ export const RAFT_BUGS: readonly Bug[] = [
       ),
       // Autopilot asks only for those that are well, so that guard too must be away.
       {
-        file: "src/server/caretaker.ts",
+        file: "src/server/group/autopilot.ts",
         find: "!voter && healthy && stableMs >= settings.stabilizationMs,",
         replace: "!voter && stableMs >= 0,",
       },

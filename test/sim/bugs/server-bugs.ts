@@ -10,7 +10,7 @@ export const SERVER_BUGS: readonly Bug[] = [
     what: "term and vote are two writes, and the vote is answered after the first (hashicorp/raft #661)",
     edits: [
       edit(
-        "server/consensus.ts",
+        "server/consensus/consensus.ts",
         "      () => this.#log.append(effect),\n",
         `      () => {
         const { hardState } = effect;
@@ -29,7 +29,7 @@ export const SERVER_BUGS: readonly Bug[] = [
     what: "a failed sync counts as done (fsyncgate)",
     edits: [
       edit(
-        "server/consensus.ts",
+        "server/consensus/consensus.ts",
         "      written.then(done, (error: unknown) => this.#writeFailed(error, refused));",
         `      written.then(done, (error: unknown) => {
         if (error instanceof OperationalError && error.code === "disk-full") this.#writeFailed(error, refused);
@@ -43,7 +43,7 @@ export const SERVER_BUGS: readonly Bug[] = [
     what: "what a full disk refused counts as written",
     edits: [
       edit(
-        "server/consensus.ts",
+        "server/consensus/consensus.ts",
         "      refused();\n    } else this.#stopped(error);",
         "    } else this.#stopped(error);",
       ),
@@ -54,7 +54,7 @@ export const SERVER_BUGS: readonly Bug[] = [
     what: "a write is acknowledged as soon as the leader has it",
     edits: [
       edit(
-        "server/consensus.ts",
+        "server/consensus/consensus.ts",
         "          if (proposal !== undefined) this.#accepted.set(effect.index + at, { proposal, term: effect.term });",
         `          if (proposal === undefined) continue;
           this.#accepted.set(effect.index + at, { proposal, term: effect.term });
@@ -68,20 +68,24 @@ export const SERVER_BUGS: readonly Bug[] = [
     what: "a proposal that may still be committed is said not to be done",
     edits: [
       edit(
-        "server/consensus.ts",
+        "server/consensus/consensus.ts",
         "for (const { proposal } of unknown) proposal.failed(outcomeUnknown());",
         'for (const { proposal } of unknown) proposal.failed(rejection("not-leader"));',
       ),
-      edit("server/consensus.ts", "const FATE_MS = 2000;", "const FATE_MS = 50;"),
+      edit("server/consensus/consensus.ts", "const FATE_MS = 2000;", "const FATE_MS = 50;"),
     ],
   },
   {
     name: "other-entry-acknowledged",
     what: "a proposal is acknowledged when anything is committed at its index",
     edits: [
-      edit("server/consensus.ts", "isOwn = accepted?.term === entry.term;", "isOwn = accepted !== undefined;"),
+      edit(
+        "server/consensus/consensus.ts",
+        "isOwn = accepted?.term === entry.term;",
+        "isOwn = accepted !== undefined;",
+      ),
       // Without this one the first would change nothing: what is truncated waits no more.
-      edit("server/consensus.ts", "if (index < effect.fromIndex) continue;", "if (index > 0) continue;"),
+      edit("server/consensus/consensus.ts", "if (index < effect.fromIndex) continue;", "if (index > 0) continue;"),
     ],
   },
   {
@@ -89,7 +93,7 @@ export const SERVER_BUGS: readonly Bug[] = [
     what: "entries that are committed together are applied from the last to the first",
     edits: [
       edit(
-        "server/consensus.ts",
+        "server/consensus/consensus.ts",
         "for (const entry of effect.entries) this.#commit(entry);",
         "for (const entry of effect.entries.toReversed()) this.#commit(entry);",
       ),
@@ -100,7 +104,7 @@ export const SERVER_BUGS: readonly Bug[] = [
     what: "after a restart the last entries before the snapshot are applied once more",
     edits: [
       edit(
-        "server/consensus.ts",
+        "server/consensus/consensus.ts",
         "applied: options.snapshot?.index ?? 0,",
         "applied: Math.max(options.loaded.base.index, (options.snapshot?.index ?? 0) - 3),",
       ),
@@ -111,7 +115,7 @@ export const SERVER_BUGS: readonly Bug[] = [
     what: "a snapshot says that it holds one entry more than it does",
     edits: [
       edit(
-        "server/consensus.ts",
+        "server/consensus/consensus.ts",
         "    return { index, term, configuration, configurationIndex };",
         `    const next = this.#machine.termAt(index + 1);
     return next === null || this.#machine.commitIndex < index
@@ -123,14 +127,20 @@ export const SERVER_BUGS: readonly Bug[] = [
   {
     name: "snapshot-without-configuration",
     what: "a snapshot carries the first configuration, not the one of its index",
-    edits: [edit("server/consensus.ts", "this.#machine.configurationAt(index);", "this.#machine.configurationAt(1);")],
+    edits: [
+      edit(
+        "server/consensus/consensus.ts",
+        "this.#machine.configurationAt(index);",
+        "this.#machine.configurationAt(1);",
+      ),
+    ],
   },
   {
     name: "compacted-before-durable",
     what: "the log is cut before the snapshot that replaces it is durable",
     edits: [
       edit(
-        "server/snapshot-taker.ts",
+        "server/snapshots/snapshot-taker.ts",
         "      this.#snapshotBytes = await saveSnapshot(platform.blobs, timers, point, view);",
         "      this.#host.taken(point);\n      await saveSnapshot(platform.blobs, timers, point, view);",
       ),
@@ -142,12 +152,12 @@ export const SERVER_BUGS: readonly Bug[] = [
     edits: [
       edit("rpc/route.ts", 'options.consistency === "stale" ||', 'options.consistency !== "consistent" ||'),
       edit(
-        "server/reads.ts",
+        "server/reads/reads.ts",
         "if (!isStale && !server.leading) return",
         'if (options.consistency === "consistent" && !server.leading) return',
       ),
       edit(
-        "server/reads.ts",
+        "server/reads/reads.ts",
         '(options.consistency === "consistent" || !server.sure)',
         'options.consistency === "consistent"',
       ),
@@ -184,9 +194,9 @@ export const SERVER_BUGS: readonly Bug[] = [
     name: "late-answer-not-confirmed",
     what: "a blocking query that waited is answered by who leads no more",
     edits: [
-      edit("server/reads.ts", "isStale || this.#stopped || server.readable ?", "isStale || options.index >= 0 ?"),
+      edit("server/reads/reads.ts", "isStale || this.#stopped || server.readable ?", "isStale || options.index >= 0 ?"),
       edit(
-        "server/reads.ts",
+        "server/reads/reads.ts",
         "if (options.index === 0 || this.#stopped || this.#host.server.readable) return this.#answer(shared);",
         "if (options.index >= 0) return this.#answer(shared);",
       ),
@@ -202,7 +212,7 @@ export const SERVER_BUGS: readonly Bug[] = [
     what: "a kept answer is given again after a change",
     edits: [
       edit(
-        "server/read-cache.ts",
+        "server/reads/read-cache.ts",
         "kept.handle = this.#watches.onTouch(kept.read.topics, () => kept.drop());",
         "kept.handle = this.#watches.onTouch(kept.read.topics.slice(1), () => kept.drop());",
       ),
@@ -235,7 +245,7 @@ export const SERVER_BUGS: readonly Bug[] = [
     what: "a change soon after the one that was seen wakes nobody",
     edits: [
       edit(
-        "server/blocking.ts",
+        "server/reads/blocking.ts",
         "Math.max(this.#index, read.index), () =>",
         "Math.max(this.#index, read.index) + 20, () =>",
       ),
@@ -251,7 +261,7 @@ export const SERVER_BUGS: readonly Bug[] = [
     what: "a blocking query is answered before its time, although nothing has changed",
     edits: [
       edit(
-        "server/blocking.ts",
+        "server/reads/blocking.ts",
         "timers.after(options.waitMs + jitterMs, () => this.finish());",
         "timers.after((options.waitMs + jitterMs) / 8, () => this.finish());",
       ),
@@ -318,14 +328,14 @@ export const SERVER_BUGS: readonly Bug[] = [
     name: "ttl-from-follower-clock",
     what: "followers let the time of sessions run, without the renewals that only the leader sees",
     edits: [
-      edit("server/leader-duties.ts", "    if (!this.#leading) return;\n    let ended", "    let ended"),
+      edit("server/leader/leader-duties.ts", "    if (!this.#leading) return;\n    let ended", "    let ended"),
       edit(
-        "server/leader-duties.ts",
+        "server/leader/leader-duties.ts",
         "    this.sessions.clear();\n    const now = this.#host.now();\n    for (const session of this.#host.state().sessions().value) this.sessions.resume(session, now);\n",
         "",
       ),
       edit(
-        "server/leader-duties.ts",
+        "server/leader/leader-duties.ts",
         "    this.#leading = false;\n    this.sessions.clear();\n",
         "    this.#leading = false;\n",
       ),
@@ -336,7 +346,7 @@ export const SERVER_BUGS: readonly Bug[] = [
     what: "a new leader does not know the sessions that there are",
     edits: [
       edit(
-        "server/leader-duties.ts",
+        "server/leader/leader-duties.ts",
         "for (const session of this.#host.state().sessions().value) this.sessions.resume(session, now);",
         "",
       ),

@@ -4,7 +4,11 @@
 import { decode } from "../../../src/codec/value.ts";
 import type { Raft } from "../../../src/raft/raft.ts";
 import type { Entry } from "../../../src/raft/types.ts";
-import { type LoggedCommand, type RestorePart, RestoreReader } from "../../../src/server/restores.ts";
+import {
+  type LoggedCommand,
+  type RestorePart,
+  RestoreReader,
+} from "../../../src/server/snapshots/restore-through-log.ts";
 import type { Server } from "../../../src/server/server.ts";
 import type { Change } from "../../../src/state/change.ts";
 import { StateStore } from "../../../src/state/store.ts";

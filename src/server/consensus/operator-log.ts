@@ -1,0 +1,34 @@
+// What only an operator can mend, as the log tells it: what happened, what the server does meanwhile, and what is to be done.
+import type { OperationalError } from "../../types/error.ts";
+import type { ConsensusHost } from "./consensus.ts";
+import type { Group } from "../group/raft-members.ts";
+import type { ServerOptions } from "../server-options.ts";
+
+/** A server that missed the beginning of its group is empty as well, for as long as it takes it to hear of that. */
+const LOST_FOR_SURE_MS = 5000;
+
+/** @param addressOf where a server takes calls; null when nobody knows. */
+export function operatorLog(
+  { log, timers }: Pick<ServerOptions, "log" | "timers">,
+  group: Pick<Group, "nameOf" | "isLost">,
+  addressOf: (id: string) => string | null,
+): Pick<ConsensusHost, "spaceChanged" | "peerLostData"> & { snapshotDamaged(name: string, error: unknown): void } {
+  return {
+    spaceChanged(error: OperationalError | null): void {
+      if (error === null) log("info", "the log has space again");
+      else
+        log("error", "the disk is full: this server takes no writes and does not lead until it has space", { error });
+    },
+    peerLostData: (id) =>
+      void timers.after(LOST_FOR_SURE_MS, () => {
+        if (!group.isLost(id)) return;
+        log(
+          "error",
+          `a server has lost its data, and is sent nothing: take it out of the group, "proconsul operator raft remove-peer -id=${id}", ` +
+            "or delete the file node-id in its data directory and start it again",
+          { id, name: group.nameOf(id), address: addressOf(id) ?? "" },
+        );
+      }),
+    snapshotDamaged: (name, error) => log("error", "snapshot is damaged and is passed over", { name, error }),
+  };
+}

@@ -1,0 +1,315 @@
+// Snapshots on their way from a leader to a server whose log is too short for entries to help (thesis §5): the blob of
+// the newest snapshot in parts, one after the other. Each part names its place and has a checksum; the whole has the
+// SHA-256 of codec/frame.ts. The receiver says what it wants next, so a transfer that was broken off goes on where it was.
+import { decode, encode } from "../../codec/value.ts";
+import type { Timers } from "../../host/timers.ts";
+import type { BlobWriter, Blobs } from "../../platform.ts";
+import type { SnapshotPoint } from "../../raft/types.ts";
+import type { Peer, PeerClient } from "../../rpc/peer-door.ts";
+import { OperationalError } from "../../types/error.ts";
+import { concat } from "../../util/bytes.ts";
+import { crc32c } from "../../util/crc32c.ts";
+import { newestSnapshot, placeOf } from "./snapshot-store.ts";
+
+/** The path of the parts of snapshots. */
+export const SNAPSHOT_PATH = "/raft/1/snapshot";
+
+const PART_BYTES = 1024 * 1024;
+/**
+ * A part that a cut of the network has swallowed is sent again soon: it may be for the one server that the quorum lacks. On a
+ * slow way each call is given more time, up to 8 s: a megabit a second.
+ */
+const PART_TIMEOUT_MS = { first: 2000, max: 8000 };
+/** How often one part may fail before the transfer is given up: after a minute when it is the last, which has the receiver write down the whole. */
+const FAILURES_MAX = 10;
+const RETRY_MS = 200;
+
+/** A piece of a snapshot. */
+export interface Part {
+  /** The blob's name, which says index and term. */
+  name: string;
+  /** The sender's term, of which the machine told. */
+  term: number;
+  /** The receiver has a vote, so it holds something, or has lost it. */
+  toVoter: boolean;
+  offset: number;
+  isLast: boolean;
+  checksum: number;
+  data: Uint8Array;
+}
+
+/** What the receiver wants next. */
+interface PartReply {
+  offset: number;
+}
+
+export interface SnapshotSenderOptions {
+  readonly client: PeerClient;
+  readonly blobs: Blobs;
+  readonly timers: Timers;
+  /** Where a server takes calls; null when nobody knows. */
+  address(id: string): string | null;
+  isVoter(id: string): boolean;
+  /** Called once at the end of each transfer; `index` is the snapshot's. */
+  sent(to: string, index: number, ok: boolean): void;
+  log(level: "info" | "warn", message: string, fields: Record<string, unknown>): void;
+}
+
+/** The leader's side. */
+export class SnapshotSender {
+  readonly #options: SnapshotSenderOptions;
+  /** To whom one is on its way. */
+  readonly #receivers = new Set<string>();
+  #stopped = false;
+
+  constructor(options: SnapshotSenderOptions) {
+    this.#options = options;
+  }
+
+  /**
+   * Sends the newest snapshot to a server, in the name of `term`. One that is on its way there is let come first: the
+   * receiver would begin anew with each part of the other one.
+   */
+  send(to: string, term: number): void {
+    if (this.#receivers.has(to)) return;
+    this.#receivers.add(to);
+    void this.#send(to, term);
+  }
+
+  stop(): void {
+    this.#stopped = true;
+  }
+
+  async #send(to: string, term: number): Promise<void> {
+    const { blobs, log, sent } = this.#options;
+    let index = 0;
+    try {
+      const name = await newestSnapshot(blobs);
+      if (name === null) throw new OperationalError("not-found", "there is no snapshot to send");
+      ({ index } = placeOf(name));
+      log("info", "sending snapshot", { peer: to, index });
+      await this.#transfer(to, term, name);
+      log("info", "snapshot sent", { peer: to, index });
+      this.#receivers.delete(to);
+      if (!this.#stopped) sent(to, index, true);
+    } catch (error) {
+      this.#receivers.delete(to);
+      if (this.#stopped) return;
+      log("warn", "failed to send snapshot", { peer: to, index, error });
+      sent(to, index, false);
+    }
+  }
+
+  async #transfer(to: string, term: number, name: string): Promise<void> {
+    let offset = 0;
+    let failures = 0;
+    let timeoutMs = PART_TIMEOUT_MS.first;
+    for (;;) {
+      for await (const { data, isLast } of readParts(this.#options.blobs, name, offset)) {
+        if (this.#stopped) throw new OperationalError("shutting-down", "The agent is shutting down");
+        const toVoter = this.#options.isVoter(to);
+        const part: Part = { name, term, toVoter, offset, isLast, checksum: crc32c(data), data };
+        let wanted: number | null = null;
+        while (wanted === null) {
+          try {
+            wanted = await this.#call(to, part, timeoutMs);
+          } catch (error) {
+            failures += 1;
+            if (failures >= FAILURES_MAX || this.#stopped) throw error;
+            if ((error as OperationalError).code === "timeout")
+              timeoutMs = Math.min(2 * timeoutMs, PART_TIMEOUT_MS.max);
+            await this.#pause();
+          }
+        }
+        const next = offset + data.length;
+        if (wanted === next) {
+          if (isLast) return;
+          offset = next;
+          failures = 0;
+          continue;
+        }
+        offset = wanted;
+        failures += 1;
+        if (failures >= FAILURES_MAX)
+          throw new OperationalError("refused", "the receiver does not take the snapshot's parts in order");
+        break;
+      }
+    }
+  }
+
+  async #call(to: string, part: Part, timeoutMs: number): Promise<number> {
+    const { client, address } = this.#options;
+    const at = address(to);
+    if (at === null) throw new OperationalError("unreachable", `nobody knows where ${to} is`);
+    const peer: Peer = { id: to, address: at };
+    const { offset } = decode(await client.call(peer, SNAPSHOT_PATH, encode(part), timeoutMs)) as PartReply;
+    if (!Number.isSafeInteger(offset) || offset < 0)
+      throw new OperationalError("invalid-request", "a snapshot's receiver answered nonsense");
+    return offset;
+  }
+
+  #pause(): Promise<void> {
+    return new Promise((resolve) => this.#options.timers.after(RETRY_MS, resolve));
+  }
+}
+
+/** The bytes of a blob from `offset` on, in parts. */
+export async function* readParts(
+  blobs: Blobs,
+  name: string,
+  offset: number,
+): AsyncGenerator<{ data: Uint8Array; isLast: boolean }> {
+  const chunks = await blobs.open(name);
+  if (chunks === null) throw new OperationalError("not-found", `snapshot ${name} is gone`);
+  let skip = offset;
+  let held: Uint8Array[] = [];
+  let heldBytes = 0;
+  for await (const chunk of chunks) {
+    let rest = chunk;
+    if (skip > 0) {
+      rest = chunk.subarray(Math.min(skip, chunk.length));
+      skip -= chunk.length - rest.length;
+    }
+    while (rest.length > 0) {
+      // A part is given away when there is more after it: only then is it known not to be the last.
+      if (heldBytes === PART_BYTES) {
+        yield { data: concat(held), isLast: false };
+        held = [];
+        heldBytes = 0;
+      }
+      const taken = rest.subarray(0, PART_BYTES - heldBytes);
+      held.push(taken.slice());
+      heldBytes += taken.length;
+      rest = rest.subarray(taken.length);
+    }
+  }
+  yield { data: concat(held), isLast: true };
+}
+
+/** Takes the bytes of a snapshot as they come, and checks them. Its methods throw OperationalError. */
+interface Decoder<Store> {
+  push(chunk: Uint8Array): void;
+  finish(): { point: SnapshotPoint; store: Store };
+}
+
+export interface SnapshotReceiverOptions<Store> {
+  readonly blobs: Blobs;
+  /** The log holds nothing. */
+  isEmpty(): boolean;
+  decoder(): Decoder<Store>;
+  /** A snapshot is whole, checked and durable; `term` is its sender's. */
+  received(from: string, term: number, point: SnapshotPoint, store: Store): void;
+}
+
+interface Transfer<Store> {
+  readonly name: string;
+  readonly writer: BlobWriter;
+  readonly decoder: Decoder<Store>;
+  /** Bytes taken. */
+  offset: number;
+}
+
+/** Senders that are heard at a time: a group has one leader, and now and then another one. */
+const TRANSFERS_MAX = 8;
+const ENDED_MAX = 64;
+
+/** @throws OperationalError when it is no part. */
+function readPart(bytes: Uint8Array): Part {
+  const value = decode(bytes, { views: true });
+  const part = (typeof value === "object" && value !== null ? value : {}) as Partial<Part>;
+  const { name, term, toVoter, offset, isLast, data } = part;
+  const isPart =
+    typeof name === "string" &&
+    Number.isSafeInteger(term) &&
+    Number.isSafeInteger(offset) &&
+    typeof toVoter === "boolean" &&
+    typeof isLast === "boolean" &&
+    data instanceof Uint8Array;
+  if (!isPart) throw new OperationalError("invalid-request", "a part of a snapshot is malformed");
+  return part as Part;
+}
+
+/** The other side. */
+export class SnapshotReceiver<Store> {
+  readonly #options: SnapshotReceiverOptions<Store>;
+  /** At most one from each sender. */
+  readonly #transfers = new Map<string, Transfer<Store>>();
+  /** The last one that each sender ended: its last part may come again. */
+  readonly #ended = new Map<string, { name: string; offset: number }>();
+  #turn: Promise<unknown> = Promise.resolve();
+
+  constructor(options: SnapshotReceiverOptions<Store>) {
+    this.#options = options;
+  }
+
+  /** Takes a part; gives back what is wanted next. @throws OperationalError when the part, or the whole, is damaged. */
+  handle(from: string, bytes: Uint8Array): Promise<Uint8Array> {
+    const turn = this.#turn.then(async () => encode({ offset: await this.#take(from, bytes) }));
+    this.#turn = turn.catch(() => {});
+    return turn;
+  }
+
+  async stop(): Promise<void> {
+    await this.#turn;
+    for (const from of this.#transfers.keys()) await this.#drop(from);
+  }
+
+  async #take(from: string, bytes: Uint8Array): Promise<number> {
+    const { name, term, toVoter, offset, isLast, checksum, data } = readPart(bytes);
+    // It was on its way when the disk was lost. With it this server would vote again, having forgotten its votes.
+    if (toVoter && this.#options.isEmpty())
+      throw new OperationalError(
+        "refused",
+        "this server has a vote and has lost its data: take it out of the group first",
+      );
+    const { index } = placeOf(name);
+    if (crc32c(data) !== checksum)
+      throw new OperationalError("invalid-request", `a part of snapshot ${index} is damaged`);
+    let transfer = this.#transfers.get(from);
+    if (transfer?.name !== name) {
+      const ended = this.#ended.get(from);
+      if (ended?.name === name && offset > 0 && offset + data.length === ended.offset) return ended.offset;
+      await this.#drop(from);
+      if (offset !== 0) return 0;
+      // The oldest is begun anew if its sender is still there.
+      for (const oldest of this.#transfers.keys()) if (this.#transfers.size >= TRANSFERS_MAX) await this.#drop(oldest);
+      const { blobs, decoder } = this.#options;
+      transfer = { name, writer: await blobs.create(name), decoder: decoder(), offset: 0 };
+      this.#transfers.set(from, transfer);
+    }
+    if (offset !== transfer.offset) return transfer.offset;
+    try {
+      // Frames that are still open keep views of what was given.
+      const own = data.slice();
+      transfer.decoder.push(own);
+      await transfer.writer.write(own);
+      transfer.offset += data.length;
+      if (isLast) await this.#end(from, term, transfer);
+    } catch (error) {
+      await this.#drop(from);
+      throw error;
+    }
+    return transfer.offset;
+  }
+
+  async #end(from: string, term: number, { name, writer, decoder, offset }: Transfer<Store>): Promise<void> {
+    const { point, store } = decoder.finish();
+    const place = placeOf(name);
+    if (point.index !== place.index || point.term !== place.term)
+      throw new OperationalError("invalid-request", "a snapshot is not what its name says");
+    await writer.commit();
+    this.#transfers.delete(from);
+    if (this.#ended.size >= ENDED_MAX) this.#ended.clear();
+    this.#ended.set(from, { name, offset });
+    // Who sent an older one may be gone for good, and half a state and its file would stay.
+    for (const [other, transfer] of this.#transfers)
+      if (placeOf(transfer.name).index <= place.index) await this.#drop(other);
+    this.#options.received(from, term, point, store);
+  }
+
+  async #drop(from: string): Promise<void> {
+    const transfer = this.#transfers.get(from);
+    this.#transfers.delete(from);
+    await transfer?.writer.abort();
+  }
+}

@@ -1,0 +1,92 @@
+// A server's side of a witness that leads: it can call nobody, so while it leads this server asks it all the time what it has to say,
+// and reads the snapshot that it would send. That lasts until this server, or another, holds what the witness holds.
+import { decodeBatch, encodeBatch } from "../../codec/raft-message.ts";
+import { decode, encode } from "../../codec/value.ts";
+import type { Timer, Timers } from "../../host/timers.ts";
+import type { Message } from "../../raft/types.ts";
+import { MESSAGE_PATH } from "../../rpc/message-sender.ts";
+import type { Peer, PeerClient } from "../../rpc/peer-door.ts";
+import { type WitnessAnswer, type WitnessOrder, WITNESS_PATH } from "./witness-orders.ts";
+
+/** What it works with. */
+export interface WitnessLinkOptions {
+  readonly client: PeerClient;
+  readonly timers: Timers;
+  /** The witness has said something. */
+  received(from: string, messages: readonly Message[]): void;
+  /** Takes a part of a snapshot, as `SnapshotReceiver` does. */
+  taken(from: string, part: Uint8Array): Promise<Uint8Array>;
+  log(level: "info" | "warn", message: string, fields: Record<string, unknown>): void;
+}
+
+const POLL_MS = 100;
+const TIMEOUT_MS = 2000;
+/** A call that was lost holds up the group for so long; a part of a snapshot then needs a megabit a second. */
+const PART_TIMEOUT_MS = 8000;
+const NO_MESSAGES = encodeBatch([]);
+
+/** One server's. */
+export class WitnessLink {
+  readonly #options: WitnessLinkOptions;
+  /** Who leads, if it is a witness. */
+  #leader: Peer | null = null;
+  #timer: Timer | null = null;
+  #isReading = false;
+
+  constructor(options: WitnessLinkOptions) {
+    this.#options = options;
+  }
+
+  /** A witness leads from now on; null: it does not. */
+  follow(leader: Peer | null): void {
+    if (leader?.id === this.#leader?.id) return;
+    this.#options.timers.cancel(this.#timer);
+    this.#leader = leader;
+    if (leader !== null) this.#later(leader);
+  }
+
+  #later(leader: Peer): void {
+    this.#timer = this.#options.timers.after(POLL_MS, () => {
+      if (this.#leader !== leader) return;
+      this.#later(leader);
+      void this.#ask(leader);
+      if (!this.#isReading) void this.#readWanted(leader);
+    });
+  }
+
+  async #ask(leader: Peer): Promise<void> {
+    const { client, received } = this.#options;
+    try {
+      const messages = decodeBatch(await client.call(leader, MESSAGE_PATH, NO_MESSAGES, TIMEOUT_MS)) ?? [];
+      if (this.#leader === leader && messages.length > 0) received(leader.id, messages);
+    } catch {
+      // Asked again soon, or its time is over.
+    }
+  }
+
+  async #readWanted(leader: Peer): Promise<void> {
+    const { taken, log } = this.#options;
+    this.#isReading = true;
+    try {
+      const { snapshot: name } = (await this.#order(leader, { type: "wanted" })) as { snapshot: string | null };
+      if (name === null) return;
+      log("info", "reading the snapshot of the witness", { name });
+      for (let offset = 0, isLast = false; !isLast && this.#leader === leader;) {
+        const answer = await this.#order(leader, { type: "read", name, offset });
+        const { part } = answer as Extract<WitnessAnswer, { part: unknown }>;
+        const next = (decode(await taken(leader.id, encode(part))) as { offset: number }).offset;
+        isLast = part.isLast && next === offset + part.data.length;
+        offset = next;
+      }
+    } catch (error) {
+      log("warn", "failed to read the snapshot of the witness", { error });
+    } finally {
+      this.#isReading = false;
+    }
+  }
+
+  async #order(to: Peer, order: WitnessOrder): Promise<WitnessAnswer> {
+    const timeoutMs = order.type === "read" ? PART_TIMEOUT_MS : TIMEOUT_MS;
+    return decode(await this.#options.client.call(to, WITNESS_PATH, encode(order), timeoutMs)) as WitnessAnswer;
+  }
+}
