@@ -11,7 +11,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { brotliCompressSync, constants } from "node:zlib";
-import { checkerName, type CheckerPlace } from "../runtimes/cloudflare/checkers.ts";
+import { checkerName, type CheckerPlace } from "../runtimes/cloudflare/checker/checkers.ts";
 import { stringifyJson } from "../src/util/json.ts";
 import type { RecordedObject, Recording, RecordedValue } from "../test/release/recorded-objects.ts";
 import { releasedTool } from "../test/release/released.ts";

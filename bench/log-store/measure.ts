@@ -2,8 +2,8 @@
 import fs from "node:fs";
 import { join } from "node:path";
 import process from "node:process";
-import { type FileSystem, nodeFileSystem, type OpenFile } from "../../runtimes/node/file-system.ts";
-import { openLogStore } from "../../runtimes/node/log-store.ts";
+import { type FileSystem, nodeFileSystem, type OpenFile } from "../../runtimes/node/storage/file-system.ts";
+import { openLogStore } from "../../runtimes/node/storage/log-store.ts";
 import type { LogStore } from "../../src/platform.ts";
 import type { Entry } from "../../src/raft/types.ts";
 import { SqliteLogStore } from "./sqlite-log-store.ts";

@@ -5,15 +5,15 @@ import { atLeast, formatText } from "../../src/agent/telemetry/logs.ts";
 import type { CheckSpec } from "../../src/check/spec.ts";
 import { TIMER_MS_MAX } from "../../src/util/duration.ts";
 import type { Anchor, Checkers, HttpProbe, LogLevel, Platform, ReportEvent, TcpProbe } from "../../src/platform.ts";
-import { SqlBlobs } from "./blobs.ts";
-import { checkRefusal } from "./check-refusal.ts";
-import { ObjectCheckers, type ObjectCheckersOptions } from "./checkers.ts";
-import { SqlLogStore } from "./log-store.ts";
+import { SqlBlobs } from "./storage/blobs.ts";
+import { checkRefusal } from "./datacenter/check-refusal.ts";
+import { ObjectCheckers, type ObjectCheckersOptions } from "./checker/checkers.ts";
+import { SqlLogStore } from "./storage/log-store.ts";
 import type { ObjectNamespace, ObjectStorage } from "./object-state.ts";
-import { noPeers, toObject } from "./peers.ts";
-import { probes } from "./probes.ts";
-import { writeMeta } from "./schema.ts";
-import { SqlTables } from "./tables.ts";
+import { noPeers, toObject } from "./datacenter/peers.ts";
+import { probes } from "./checker/probes.ts";
+import { writeMeta } from "./storage/schema.ts";
+import { SqlTables } from "./storage/tables.ts";
 
 /** What it is made with. */
 export interface ObjectPlatformOptions {

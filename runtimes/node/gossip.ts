@@ -1,7 +1,7 @@
 // Where gossip comes in, on Node, Bun and Deno: HTTP POST requests on a port of the pool's own (Consul's 8301 and 8302), which
 // answers the path of that pool and nothing else.
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
-import { BodyRoom } from "../body-room.ts";
+import { BodyRoom } from "../body-budget.ts";
 import { isForeignPage } from "../peer-handle.ts";
 import type { PeerHandle, PeerListener } from "./peers.ts";
 import { answerCall, type CallListenerOptions, openCallListener, refuseCall, refuseOther } from "./call-listener.ts";

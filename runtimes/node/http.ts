@@ -8,7 +8,7 @@ import { joined, tooLarge } from "../../src/http/web-request.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import type { DescriptorRoom } from "./descriptors.ts";
 import { LastLines, PlainConnection } from "./plain-connection.ts";
-import { pump } from "./pump.ts";
+import { pump } from "./stream-body.ts";
 import { encodeTargets } from "./raw-targets.ts";
 
 export interface HttpListenerOptions {

@@ -1,20 +1,20 @@
 // `proconsul/node`: what an agent needs on Node, ready made: its platform, durable stores, listeners, configuration.
 export { parseAgentFlags } from "../../src/config/agent-flags.ts";
 export type { AgentFlags } from "../../src/config/agent-flags.ts";
-export { openBlobs } from "./blobs.ts";
+export { openBlobs } from "./storage/blobs.ts";
 export { readConfig } from "./config-files.ts";
-export { acquireDataDir } from "./data-dir-lock.ts";
-export type { DataDirLock, DataDirOptions } from "./data-dir-lock.ts";
+export { acquireDataDir } from "./storage/data-dir-lock.ts";
+export type { DataDirLock, DataDirOptions } from "./storage/data-dir-lock.ts";
 export { listenDns, recurse } from "./dns.ts";
 export type { DnsHandle, DnsListener, DnsListenOptions } from "./dns.ts";
 export { listenGossip } from "./gossip.ts";
 export type { GossipListenOptions } from "./gossip.ts";
 export { listenHttp } from "./http.ts";
 export type { Handle, HttpListener, HttpListenerOptions } from "./http.ts";
-export { openLogStore } from "./log-store.ts";
-export type { LogStoreOptions } from "./log-store.ts";
+export { openLogStore } from "./storage/log-store.ts";
+export type { LogStoreOptions } from "./storage/log-store.ts";
 export { main } from "./main.ts";
-export { withNodeId } from "./node-id.ts";
+export { withNodeId } from "./storage/node-id.ts";
 export { NodePlatform } from "./platform.ts";
 export type { NodePlatformOptions } from "./platform.ts";
 export { httpPeers, listenPeers } from "./peers.ts";

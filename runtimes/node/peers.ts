@@ -6,7 +6,7 @@ import type { Socket } from "node:net";
 import type { Readable } from "node:stream";
 import type { Peers } from "../../src/platform.ts";
 import { OperationalError } from "../../src/types/error.ts";
-import { BodyRoom } from "../body-room.ts";
+import { BodyRoom } from "../body-budget.ts";
 import { isForeignPage, isPeerPath, PEER_BODY_BYTES_MAX, type PeerHandle } from "../peer-handle.ts";
 import { StreamPeers } from "../peer-streams.ts";
 import { openPeerSocket, splitAddress, takeStreams } from "./peer-sockets.ts";

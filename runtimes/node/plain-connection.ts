@@ -8,7 +8,7 @@ import type { Socket } from "node:net";
 import { AgedReply, type Reply } from "../../src/http/reply.ts";
 import type { HttpRequest } from "../../src/http/request.ts";
 import { tooLarge } from "../../src/http/web-request.ts";
-import { pump } from "./pump.ts";
+import { pump } from "./stream-body.ts";
 import { percentEncoded } from "./raw-targets.ts";
 
 /** What all connections of a listener share. */

@@ -19,15 +19,15 @@ import type {
   TcpProbe,
 } from "../../src/platform.ts";
 import type { CheckTls } from "../../src/check/spec.ts";
-import { checkLookup } from "./check-lookup.ts";
-import { checkTlsOptions } from "./check-tls.ts";
+import { checkLookup } from "./checks/check-lookup.ts";
+import { checkTlsOptions } from "./checks/check-tls.ts";
 import { cipher } from "./cipher.ts";
 import { dialError, dialTimeout } from "./dial-error.ts";
 import { withGossip } from "./gossip-peers.ts";
-import { http2Probe } from "./http2-probe.ts";
-import { httpProbe } from "./http-probe.ts";
+import { http2Probe } from "./checks/http2-probe.ts";
+import { httpProbe } from "./checks/http-probe.ts";
 import { recurse } from "./dns.ts";
-import { runProgram } from "./run-program.ts";
+import { runProgram } from "./checks/run-program.ts";
 import { httpPeers } from "./peers.ts";
 import { openWebSocket } from "./web-socket.ts";
 import { OperationalError } from "../../src/types/error.ts";

@@ -1,8 +1,8 @@
 // Checks that others run, on virtual time and rows in memory: orders that get lost, regions that disagree or fall silent, and sleeps.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { createTables } from "../../runtimes/cloudflare/schema.ts";
-import { SqlTables } from "../../runtimes/cloudflare/tables.ts";
+import { createTables } from "../../runtimes/cloudflare/storage/schema.ts";
+import { SqlTables } from "../../runtimes/cloudflare/storage/tables.ts";
 import { RemoteChecks } from "../../src/agent/local/remote-checks.ts";
 import type { CheckerAnswer, CheckerOrder, CheckerTask } from "../../src/check/checker-orders.ts";
 import { boundedSpec, type CheckSpec, noTiming } from "../../src/check/spec.ts";

@@ -2,12 +2,12 @@
 // showed it. The objects and the Worker in front run in this process, on the recorded tables, at the hour of the recording.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
-import { CheckerObject } from "../../runtimes/cloudflare/checker-object.ts";
-import { DatacenterObject } from "../../runtimes/cloudflare/object.ts";
-import { WitnessObject } from "../../runtimes/cloudflare/witness-object.ts";
+import { CheckerObject } from "../../runtimes/cloudflare/checker/checker-object.ts";
+import { DatacenterObject } from "../../runtimes/cloudflare/datacenter/datacenter-object.ts";
+import { WitnessObject } from "../../runtimes/cloudflare/witness/witness-object.ts";
 import type { ObjectNamespace, ObjectState } from "../../runtimes/cloudflare/object-state.ts";
 import type { Environment } from "../../runtimes/cloudflare/settings.ts";
-import { answer } from "../../runtimes/cloudflare/worker.ts";
+import { answer } from "../../runtimes/cloudflare/worker/worker.ts";
 import type { FakeStorage } from "../runtimes/cloudflare/fake-storage.ts";
 import { recordedObjects, storageOf } from "./recorded-objects.ts";
 import { type Asked, assertAnswers, VARIABLES } from "./worker-data.ts";

@@ -4,8 +4,8 @@ import dns from "node:dns";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { mock, test } from "node:test";
-import { checkLookup } from "../../runtimes/node/check-lookup.ts";
-import { httpProbe } from "../../runtimes/node/http-probe.ts";
+import { checkLookup } from "../../runtimes/node/checks/check-lookup.ts";
+import { httpProbe } from "../../runtimes/node/checks/http-probe.ts";
 import { NodePlatform } from "../../runtimes/node/platform.ts";
 import { MemoryBlobs, MemoryLogStore } from "../../src/host/memory-store.ts";
 

@@ -4,8 +4,8 @@ import { createServer, type IncomingMessage, type Server, type ServerResponse } 
 import { createServer as createTlsServer } from "node:https";
 import { connect, createServer as createTcpServer, type AddressInfo, type Socket } from "node:net";
 import { after, before, test } from "node:test";
-import { httpProbe, httpProbeBy } from "../../runtimes/node/http-probe.ts";
-import { proxyFor } from "../../runtimes/node/proxy-environment.ts";
+import { httpProbe, httpProbeBy } from "../../runtimes/node/checks/http-probe.ts";
+import { proxyFor } from "../../runtimes/node/checks/proxy-environment.ts";
 import type { HttpProbeRequest } from "../../src/platform.ts";
 import { certificate } from "../support/certificate.ts";
 

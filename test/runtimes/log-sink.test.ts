@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { setTimeout } from "node:timers/promises";
-import { LogSink } from "../../runtimes/node/log-sink.ts";
+import { LogSink } from "../../runtimes/node/log-output.ts";
 
 test("log_rotate_max_files: as many old files are kept as it says, and no fewer while there are not so many", async () => {
   const dir = await mkdtemp(join(tmpdir(), "log-"));

@@ -4,7 +4,7 @@ import { createServer as createHttpServer } from "node:http";
 import { connect, createServer, type Socket } from "node:net";
 import { PassThrough } from "node:stream";
 import { test } from "node:test";
-import { BodyRoom } from "../../runtimes/body-room.ts";
+import { BodyRoom } from "../../runtimes/body-budget.ts";
 import { readBody } from "../../runtimes/node/peers.ts";
 import { OperationalError } from "../../src/types/error.ts";
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { Writable } from "node:stream";
 import { test } from "node:test";
-import { pump } from "../../runtimes/node/pump.ts";
+import { pump } from "../../runtimes/node/stream-body.ts";
 
 test("pump: a body is cancelled whose client went away while a piece of it came", async () => {
   let isCancelled = false;

@@ -4,7 +4,7 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "no
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
-import { runProgram } from "../../runtimes/node/run-program.ts";
+import { runProgram } from "../../runtimes/node/checks/run-program.ts";
 import type { ExecOptions, ExecResult } from "../../src/platform.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import { text, utf8 } from "../../src/util/bytes.ts";

@@ -2,8 +2,8 @@
 // alarm send.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { CheckerObject } from "../../../runtimes/cloudflare/checker-object.ts";
-import { DatacenterObject } from "../../../runtimes/cloudflare/object.ts";
+import { CheckerObject } from "../../../runtimes/cloudflare/checker/checker-object.ts";
+import { DatacenterObject } from "../../../runtimes/cloudflare/datacenter/datacenter-object.ts";
 import type { ObjectNamespace, ObjectState } from "../../../runtimes/cloudflare/object-state.ts";
 import type { Environment } from "../../../runtimes/cloudflare/settings.ts";
 import type { CheckerReport } from "../../../src/check/checker-orders.ts";

@@ -1,10 +1,10 @@
 // Objects that can be told to end: what a test does to a datacenter from outside, and what in production the platform does.
-import { CheckerObject as Checker } from "../../../runtimes/cloudflare/checker-object.ts";
-import { DatacenterObject as Product } from "../../../runtimes/cloudflare/object.ts";
+import { CheckerObject as Checker } from "../../../runtimes/cloudflare/checker/checker-object.ts";
+import { DatacenterObject as Product } from "../../../runtimes/cloudflare/datacenter/datacenter-object.ts";
 import type { ObjectState, SqlStorage } from "../../../runtimes/cloudflare/object-state.ts";
-import { PURPOSES } from "../../../runtimes/cloudflare/purposes.ts";
+import { PURPOSES } from "../../../runtimes/cloudflare/datacenter/socket-kinds.ts";
 import type { Environment } from "../../../runtimes/cloudflare/settings.ts";
-import { attach, attachmentOf, type SocketPurpose } from "../../../runtimes/cloudflare/sockets.ts";
+import { attach, attachmentOf, type SocketPurpose } from "../../../runtimes/cloudflare/datacenter/sockets.ts";
 
 /** How often the classes below were made, and what the last one is to do, by datacenter: outlasts an instance, not the process. */
 const instances = new Map<string, number>();

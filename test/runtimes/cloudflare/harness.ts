@@ -1,7 +1,7 @@
 // The Worker with objects that tests can end (harness-objects.ts), loaded as the product's are.
-import { checkerName } from "../../../runtimes/cloudflare/checkers.ts";
+import { checkerName } from "../../../runtimes/cloudflare/checker/checkers.ts";
 import worker from "../../../runtimes/cloudflare/index.ts";
-import { loadedObject, type ObjectClass } from "../../../runtimes/cloudflare/loaded-object.ts";
+import { loadedObject, type ObjectClass } from "../../../runtimes/cloudflare/worker/lazy-object.ts";
 import type { Environment } from "../../../runtimes/cloudflare/settings.ts";
 
 export { ReplicaObject, WitnessObject } from "../../../runtimes/cloudflare/index.ts";

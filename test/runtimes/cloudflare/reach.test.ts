@@ -2,8 +2,8 @@
 // refusal is asked for by itself.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { configOf } from "../../../runtimes/cloudflare/agent-settings.ts";
-import { checkRefusal } from "../../../runtimes/cloudflare/check-refusal.ts";
+import { configOf } from "../../../runtimes/cloudflare/datacenter/agent-settings.ts";
+import { checkRefusal } from "../../../runtimes/cloudflare/datacenter/check-refusal.ts";
 import { connectRefusal, fetchRefusal } from "../../../runtimes/cloudflare/reach.ts";
 import type { Environment } from "../../../runtimes/cloudflare/settings.ts";
 import type { CheckSpec } from "../../../src/check/spec.ts";

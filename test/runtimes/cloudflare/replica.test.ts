@@ -3,18 +3,18 @@ import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import type { ObjectNamespace } from "../../../runtimes/cloudflare/object-state.ts";
 import { nearestRegion } from "../../../runtimes/cloudflare/regions.ts";
-import { type Kept, IDLE_MS, Replica } from "../../../runtimes/cloudflare/replica.ts";
-import type { Link, LinkListener } from "../../../runtimes/cloudflare/replica-link.ts";
+import { type Kept, IDLE_MS, Replica } from "../../../runtimes/cloudflare/replica/replica.ts";
+import type { Link, LinkListener } from "../../../runtimes/cloudflare/replica/replica-link.ts";
 import {
   ALL,
   AS_IT_WAS,
   ASK_DIRECTLY,
   type ReplicaAsk,
   type ReplicaTold,
-} from "../../../runtimes/cloudflare/replica-sockets.ts";
+} from "../../../runtimes/cloudflare/datacenter/replica-sockets.ts";
 import type { Environment } from "../../../runtimes/cloudflare/settings.ts";
-import { answer } from "../../../runtimes/cloudflare/worker.ts";
-import { staleQuestionOf } from "../../../runtimes/cloudflare/stale-question.ts";
+import { answer } from "../../../runtimes/cloudflare/worker/worker.ts";
+import { staleQuestionOf } from "../../../runtimes/cloudflare/worker/stale-reads.ts";
 import { Timers } from "../../../src/host/timers.ts";
 import { text, utf8 } from "../../../src/util/bytes.ts";
 

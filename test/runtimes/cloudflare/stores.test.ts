@@ -1,9 +1,9 @@
 // The log and the blobs of an object pass the suites that every store passes.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { SqlBlobs } from "../../../runtimes/cloudflare/blobs.ts";
-import { SqlLogStore } from "../../../runtimes/cloudflare/log-store.ts";
-import { createTables, PART_BYTES } from "../../../runtimes/cloudflare/schema.ts";
+import { SqlBlobs } from "../../../runtimes/cloudflare/storage/blobs.ts";
+import { SqlLogStore } from "../../../runtimes/cloudflare/storage/log-store.ts";
+import { createTables, PART_BYTES } from "../../../runtimes/cloudflare/storage/schema.ts";
 import { blobsSuite } from "../storage/blobs-suite.ts";
 import { logStoreSuite } from "../storage/log-store-suite.ts";
 import { FakeStorage } from "./fake-storage.ts";

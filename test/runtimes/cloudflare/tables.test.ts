@@ -2,8 +2,8 @@
 // is asked between, and also after it is opened anew.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { createTables, PART_BYTES } from "../../../runtimes/cloudflare/schema.ts";
-import { SqlTables } from "../../../runtimes/cloudflare/tables.ts";
+import { createTables, PART_BYTES } from "../../../runtimes/cloudflare/storage/schema.ts";
+import { SqlTables } from "../../../runtimes/cloudflare/storage/tables.ts";
 import { decode, encode } from "../../../src/codec/value.ts";
 import type { Command } from "../../../src/state/command.ts";
 import { createOrderedMap, type OrderedMapView } from "../../../src/state/ordered-map.ts";

@@ -4,7 +4,7 @@ import fs from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { openBlobs } from "../../../runtimes/node/blobs.ts";
+import { openBlobs } from "../../../runtimes/node/storage/blobs.ts";
 import { OperationalError } from "../../../src/types/error.ts";
 import { blobsSuite } from "./blobs-suite.ts";
 import { diskError, FaultDisk, type OperationKind } from "./fault-disk.ts";

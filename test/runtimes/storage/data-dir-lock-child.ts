@@ -1,6 +1,6 @@
 // Takes a data directory and keeps it, for the tests of another process that wants it.
 import fs from "node:fs";
-import { acquireDataDir } from "../../../runtimes/node/data-dir-lock.ts";
+import { acquireDataDir } from "../../../runtimes/node/storage/data-dir-lock.ts";
 import { OperationalError } from "../../../src/types/error.ts";
 
 try {

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import process from "node:process";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
-import { acquireDataDir, type DataDirLock } from "../../../runtimes/node/data-dir-lock.ts";
+import { acquireDataDir, type DataDirLock } from "../../../runtimes/node/storage/data-dir-lock.ts";
 import { type ErrorCode, OperationalError } from "../../../src/types/error.ts";
 
 /** A machine that is busy takes its time, and some runtimes give up early. */

@@ -1,6 +1,6 @@
 // A disk in memory that can lose power, fail, fill up and tear writes. It keeps apart what was written and what a sync
 // made durable: after `powerCut` there is what was durable and any part of the rest that one asks for.
-import type { FileSystem, OpenFile } from "../../../runtimes/node/file-system.ts";
+import type { FileSystem, OpenFile } from "../../../runtimes/node/storage/file-system.ts";
 
 /** One thing that was done and is not durable yet. Name changes are durable by their directory's sync. */
 export type Pending =

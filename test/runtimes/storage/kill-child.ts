@@ -1,7 +1,7 @@
 // The process that `kill-rounds.ts` kills: makes random calls on a log, from a given one on, and prints the number of each
 // when it is durable.
 import fs from "node:fs";
-import { openLogStore } from "../../../runtimes/node/log-store.ts";
+import { openLogStore } from "../../../runtimes/node/storage/log-store.ts";
 import { callStore, RandomCalls, seeded } from "./log-model.ts";
 import { KILL_CALLS, KILL_OPTIONS } from "./kill-rounds.ts";
 

@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
-import { openLogStore } from "../../../runtimes/node/log-store.ts";
+import { openLogStore } from "../../../runtimes/node/storage/log-store.ts";
 import { type CallOptions, printLog, RandomCalls, seeded } from "./log-model.ts";
 
 /** Entries that take several pages to write, and segments that change often. */

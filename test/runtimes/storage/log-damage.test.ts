@@ -2,8 +2,8 @@
 // with `LogDamaged`, and in no case does a log come back that is not the one that was written.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { LogDamaged } from "../../../runtimes/node/log-damaged.ts";
-import { encodeHeader, encodeRecord, recordKey } from "../../../runtimes/node/log-record.ts";
+import { LogDamaged } from "../../../runtimes/node/storage/log-damaged.ts";
+import { encodeHeader, encodeRecord, recordKey } from "../../../runtimes/node/storage/log-record.ts";
 import { OperationalError } from "../../../src/types/error.ts";
 import { crc32c } from "../../../src/util/crc32c.ts";
 import { FaultDisk } from "./fault-disk.ts";

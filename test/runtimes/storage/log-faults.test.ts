@@ -1,8 +1,8 @@
 // A disk that fails or is full while the log is written to.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { FileSystem } from "../../../runtimes/node/file-system.ts";
-import { type LogStoreOptions, openLogStore } from "../../../runtimes/node/log-store.ts";
+import type { FileSystem } from "../../../runtimes/node/storage/file-system.ts";
+import { type LogStoreOptions, openLogStore } from "../../../runtimes/node/storage/log-store.ts";
 import type { LogStore } from "../../../src/platform.ts";
 import { type ErrorCode, OperationalError } from "../../../src/types/error.ts";
 import { diskError, FaultDisk, type OperationKind } from "./fault-disk.ts";

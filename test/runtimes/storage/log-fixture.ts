@@ -1,6 +1,6 @@
 // A log on a `FaultDisk`, small enough to try everything that can happen to it.
 import assert from "node:assert/strict";
-import { type LogStoreOptions, openLogStore } from "../../../runtimes/node/log-store.ts";
+import { type LogStoreOptions, openLogStore } from "../../../runtimes/node/storage/log-store.ts";
 import type { LoadedLog, LogStore } from "../../../src/platform.ts";
 import type { FaultDisk } from "./fault-disk.ts";
 import { type Call, callStore, entry, printLog } from "./log-model.ts";

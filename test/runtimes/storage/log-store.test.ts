@@ -3,7 +3,7 @@
 import fs from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { type LogStoreOptions, openLogStore } from "../../../runtimes/node/log-store.ts";
+import { type LogStoreOptions, openLogStore } from "../../../runtimes/node/storage/log-store.ts";
 import { type LogPlace, logStoreSuite } from "./log-store-suite.ts";
 
 function place(options: LogStoreOptions): () => Promise<LogPlace> {

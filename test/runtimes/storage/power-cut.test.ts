@@ -2,7 +2,7 @@
 // and with its last write torn: what comes back is what was acknowledged, and of the calls under way a whole number.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { LogStoreOptions } from "../../../runtimes/node/log-store.ts";
+import type { LogStoreOptions } from "../../../runtimes/node/storage/log-store.ts";
 import { diskError, FaultDisk, type Pending } from "./fault-disk.ts";
 import { DIR, filler, loadAndGoOn, openOn } from "./log-fixture.ts";
 import { append, callStore, entry, printLog, RandomCalls, seeded } from "./log-model.ts";

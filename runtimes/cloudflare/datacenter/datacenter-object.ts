@@ -1,0 +1,234 @@
+// A datacenter as one Durable Object, named by it: an ordinary agent as the only voter of its group, its log and its state in
+// the object's SQLite. The platform keeps one instance of it at a time and lets no answer out before what was written
+// for it is durable; between requests the object sleeps, and its alarm wakes it for what is due.
+import { WebRequest } from "../../../src/http/web-request.ts";
+import { type Reply, toResponse } from "../../../src/http/reply.ts";
+import { type RunningAgent, startAgent } from "../../../src/http/running-agent.ts";
+import { OperationalError } from "../../../src/types/error.ts";
+import { uuid } from "../../../src/util/bytes.ts";
+import { configOf, sizeNote } from "./agent-settings.ts";
+import { readReports } from "../checker/checkers.ts";
+import { answerDns } from "../dns.ts";
+import { startedByAlarm, startRefusal } from "../failed-start.ts";
+import { anchorOf } from "./leaf-sockets.ts";
+import { CHECKER_HEADER, DATACENTER_HEADER, DNS_PATH } from "../object-protocol.ts";
+import type { ObjectSocket, ObjectState, SqlStorage } from "../object-state.ts";
+import { isCallPath, serveCall } from "./peers.ts";
+import { ObjectPlatform } from "../platform.ts";
+import { PURPOSES } from "./socket-kinds.ts";
+import { createTables, readMeta, writeMeta } from "../storage/schema.ts";
+import { checkerRegionsOf, type Environment } from "../settings.ts";
+import { addressOf } from "./socket-request.ts";
+import { ObjectSockets, type SocketPurpose } from "./sockets.ts";
+import { withTextHeaders } from "../text-headers.ts";
+
+/** How long after the last request the timer is dropped: what was asked for may have work to do after its answer. */
+const IDLE_MS = 1000;
+/** How long an alarm's work may take: the platform ends it after 15 minutes. */
+const ALARM_MS_MAX = 5 * 60_000;
+
+type Chunk = Uint8Array<ArrayBuffer>;
+
+/** A request whose answer is not compressed: the edge does that, once, for who takes it. */
+class ObjectRequest extends WebRequest {
+  override header(name: string): string | null {
+    return name === "accept-encoding" ? null : super.header(name);
+  }
+}
+
+/** The class to bind as `DATACENTER`. */
+export class DatacenterObject {
+  readonly #state: ObjectState;
+  readonly #environment: Environment;
+  readonly #sockets: ObjectSockets;
+  #platform: ObjectPlatform | null = null;
+  #starting: Promise<RunningAgent> | null = null;
+  #inFlight = 0;
+  #idleTimer: ReturnType<typeof setTimeout> | undefined;
+  /** Called when nothing is under way any more. */
+  #quiet: (() => void) | null = null;
+
+  /** Costs nothing: it runs at each waking, before anything is asked. */
+  constructor(state: ObjectState, environment: Environment, purposes: readonly SocketPurpose[] = PURPOSES) {
+    this.#state = state;
+    this.#environment = environment;
+    this.#sockets = new ObjectSockets(state, purposes);
+  }
+
+  /** Answers a request of the Worker. */
+  async fetch(request: Request): Promise<Response> {
+    this.#enter();
+    let isStreamed = false;
+    try {
+      const running = await this.#started(request.headers.get(DATACENTER_HEADER)).catch(startRefusal);
+      if (running instanceof Response) return running;
+      const answer = await this.#answer(running, request);
+      if (answer instanceof Response) return answer;
+      if (!(answer.body instanceof ReadableStream)) return toResponse(answer);
+      isStreamed = true;
+      return toResponse({ ...answer, body: answer.body.pipeThrough(this.#untilRead(request.signal)) });
+    } finally {
+      if (!isStreamed) this.#exit();
+    }
+  }
+
+  /** Does what is due. The platform may call it late, early, or twice for one alarm. */
+  async alarm(): Promise<void> {
+    this.#enter();
+    try {
+      const running = await startedByAlarm(this.#state, () => this.#started(null));
+      if (running === null) return;
+      const { agent } = running;
+      try {
+        this.#platform?.alarmRang();
+        agent.wake();
+        await this.#untilQuiet();
+      } finally {
+        agent.timers.setAlarm();
+      }
+    } finally {
+      this.#exit();
+    }
+  }
+
+  /** A message of a socket that this instance, or one before it, has accepted. */
+  async webSocketMessage(socket: ObjectSocket, data: string | ArrayBuffer): Promise<void> {
+    await this.#heard((running) => this.#sockets.message(socket, data, running));
+  }
+
+  /** The other end of a socket has closed it. */
+  async webSocketClose(socket: ObjectSocket, code: number, reason: string): Promise<void> {
+    await this.#heard((running) => this.#sockets.closed(socket, code, reason, running));
+  }
+
+  /** A socket was lost. */
+  async webSocketError(socket: ObjectSocket, error: unknown): Promise<void> {
+    await this.#heard((running) => this.#sockets.closed(socket, 1006, String(error), running));
+  }
+
+  async #heard(tell: (running: RunningAgent) => Promise<void>): Promise<void> {
+    this.#enter();
+    try {
+      await tell(await this.#started(null));
+    } finally {
+      this.#exit();
+    }
+  }
+
+  async #answer(running: RunningAgent, request: Request): Promise<Response | Reply> {
+    const { pathname } = new URL(request.url);
+    const from = addressOf(request);
+    const opened = await this.#sockets.open(request, pathname, running);
+    if (opened !== null) return opened;
+    if (request.headers.has(CHECKER_HEADER)) return this.#take(running, request);
+    if (isCallPath(pathname)) return serveCall(running.gateway, request, pathname, from);
+    if (pathname === DNS_PATH) return answerDns(running.dns, request, from);
+    return running.handle(new ObjectRequest(request, () => from));
+  }
+
+  /** A checker says what is new. */
+  async #take({ agent }: RunningAgent, request: Request): Promise<Response> {
+    const { region, reports } = await readReports(request);
+    return Response.json(agent.local.checks.report(region, reports));
+  }
+
+  /** The agent, started when it is not there: once, however many ask. */
+  #started(datacenter: string | null): Promise<RunningAgent> {
+    this.#starting ??= this.#start(datacenter).catch((error: unknown) => {
+      // The next one who asks tries anew.
+      this.#starting = null;
+      throw error;
+    });
+    return this.#starting;
+  }
+
+  async #start(asked: string | null): Promise<RunningAgent> {
+    const { storage } = this.#state;
+    createTables(storage.sql);
+    let running: RunningAgent | null = null;
+    const datacenter = kept(storage.sql, "datacenter", () => asked);
+    const { DATACENTER, CHECKER } = this.#environment;
+    const regions = checkerRegionsOf(this.#environment);
+    const platform = new ObjectPlatform({
+      storage,
+      objects: DATACENTER,
+      checkers: CHECKER === undefined ? null : { objects: CHECKER, datacenter, regions },
+      anchor: anchorOf(this.#sockets),
+      wake: () => running?.wake(),
+      busyChanged: () => this.#look(),
+    });
+    await platform.readAlarm();
+    const settings = configOf(this.#environment, datacenter);
+    platform.logLevel = settings.logLevel;
+    const note = sizeNote(this.#environment);
+    if (note !== "") console.log(`[WARN] ${note}: a deployment may fail`);
+    const nodeId = settings.nodeId || kept(storage.sql, "node-id", () => uuid(platform.random(16)));
+    const config = { ...settings, nodeId };
+    const stopped = (): void => this.#state.abort("the agent has stopped: the log says why");
+    running = withTextHeaders(await startAgent({ config, platform, stopped }, null));
+    this.#platform = platform;
+    // A timer that went off while the agent was being made is not lost.
+    running.wake();
+    await this.#sockets.woken(running).catch((error: unknown) => {
+      // There must not be a second agent in this instance.
+      this.#state.abort(String(error));
+      throw error;
+    });
+    return running;
+  }
+
+  /** Something is asked of it: its timer runs. */
+  #enter(): void {
+    this.#inFlight += 1;
+    clearTimeout(this.#idleTimer);
+    this.#platform?.resume();
+  }
+
+  #exit(): void {
+    this.#inFlight -= 1;
+    this.#look();
+  }
+
+  /** Nothing is asked and nobody is called: soon the object may sleep. */
+  #look(): void {
+    clearTimeout(this.#idleTimer);
+    const platform = this.#platform;
+    if (platform?.busy !== true) this.#quiet?.();
+    if (this.#inFlight > 0 || platform === null || platform.busy) return;
+    this.#idleTimer = setTimeout(() => platform.pause(), IDLE_MS);
+  }
+
+  /** Waits until no call that this alarm made is under way. */
+  #untilQuiet(): Promise<void> {
+    if (this.#platform?.busy !== true) return Promise.resolve();
+    return new Promise((resolve) => {
+      const timer = setTimeout(resolve, ALARM_MS_MAX);
+      this.#quiet = () => {
+        clearTimeout(timer);
+        this.#quiet = null;
+        resolve();
+      };
+    });
+  }
+
+  /** A body that is being read is a request under way. */
+  #untilRead(signal: AbortSignal): TransformStream<Chunk, Chunk> {
+    let isOpen = true;
+    const end = (): void => {
+      if (isOpen) this.#exit();
+      isOpen = false;
+    };
+    signal.addEventListener("abort", end, { once: true });
+    return new TransformStream<Chunk, Chunk>({ flush: end });
+  }
+}
+
+/** What was said when the object was first asked, and counts from then on. */
+function kept(sql: SqlStorage, name: string, make: () => string | null): string {
+  const before = readMeta(sql, name);
+  if (typeof before === "string") return before;
+  const made = make();
+  if (made === null) throw new OperationalError("invalid-request", `the object has no ${name} yet`);
+  writeMeta(sql, name, made);
+  return made;
+}

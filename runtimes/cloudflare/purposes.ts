@@ -1,9 +1,0 @@
-// What WebSockets to a datacenter's object are for, each in a file of its own.
-import { leaves } from "./leaves.ts";
-import { pollSockets } from "./poll-sockets.ts";
-import { replicaSockets } from "./replica-sockets.ts";
-import type { SocketPurpose } from "./sockets.ts";
-import { watchSockets } from "./watch-sockets.ts";
-
-/** All of them. */
-export const PURPOSES: readonly SocketPurpose[] = [watchSockets, pollSockets, replicaSockets, leaves];

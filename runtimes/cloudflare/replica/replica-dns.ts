@@ -1,0 +1,101 @@
+// DNS at a replica: names of services and nodes are made from the answers that it keeps, by the agent's own DNS service and settings.
+// What it cannot answer so (prepared queries, names of addresses, other datacenters) it sends on to the datacenter's object.
+import { dnsConfig, dnsQueryOptions } from "../../../src/agent/dns/dns-settings.ts";
+import { RCODE } from "../../../src/dns/record.ts";
+import { DnsService } from "../../../src/dns/service.ts";
+import type { DnsInstance, DnsSource } from "../../../src/dns/source.ts";
+import type { Node } from "../../../src/types/records.ts";
+import { OperationalError } from "../../../src/types/error.ts";
+import { text } from "../../../src/util/bytes.ts";
+import { Random, seedOf } from "../../../src/util/random.ts";
+import { configOf } from "../datacenter/agent-settings.ts";
+import type { Kept } from "./replica.ts";
+import type { Environment } from "../settings.ts";
+
+const RCODE_MASK = 15;
+const RCODE_AT = 3;
+
+/** What it is made with. */
+export interface ReplicaDnsOptions {
+  readonly environment: Environment;
+  readonly datacenter: string;
+  /** A stale read by its path and query; null when only the datacenter can answer it. */
+  read(path: string, maxStaleMs: number): Promise<Kept | null>;
+  /** That read would give the same again. */
+  has(kept: Kept): boolean;
+  /** Has the datacenter's object answer. */
+  sendOn(packet: Uint8Array<ArrayBuffer>): Promise<Uint8Array>;
+}
+
+/** What was read, and whether it would be read again. */
+interface Found<T> {
+  readonly value: T | null;
+  isFresh(): boolean;
+}
+
+/** Answers DNS messages. */
+export class ReplicaDns {
+  readonly #options: ReplicaDnsOptions;
+  readonly #service: DnsService;
+  /** `dns_config.allow_stale` */
+  readonly #isStale: boolean;
+
+  constructor(options: ReplicaDnsOptions) {
+    this.#options = options;
+    const config = configOf(options.environment, options.datacenter);
+    const { consistency, maxStaleMs = Number.POSITIVE_INFINITY } = dnsQueryOptions(config);
+    this.#isStale = consistency === "stale";
+    this.#service = new DnsService({
+      config: dnsConfig(config),
+      domain: config.domain,
+      altDomain: config.altDomain,
+      datacenter: options.datacenter,
+      source: this.#source(maxStaleMs),
+      random: new Random(seedOf(crypto.getRandomValues(new Uint8Array(4)))),
+      wall: () => Date.now(),
+    });
+  }
+
+  /** Null when there is nothing to answer. */
+  async handle(packet: Uint8Array, transport: "udp" | "tcp", from: string): Promise<Uint8Array | null> {
+    const answer = this.#isStale ? await this.#service.handle(packet, transport, from) : undefined;
+    if (answer === null) return null;
+    if (answer !== undefined && ((answer[RCODE_AT] as number) & RCODE_MASK) !== RCODE.SERVFAIL) return answer;
+    return this.#options.sendOn(packet as Uint8Array<ArrayBuffer>);
+  }
+
+  #source(maxStaleMs: number): DnsSource {
+    const options = this.#options;
+    const read = async <T>(path: string, datacenter: string, peer: string): Promise<Found<T>> => {
+      if (peer !== "" || (datacenter !== "" && datacenter !== options.datacenter)) return notHere();
+      const kept = (await options.read(path, maxStaleMs)) ?? notHere();
+      const value = kept.Status === 200 ? (JSON.parse(text(kept.body)) as T) : null;
+      return { value, isFresh: () => options.has(kept) };
+    };
+    return {
+      async serviceInstances({ kind, service, tag, datacenter, peer }) {
+        if (kind === "ingress") return notHere();
+        const narrowed = tag === "" ? "" : `&tag=${encodeURIComponent(tag)}`;
+        const path = `/v1/health/${kind}/${encodeURIComponent(service)}?stale${narrowed}`;
+        const { value, isFresh } = await read<DnsInstance[]>(path, datacenter, peer);
+        return { instances: value ?? [], isFresh };
+      },
+      async node(name, { datacenter, peer }) {
+        const path = `/v1/catalog/node/${encodeURIComponent(name)}?stale`;
+        const { value, isFresh } = await read<{ Node: Node }>(path, datacenter, peer);
+        const found = value?.Node;
+        // A node's ID finds it in the API, not here.
+        return { node: found?.Node.toLowerCase() === name.toLowerCase() ? found : null, isFresh };
+      },
+      nodeByAddress: notHere,
+      serviceByAddress: notHere,
+      virtualAddress: notHere,
+      preparedQuery: notHere,
+    };
+  }
+}
+
+/** Becomes a SERVFAIL, by which `handle` knows what to send on. */
+function notHere(): never {
+  throw new OperationalError("unreachable", "only the datacenter itself can answer this");
+}

@@ -1,0 +1,207 @@
+// What the Worker holds, so that the datacenter's object may sleep meanwhile: streams of events and blocking queries. Each has one
+// WebSocket to the object, which outlasts the object's memory (sockets.ts); a ping of it is answered by the platform.
+import type { FeedEvent } from "../../../src/http/change-feed.ts";
+import { EVENT_STREAM, eventText } from "../../../src/http/event-stream.ts";
+import { utf8 } from "../../../src/util/bytes.ts";
+import {
+  NEXT,
+  PING,
+  POLL_PATH,
+  POLL_TARGET_CHARS_MAX,
+  type PollHead,
+  PONG,
+  TARGET_HEADER,
+  WATCH_PATH,
+} from "../object-protocol.ts";
+import type { ObjectStub, WorkerSocket } from "../object-state.ts";
+import { WAIT_MAX_MS } from "../settings.ts";
+import { durationMs } from "./stale-reads.ts";
+
+/** A stream without a byte for longer is cut on its way, and its reader gives it up. */
+const ALIVE_MS = 25_000;
+/** How long a ping may take. */
+const PONG_MS = 5_000;
+/** What Consul's blocking queries are, by their paths. */
+const BLOCKING = /^\/v1\/(?:kv|catalog|health|session|coordinate|query|config|event)\//;
+
+/** Reaches the object; anew after it was lost. */
+type Reach = () => ObjectStub;
+
+/** Answers a GET that waits; null for any other request: that is the object's alone. `inner` is what the object is to be asked. */
+export function held(request: Request, inner: Request, object: Reach): Promise<Response> | null {
+  if (request.method !== "GET" || request.headers.has("upgrade")) return null;
+  const { pathname, search, searchParams } = new URL(inner.url);
+  if (pathname.startsWith(WATCH_PATH)) return eventsOf(request, inner, object);
+  const index = searchParams.get("index") ?? "";
+  if (!BLOCKING.test(pathname) || !/[1-9]/.test(index) || search.length > POLL_TARGET_CHARS_MAX) return null;
+  return answerOf(inner, object);
+}
+
+/** What comes over a socket, message by message. */
+class Messages {
+  readonly #socket: WorkerSocket;
+  readonly #come: (string | ArrayBuffer)[] = [];
+  #tell: () => void = () => {};
+  #isClosed = false;
+
+  constructor(socket: WorkerSocket) {
+    this.#socket = socket;
+    socket.binaryType = "arraybuffer";
+    socket.addEventListener("message", (event) => {
+      this.#come.push((event as MessageEvent<string | ArrayBuffer>).data);
+      this.#tell();
+    });
+    for (const type of ["close", "error"])
+      socket.addEventListener(type, () => {
+        this.#isClosed = true;
+        this.#tell();
+      });
+    socket.accept();
+  }
+
+  /** The next one; null when the socket is closed, undefined when none came in time. */
+  async next(timeoutMs: number): Promise<string | ArrayBuffer | null | undefined> {
+    if (this.#come.length === 0 && !this.#isClosed) {
+      await new Promise<void>((resolve) => {
+        const timer = setTimeout(resolve, timeoutMs);
+        this.#tell = () => {
+          clearTimeout(timer);
+          resolve();
+        };
+      });
+    }
+    return this.#come.length > 0 ? this.#come.shift() : this.#isClosed ? null : undefined;
+  }
+
+  send(text: string): void {
+    this.#socket.send(text);
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#tell();
+    try {
+      this.#socket.close(1000, "done");
+    } catch {
+      // It was closed already.
+    }
+  }
+}
+
+/** Opens a socket to the object; the object's answer when it opens none. */
+async function opened(inner: Request, object: Reach): Promise<Messages | Response> {
+  const asked = new Request(inner);
+  asked.headers.set("Upgrade", "websocket");
+  const response = (await object().fetch(asked)) as Response & { webSocket?: WorkerSocket | null };
+  return response.webSocket ? new Messages(response.webSocket) : response;
+}
+
+async function eventsOf(request: Request, inner: Request, object: Reach): Promise<Response> {
+  const messages = await opened(inner, object);
+  if (messages instanceof Response) return messages;
+  request.signal.addEventListener("abort", () => messages.close());
+  let isAsked = true;
+  let isPinged = false;
+  const body = new ReadableStream<Uint8Array<ArrayBuffer>>(
+    {
+      async pull(controller) {
+        try {
+          if (!isAsked) messages.send(NEXT);
+          isAsked = true;
+          for (;;) {
+            const message = await messages.next(isPinged ? PONG_MS : ALIVE_MS);
+            if (message === PONG) {
+              isPinged = false;
+              return controller.enqueue(utf8(": alive\n\n") as Uint8Array<ArrayBuffer>);
+            }
+            if (typeof message === "string") {
+              isAsked = false;
+              return controller.enqueue(utf8(eventOf(message)) as Uint8Array<ArrayBuffer>);
+            }
+            // The object is gone, or says nothing: who watches asks again, from the last id.
+            if (message !== undefined || isPinged) break;
+            messages.send(PING);
+            isPinged = true;
+          }
+        } catch {
+          // The socket was lost meanwhile.
+        }
+        messages.close();
+        controller.close();
+      },
+      cancel: () => messages.close(),
+    },
+    { highWaterMark: 0 },
+  );
+  return new Response(body, {
+    headers: { "Content-Type": EVENT_STREAM, "Cache-Control": "no-cache, no-transform" },
+  });
+}
+
+/** A frame as an event: its name and its id are the first of its fields. */
+function eventOf(message: string): string {
+  const [, event = "", id = ""] = /^\{"Event":"(\w*)","ID":"([^"]*)"/.exec(message) ?? [];
+  return eventText({ event: event as FeedEvent, id, text: message });
+}
+
+async function answerOf(inner: Request, object: Reach): Promise<Response> {
+  const { pathname, search, searchParams, origin } = new URL(inner.url);
+  const asked = new Request(origin + POLL_PATH, { headers: inner.headers });
+  asked.headers.set(TARGET_HEADER, pathname + search);
+  const messages = await opened(asked, object).catch(() => null);
+  // What is refused as a poll is answered as a request; so is what the object was lost with.
+  if (messages === null || messages instanceof Response) return object().fetch(inner);
+  try {
+    const waitMs = waitOf(searchParams.get("wait")) * (1 + Math.random() / 16);
+    const until = Date.now() + waitMs;
+    let known: Response | null = null;
+    for (;;) {
+      const head = await messages.next(Math.max(0, until - Date.now()));
+      if (head === undefined && known !== null && (await isAlive(messages))) return known;
+      // Its time is over and the object has not said anything, or the object was lost: it is asked what there is.
+      if (typeof head !== "string") return await object().fetch(withoutWait(inner));
+      if (head === PONG) continue;
+      const answer = await answerFrom(JSON.parse(head) as PollHead, messages);
+      if (answer === null) return await object().fetch(withoutWait(inner));
+      if (!answer.isHeld) return answer.response;
+      known = answer.response;
+    }
+  } finally {
+    messages.close();
+  }
+}
+
+async function answerFrom(
+  { IsHeld, Status, Headers, Frames }: PollHead,
+  messages: Messages,
+): Promise<{ isHeld: boolean; response: Response } | null> {
+  const frames: ArrayBuffer[] = [];
+  while (frames.length < Frames) {
+    const frame = await messages.next(PONG_MS);
+    if (!(frame instanceof ArrayBuffer)) return null;
+    frames.push(frame);
+  }
+  const headers: [string, string][] = [];
+  for (let at = 0; at < Headers.length; at += 2) headers.push([Headers[at] as string, Headers[at + 1] as string]);
+  const body = frames.length === 0 ? null : new Blob(frames).stream();
+  return { isHeld: IsHeld, response: new Response(body, { status: Status, headers }) };
+}
+
+/** Whether the object is at the other end still. What else comes meanwhile would be newer than what is known. */
+async function isAlive(messages: Messages): Promise<boolean> {
+  messages.send(PING);
+  return (await messages.next(PONG_MS)) === PONG;
+}
+
+/** The same question, answered at once. */
+function withoutWait(inner: Request): Request {
+  const url = new URL(inner.url);
+  url.searchParams.delete("index");
+  return new Request(url.href, inner);
+}
+
+/** What is wrong with it the object says. */
+function waitOf(wait: string | null): number {
+  const ms = durationMs(wait) ?? 0;
+  return ms > 0 ? Math.min(ms, WAIT_MAX_MS) : WAIT_MAX_MS;
+}

@@ -1,0 +1,52 @@
+// Which proxy a request goes through, by HTTP_PROXY, HTTPS_PROXY and NO_PROXY as Go's clients read them, and so Consul's checks:
+// https://pkg.go.dev/golang.org/x/net/http/httpproxy#Config. What is on this machine is never asked through a proxy.
+import { networkContains, parseCidr, parseIp } from "../../../src/util/ip-address.ts";
+
+/** Variables by name, such as `process.env`. */
+export type Environment = Readonly<Record<string, string | undefined>>;
+
+const LOOPBACK = ["127.0.0.0/8", "::1/128"].map((text) => parseCidr(text)!);
+
+/** The proxy for a URL; null when it is asked directly. @throws Error for a proxy that cannot be used. */
+export function proxyFor(url: URL, environment: Environment): URL | null {
+  const of = (name: string): string => environment[name] || environment[name.toLowerCase()] || "";
+  const name = url.protocol === "https:" ? "HTTPS_PROXY" : "HTTP_PROXY";
+  const value = of(name);
+  if (value === "" || isDirect(url, of("NO_PROXY"))) return null;
+  let proxy: URL;
+  try {
+    proxy = new URL(/^[a-z\d]+:\/\//i.test(value) ? value : `http://${value}`);
+  } catch {
+    throw new Error(`${name} is no address of a proxy, such as http://10.0.0.1:3128`);
+  }
+  if (proxy.protocol === "http:" || proxy.protocol === "https:") return proxy;
+  throw new Error(
+    `${name} names a proxy of the kind "${proxy.protocol.slice(0, -1)}": only http and https are supported`,
+  );
+}
+
+/** True for this machine, and for what NO_PROXY lists: addresses, networks, names with all below them, `*`; each with a port or without. */
+function isDirect(url: URL, list: string): boolean {
+  const host = url.hostname.replace(/^\[(.*)\]$/, "$1").replace(/\.$/, "");
+  const port = url.port || (url.protocol === "https:" ? "443" : "80");
+  const ip = parseIp(host);
+  if (host === "localhost" || (ip !== null && LOOPBACK.some((network) => networkContains(network, ip)))) return true;
+  return list
+    .toLowerCase()
+    .split(",")
+    .map((entry) => entry.trim())
+    .some((entry) => {
+      if (entry === "*") return true;
+      const network = parseCidr(entry);
+      if (network !== null) return ip !== null && networkContains(network, ip);
+      const [, bracketed, plain, only] = /^(?:\[([^\]]*)\]|([^:]*))(?::(\d+))?$/.exec(entry) ?? [];
+      const place = bracketed ?? plain ?? entry;
+      if (place === "" || (only !== undefined && only !== port)) return false;
+      const address = parseIp(place);
+      if (address !== null)
+        return ip !== null && networkContains({ network: address, prefixBits: 8 * address.bytes.length }, ip);
+      // ".a.b" and "*.a.b" are what is below a.b; "a.b" is itself as well.
+      const below = place.replace(/^\*?\.?/, ".");
+      return host.endsWith(below) || (place === below.slice(1) && host === place);
+    });
+}
