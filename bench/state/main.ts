@@ -6,7 +6,7 @@ import process from "node:process";
 import { createOrderedMap } from "../../src/state/ordered-map.ts";
 import { StateStore } from "../../src/state/store.ts";
 import { Watches } from "../../src/state/watch.ts";
-import { allocate } from "../../src/util/slab.ts";
+import { allocate } from "../../src/util/byte-pool.ts";
 import type { Unindexed } from "../../src/state/command.ts";
 import type { HealthCheck, Node, NodeService, Session } from "../../src/types/records.ts";
 

@@ -2,7 +2,7 @@
 // tests give a scripted one. `src/cli` reaches the outside through nothing else.
 
 import type { ClientStorage } from "../client/storage.ts";
-import type { InterfaceAddress } from "../config/network-interface.ts";
+import type { InterfaceAddress } from "../config/address-template/network-interface.ts";
 
 /** The part of `fetch` that is used: an absolute address and the usual options. */
 export type Fetch = (url: string, init?: RequestInit) => Promise<Response>;

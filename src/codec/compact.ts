@@ -2,7 +2,7 @@
 // second time a text comes it is the number of its place among those before. There is one spelling only, so equal values
 // have equal bytes, and the reader takes no other. It trusts nothing, never throws, and allocates for what is there.
 import { utf8 } from "../util/bytes.ts";
-import { allocate } from "../util/slab.ts";
+import { allocate } from "../util/byte-pool.ts";
 
 const CAPACITY_MIN = 512;
 const SEVEN_BITS = 0x7f;

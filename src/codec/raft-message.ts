@@ -3,7 +3,7 @@
 // from `prevIndex`. A batch is a sequence of messages, each behind its length. Decoding trusts nothing but the shape of
 // the numbers, which the Raft machine checks itself (raft/message-check.ts).
 import type { AppendEntries, Entry, EntryKind, Message } from "../raft/types.ts";
-import { allocate } from "../util/slab.ts";
+import { allocate } from "../util/byte-pool.ts";
 
 const TYPES: readonly Message["type"][] = [
   "request-vote",

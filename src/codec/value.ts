@@ -7,7 +7,7 @@
 
 import { OperationalError } from "../types/error.ts";
 import { assert, unreachable } from "../util/assert.ts";
-import { allocate } from "../util/slab.ts";
+import { allocate } from "../util/byte-pool.ts";
 import { userMap, userMapPrototype } from "../util/user-map.ts";
 
 const DEPTH_MAX = 80; // What the API takes has up to 64; commands, calls and snapshots put some more around it.

@@ -3,9 +3,9 @@
 import { formatIp, type IpAddress, isUnspecified, joinHostPort, parseIp } from "../util/ip-address.ts";
 import { quote } from "../util/quote.ts";
 import type { UserMap } from "../types/records.ts";
-import { AddressTemplateError, expandTemplate } from "./address-template.ts";
+import { AddressTemplateError, expandTemplate } from "./address-template/address-template.ts";
 import type { AgentConfig, ListenAddress } from "./config-types.ts";
-import { type InterfaceAddress, privateIpv4, publicIpv6 } from "./network-interface.ts";
+import { type InterfaceAddress, privateIpv4, publicIpv6 } from "./address-template/network-interface.ts";
 import type { SettingReader } from "./setting-reader.ts";
 
 export type AgentAddresses = Pick<

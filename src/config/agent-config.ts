@@ -22,11 +22,11 @@ import {
   uiConfig,
 } from "./config-sections.ts";
 import type * as types from "./config-types.ts";
-import { definitionsOf } from "./definitions.ts";
+import { definitionsOf } from "./definitions/definitions.ts";
 import { parseLogLevel } from "./log-level.ts";
 import { type ConfigSource, type EnterpriseKeys, mergeSources } from "./merge.ts";
-import type { InterfaceAddress } from "./network-interface.ts";
-import type { RawObject } from "./raw-value.ts";
+import type { InterfaceAddress } from "./address-template/network-interface.ts";
+import type { RawObject } from "./syntax/raw-value.ts";
 import { remoteDatacenters } from "./remote-datacenters.ts";
 import { witnessOf } from "./witness.ts";
 import { SettingReader } from "./setting-reader.ts";
@@ -34,7 +34,7 @@ import { tlsConfig } from "./tls-config.ts";
 import { validateConfig } from "./validate-config.ts";
 
 export type * from "./config-types.ts";
-export type { InterfaceAddress } from "./network-interface.ts";
+export type { InterfaceAddress } from "./address-template/network-interface.ts";
 
 /** What a configuration is made from. */
 export interface ConfigInput {

@@ -2,7 +2,7 @@
 // few that say where configuration comes from.
 import { type FlagSpec, type FlagType, type FlagValues, parseFlags, usageText } from "./flags.ts";
 import type { ConfigFormat } from "./merge.ts";
-import type { RawObject } from "./raw-value.ts";
+import type { RawObject } from "./syntax/raw-value.ts";
 import { configKeys, type KeyType } from "./schema.ts";
 import type { Settings, SettingValue } from "./settings.ts";
 

@@ -2,12 +2,12 @@
 // have a fraction. Each field's key in a file is its name in snake case, under the block that the comment names, unless
 // it says otherwise.
 import type { LogLevel } from "./log-level.ts";
-import type { CheckDefinition, ServiceDefinition } from "./service-definition.ts";
+import type { CheckDefinition, ServiceDefinition } from "./definitions/service-definition.ts";
 import type { IpNetwork } from "../util/ip-address.ts";
 import type { KVRuleInput, UserMap } from "../types/records.ts";
-import type { RawObject } from "./raw-value.ts";
+import type { RawObject } from "./syntax/raw-value.ts";
 import type { Settings } from "./settings.ts";
-import type { WatchDefinition } from "./watch-definition.ts";
+import type { WatchDefinition } from "./definitions/watch-definition.ts";
 
 /** Where to listen: a TCP (and for DNS also UDP) address, or a Unix socket. */
 export type ListenAddress = { type: "tcp"; host: string; port: number } | { type: "unix"; path: string };

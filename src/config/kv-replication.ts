@@ -2,7 +2,7 @@
 // a datacenter takes over from others.
 import type { KVRuleInput } from "../types/records.ts";
 import { quote } from "../util/quote.ts";
-import type { RawObject } from "./raw-value.ts";
+import type { RawObject } from "./syntax/raw-value.ts";
 
 const KEYS: ReadonlySet<string> = new Set(["from", "prefix", "to_prefix", "mode", "conflict"]);
 

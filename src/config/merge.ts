@@ -4,10 +4,10 @@
 import { quote } from "../util/quote.ts";
 import type { AgentFlags } from "./agent-flags.ts";
 import { moveDeprecatedKeys } from "./deprecated-keys.ts";
-import { parseHcl } from "./hcl.ts";
-import { parseJson } from "./json.ts";
+import { parseHcl } from "./syntax/hcl.ts";
+import { parseJson } from "./syntax/json.ts";
 import { Places } from "./places.ts";
-import { ConfigSyntaxError, type RawDocument, type RawObject } from "./raw-value.ts";
+import { ConfigSyntaxError, type RawDocument, type RawObject } from "./syntax/raw-value.ts";
 import { configKeys } from "./schema.ts";
 import { defaultSettings, mergeSettings, type Settings, settingsOf } from "./settings.ts";
 

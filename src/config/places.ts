@@ -1,5 +1,5 @@
 // Where in which file the parts of definitions stand, for messages.
-import type { Positions } from "./raw-value.ts";
+import type { Positions } from "./syntax/raw-value.ts";
 
 /** The places of all files that were read. */
 export class Places {

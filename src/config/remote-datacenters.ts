@@ -2,7 +2,7 @@
 // this one's own gateway (`ports.gateway`, `gateway_token`). Not in Consul.
 import { quote } from "../util/quote.ts";
 import type { AgentConfig, RemoteDatacenter } from "./config-types.ts";
-import type { RawObject } from "./raw-value.ts";
+import type { RawObject } from "./syntax/raw-value.ts";
 import type { SettingReader } from "./setting-reader.ts";
 
 const KEYS: ReadonlySet<string> = new Set(["name", "address", "token", "sleeps"]);

@@ -4,8 +4,8 @@
 import { formatDuration, nsPerMs } from "../util/duration.ts";
 import { formatCidr, joinHostPort } from "../util/ip-address.ts";
 import type { AgentConfig, GossipPool, ListenAddress, TlsListener } from "./config-types.ts";
-import { checkDisplay, hidden, hideSecrets, isSecret, serviceDisplay } from "./definition-display.ts";
-import { plain, type RawObject } from "./raw-value.ts";
+import { checkDisplay, hidden, hideSecrets, isSecret, serviceDisplay } from "./definitions/definition-display.ts";
+import { plain, type RawObject } from "./syntax/raw-value.ts";
 import { SettingReader } from "./setting-reader.ts";
 
 /** Facts of the program that the object shows besides. */

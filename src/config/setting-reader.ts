@@ -6,7 +6,7 @@ import { quote } from "../util/quote.ts";
 import { userMap } from "../util/user-map.ts";
 import type { UserMap } from "../types/records.ts";
 import { Places } from "./places.ts";
-import type { RawObject } from "./raw-value.ts";
+import type { RawObject } from "./syntax/raw-value.ts";
 import type { KeyType } from "./schema.ts";
 import { keySpec, type Settings, type SettingValue } from "./settings.ts";
 

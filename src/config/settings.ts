@@ -12,7 +12,7 @@ import {
   type RawObject,
   type RawValue,
   soleBlock,
-} from "./raw-value.ts";
+} from "./syntax/raw-value.ts";
 import { withoutUnit } from "./file-duration.ts";
 import { configBlocks, configKeys, type KeySpec } from "./schema.ts";
 

@@ -1,7 +1,7 @@
 // What to type instead, for those who start an agent for the first time and leave out what it cannot do without.
 import type { AgentFlags } from "./agent-flags.ts";
 import type { AgentConfig } from "./config-types.ts";
-import { type InterfaceAddress, privateIpv4 } from "./network-interface.ts";
+import { type InterfaceAddress, privateIpv4 } from "./address-template/network-interface.ts";
 
 /** Lines for a start that was refused with these errors; none where they say enough. */
 export function refusalAdvice(

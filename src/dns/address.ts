@@ -1,7 +1,7 @@
 // IP addresses in names: in the labels of `<hex>.addr`, and under in-addr.arpa and ip6.arpa (RFC 1035 §3.5, 3596 §2.5).
 
 import { formatIp, parseIp } from "../util/ip-address.ts";
-import { allocate } from "../util/slab.ts";
+import { allocate } from "../util/byte-pool.ts";
 import { splitName } from "./name.ts";
 
 /** 4 bytes for IPv4 (also when written as ::ffff:1.2.3.4), 16 for IPv6, null when the text is no address. */

@@ -2,7 +2,7 @@
 // listener can send the reply in the same turn. Broken packets get FORMERR or silence, never an exception.
 
 import type { Random } from "../util/random.ts";
-import { allocate } from "../util/slab.ts";
+import { allocate } from "../util/byte-pool.ts";
 import { type Answer, arrange, emptyAnswer, isFresh } from "./answer.ts";
 import { type Encoded, ReplyCache } from "./cache.ts";
 import type { DnsConfig } from "./config.ts";

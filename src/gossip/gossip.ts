@@ -41,7 +41,7 @@ import type {
   Update,
 } from "./types.ts";
 import { onUpdates } from "./updates.ts";
-import { onReapTimeout, onReconnectTimeout } from "./upkeep.ts";
+import { onReapTimeout, onReconnectTimeout } from "./reap-and-reconnect.ts";
 import { sendUserEvent } from "./user-events.ts";
 
 /** One member of a pool; the contract is in types.ts and DESIGN.md. */

@@ -1,7 +1,7 @@
 // /v1/agent/check…: https://developer.hashicorp.com/consul/api-docs/agent/check. The agent's own checks.
 import { agentChecks } from "../agent/local/local-view.ts";
 import { isCheckStatus } from "../check/status.ts";
-import { decodeCheckDefinition } from "../config/service-definition.ts";
+import { decodeCheckDefinition } from "../config/definitions/service-definition.ts";
 import { checkFields } from "../filter/fields.ts";
 import { OperationalError } from "../types/error.ts";
 import type { CheckStatus } from "../types/records.ts";

@@ -7,7 +7,7 @@ import {
   serviceHealthByName,
   worstHealth,
 } from "../agent/local/local-view.ts";
-import { decodeServiceDefinition } from "../config/service-definition.ts";
+import { decodeServiceDefinition } from "../config/definitions/service-definition.ts";
 import { nodeServiceFields } from "../filter/fields.ts";
 import { OperationalError } from "../types/error.ts";
 import { raw } from "../util/decode.ts";

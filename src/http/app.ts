@@ -3,7 +3,7 @@
 import { Hono } from "hono";
 import type { AgentConfig } from "../config/agent-config.ts";
 import { OperationalError } from "../types/error.ts";
-import { Generations } from "../util/generations.ts";
+import { Generations } from "../util/two-generation-cache.ts";
 import type { Sample } from "../util/instrument.ts";
 import type { Agent } from "../agent/agent.ts";
 import { Context } from "./context.ts";

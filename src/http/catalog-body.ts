@@ -1,8 +1,8 @@
 // Nodes, services and checks as clients send them to the catalog and in transactions, and the records that become of them.
 import { isCheckStatus } from "../check/status.ts";
-import { checkFields } from "../config/check-definition.ts";
-import { proxy, type ProxyDefinition, proxyRecord, typedUpstreams } from "../config/proxy-definition.ts";
-import { catalogServiceFault } from "../config/service-definition.ts";
+import { checkFields } from "../config/definitions/check-definition.ts";
+import { proxy, type ProxyDefinition, proxyRecord, typedUpstreams } from "../config/definitions/proxy-definition.ts";
+import { catalogServiceFault } from "../config/definitions/service-definition.ts";
 import type { Unindexed } from "../state/command.ts";
 import { OperationalError } from "../types/error.ts";
 import type { CheckStatus, HealthCheck, Node, NodeService, Uint64, UserMap, Weights } from "../types/records.ts";
@@ -22,7 +22,7 @@ import {
 } from "../util/decode.ts";
 import { toUserMap, userMap } from "../util/user-map.ts";
 import { indexes, noPeer, record, tenancy } from "./body.ts";
-import { checkDefinition } from "./check-definition.ts";
+import { checkDefinition } from "./catalog-check-body.ts";
 
 /** A node as it is sent; `ModifyIndex` is what conditional operations compare with. */
 export interface NodeBody {

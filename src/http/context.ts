@@ -2,7 +2,7 @@
 // `OperationalError` and rendered once, in `app.ts`.
 import type { CommandEndpoint, QueryEndpoint } from "../endpoint/endpoint.ts";
 import { ANY_AGE, type Answer, type Consistency, type QueryOptions, type SharedRead } from "../rpc/authority.ts";
-import { enterpriseSuffix } from "../config/definition-decoder.ts";
+import { enterpriseSuffix } from "../config/definitions/definition-decoder.ts";
 import { OperationalError } from "../types/error.ts";
 import { parseDuration } from "../util/duration.ts";
 import { type Decoder, decode } from "../util/decode.ts";

@@ -6,7 +6,7 @@
 import { decode, encode } from "../codec/value.ts";
 import { type ErrorCode, OperationalError } from "../types/error.ts";
 import { concat, isUtf8, text, utf8 } from "../util/bytes.ts";
-import { allocate } from "../util/slab.ts";
+import { allocate } from "../util/byte-pool.ts";
 
 /** Agents of another version refuse each other. */
 const PROTOCOL_VERSION = 1;

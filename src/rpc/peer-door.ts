@@ -1,7 +1,7 @@
 // Calls between agents, both ways: `PeerDoor` hands what comes in to whoever serves its path, `PeerClient` sends.
 import type { Peers } from "../platform.ts";
 import { OperationalError } from "../types/error.ts";
-import { allocate } from "../util/slab.ts";
+import { allocate } from "../util/byte-pool.ts";
 import { decodeReply, decodeRequest, type Envelope, encodeAnswer, encodeError, encodeRequestHead } from "./envelope.ts";
 import type { RequestIds } from "./request-ids.ts";
 

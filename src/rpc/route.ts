@@ -1,7 +1,7 @@
 // The one door every request passes, whether it came by HTTP, by DNS or from the agent itself: it decides which
 // datacenter and which server answers. A server answers reads here, and asks the leader how far its store must be unless a
 // stale answer will do; commands it does as the leader, or sends them there; a client sends everything to the server that it
-// uses. What is for another datacenter a server sends to one of its servers (`router.ts`). Retries happen here and there
+// uses. What is for another datacenter a server sends to one of its servers (`datacenter-router.ts`). Retries happen here and there
 // and nowhere else, and only of what certainly was not done: while there is no leader, or the one
 // asked leads no more, a request is held and tried again as long as `rpc_hold_timeout` allows.
 import { type CommandEndpoint, keyOf, type QueryEndpoint } from "../endpoint/endpoint.ts";
@@ -23,7 +23,7 @@ import {
 import { isSilence, type Question } from "./kept-answer.ts";
 import type { Peer, PeerClient } from "./peer-door.ts";
 import type { RequestOutcomes } from "./request-ids.ts";
-import { noPath, type Router } from "./router.ts";
+import { noPath, type Router } from "./datacenter-router.ts";
 
 export interface RouteOptions {
   /** This agent's server; null for a client. */

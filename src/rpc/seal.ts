@@ -11,7 +11,7 @@ import { sha256 } from "@noble/hashes/sha2.js";
 import type { CipherKey, Platform } from "../platform.ts";
 import { assert } from "../util/assert.ts";
 import { concat, equal, hex, utf8 } from "../util/bytes.ts";
-import { Generations } from "../util/generations.ts";
+import { Generations } from "../util/two-generation-cache.ts";
 import { ReplayWindow } from "./replay-window.ts";
 import {
   decodeSealed,

@@ -9,7 +9,7 @@
 import type { Peers, Platform } from "../platform.ts";
 import { OperationalError } from "../types/error.ts";
 import { equal } from "../util/bytes.ts";
-import { Generations } from "../util/generations.ts";
+import { Generations } from "../util/two-generation-cache.ts";
 import { decodeReply, encodeError } from "./envelope.ts";
 import type { RefusalLog } from "./refusal-log.ts";
 import {

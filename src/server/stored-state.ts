@@ -3,7 +3,7 @@
 import { decode, encode } from "../codec/value.ts";
 import type { Blobs, Platform } from "../platform.ts";
 import type { SnapshotPoint } from "../raft/types.ts";
-import type { StateMark } from "../state/mark.ts";
+import type { StateMark } from "../state/store-metadata.ts";
 import { StateRestorer, StateStore } from "../state/store.ts";
 import { STATE_TABLES, type StateStorage, type StoredTable, type TableStorage } from "../state/stored-tables.ts";
 import { type LoadedSnapshot, loadSnapshot } from "./snapshots/snapshot-store.ts";

@@ -11,7 +11,7 @@ import { kvCas, kvDelete, kvDeleteCas, kvDeleteTree, kvLock, kvSet, kvUnlock } f
 import { kvForget, kvReplicate } from "./kv-replicate.ts";
 import { queryDelete, querySet } from "./prepared-query.ts";
 import { endSessions, sessionCreate, sessionDestroy } from "./session.ts";
-import { stampWrites } from "./stamp.ts";
+import { stampWrites } from "./kv-version-stamp.ts";
 import type { Transaction } from "./transaction.ts";
 import { runTxn } from "./txn.ts";
 

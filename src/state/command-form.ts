@@ -31,7 +31,7 @@ import {
   record,
   text,
   uint64,
-} from "../util/form.ts";
+} from "../util/shape-check.ts";
 import type {
   Action,
   Command,

@@ -5,7 +5,7 @@
 import type { KVVersion } from "./command.ts";
 import { linkKey } from "./federation.ts";
 import { prefixEnd } from "./key.ts";
-import { isStamped, versionOf } from "./stamp.ts";
+import { isStamped, versionOf } from "./kv-version-stamp.ts";
 import type { Tables } from "./tables.ts";
 
 /** How much one answer may hold. One version is in it, however large. */

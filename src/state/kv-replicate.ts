@@ -6,7 +6,7 @@ import type { KVReplicate, KVReplicated, KVVersion } from "./command.ts";
 import { sameBytes } from "./equal.ts";
 import { linkKey } from "./federation.ts";
 import { kvDelete, kvSet } from "./kv.ts";
-import { beats, hasSeen, mergeSeen, type Version, versionOf, writeStamp } from "./stamp.ts";
+import { beats, hasSeen, mergeSeen, type Version, versionOf, writeStamp } from "./kv-version-stamp.ts";
 import type { Transaction } from "./transaction.ts";
 
 /** How many of the keys that were in conflict are named. */

@@ -17,7 +17,7 @@ import {
   record,
   text,
   uint64,
-} from "../util/form.ts";
+} from "../util/shape-check.ts";
 import type { Unindexed } from "./command.ts";
 import { autopilot, check, coordinate, node, primary, query, service, session } from "./command-form.ts";
 import type { SnapshotRecord } from "./snapshot.ts";

@@ -37,10 +37,10 @@ import type {
   Usage,
 } from "./read.ts";
 import { isTemplate } from "./prepared-query.ts";
-import type { Lasting, StateMark } from "./mark.ts";
+import type { Lasting, StateMark } from "./store-metadata.ts";
 import { SnapshotLoader, takeSnapshot } from "./snapshot.ts";
 import type { SnapshotRecord, StateSnapshot } from "./snapshot.ts";
-import { hasSeen, versionOf } from "./stamp.ts";
+import { hasSeen, versionOf } from "./kv-version-stamp.ts";
 import type { StateStorage } from "./stored-tables.ts";
 import { Tables } from "./tables.ts";
 import {

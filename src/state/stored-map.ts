@@ -1,5 +1,5 @@
 // The ordered map over a stored table: each record is read when it is asked for, and what was read lately is kept in memory.
-import { Generations } from "../util/generations.ts";
+import { Generations } from "../util/two-generation-cache.ts";
 import type { OrderedMap, OrderedMapSnapshot } from "./ordered-map.ts";
 import type { StateStorage, StoredTable } from "./stored-tables.ts";
 

@@ -10,11 +10,11 @@ import { FederationTable, LinkTable } from "./federation.ts";
 import { KVTable } from "./kv.ts";
 import { NodeTable } from "./node.ts";
 import { fold, keyOf, prefixEnd, under } from "./key.ts";
-import { LoneRows, nameWeight } from "./lone-rows.ts";
+import { LoneRows, nameWeight } from "./row-cache.ts";
 import { QueryTable } from "./prepared-query.ts";
 import { ServiceTable } from "./service.ts";
 import { SessionTable } from "./session.ts";
-import { StampTable } from "./stamp.ts";
+import { StampTable } from "./kv-version-stamp.ts";
 import { StateHash } from "./state-hash.ts";
 import type { StateStorage } from "./stored-tables.ts";
 import { Floor } from "./tombstone.ts";
@@ -237,7 +237,7 @@ function onNode(node: string): [string, string | null] {
   return [first, prefixEnd(first)];
 }
 
-/** By which rows of the catalog are looked for alone (lone-rows.ts). */
+/** By which rows of the catalog are looked for alone (row-cache.ts). */
 function weightOf(table: TableName, record: TableRecords[TableName]): number {
   if (table === "services") return nameWeight(fold((record as NodeService).Service));
   return table === "checks" ? nameWeight(fold((record as HealthCheck).ServiceID)) : 0;

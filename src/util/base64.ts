@@ -1,7 +1,7 @@
 // Base64 (RFC 4648) as Go's encoding/base64 has it: standard alphabet with padding, and the URL alphabet with or without.
 // Line breaks inside are skipped, errors name the byte as Go does. The runtime's own encoder is used where there is one.
 
-import { allocate } from "./slab.ts";
+import { allocate } from "./byte-pool.ts";
 
 const ALPHABET = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
 const URL_ALPHABET = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";

@@ -7,7 +7,7 @@
 //   const request = decode(body, parseJsonBody(text));
 
 import { decodeBase64 } from "./base64.ts";
-import { allocate } from "./slab.ts";
+import { allocate } from "./byte-pool.ts";
 import { formatDuration, parseDuration } from "./duration.ts";
 import { quote } from "./quote.ts";
 import { userMap } from "./user-map.ts";

@@ -1,6 +1,6 @@
 // What the tests of the agent's local state share: definitions as the API takes them, virtual time, a recording logger.
-import { decodeCheckDefinition } from "../../src/config/check-definition.ts";
-import { decodeServiceDefinition } from "../../src/config/service-definition.ts";
+import { decodeCheckDefinition } from "../../src/config/definitions/check-definition.ts";
+import { decodeServiceDefinition } from "../../src/config/definitions/service-definition.ts";
 import type { LocalChange, LocalState } from "../../src/agent/local/local-state.ts";
 import type { Logger } from "../../src/agent/telemetry/logs.ts";
 import {

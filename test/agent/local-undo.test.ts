@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { LocalState } from "../../src/agent/local/local-state.ts";
 import { undoable } from "../../src/agent/local/local-undo.ts";
 import { checkRegistration, serviceRegistration } from "../../src/agent/local/registration.ts";
-import { decodeCheckDefinition, decodeServiceDefinition } from "../../src/config/service-definition.ts";
+import { decodeCheckDefinition, decodeServiceDefinition } from "../../src/config/definitions/service-definition.ts";
 
 const service = (body: Record<string, unknown>, replace = false) =>
   serviceRegistration(decodeServiceDefinition(body, { source: "http" }), "remote", "", replace);

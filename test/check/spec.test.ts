@@ -1,9 +1,9 @@
 // Specs: bounds, equality, and how definitions become specs.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { checkSpec } from "../../src/check/definition.ts";
+import { checkSpec } from "../../src/check/spec-from-definition.ts";
 import { boundedSpec, type CheckSpec, isSameSpec, noTiming } from "../../src/check/spec.ts";
-import { type CheckDefinition, decodeCheckDefinition } from "../../src/config/check-definition.ts";
+import { type CheckDefinition, decodeCheckDefinition } from "../../src/config/definitions/check-definition.ts";
 import { OperationalError } from "../../src/types/error.ts";
 
 const http: CheckSpec = {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { AddressTemplateError, expandTemplate } from "../../src/config/address-template.ts";
-import { type InterfaceAddress, privateIpv4, publicIpv6 } from "../../src/config/network-interface.ts";
+import { AddressTemplateError, expandTemplate } from "../../src/config/address-template/address-template.ts";
+import { type InterfaceAddress, privateIpv4, publicIpv6 } from "../../src/config/address-template/network-interface.ts";
 import { interfaces } from "./interfaces.ts";
 
 const more: readonly InterfaceAddress[] = [

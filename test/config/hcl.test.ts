@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { parseHcl } from "../../src/config/hcl.ts";
+import { parseHcl } from "../../src/config/syntax/hcl.ts";
 import {
   BlockList,
   blocksOf,
@@ -8,7 +8,7 @@ import {
   labelledBlocks,
   plain,
   soleBlock,
-} from "../../src/config/raw-value.ts";
+} from "../../src/config/syntax/raw-value.ts";
 
 /** What a text says, as JSON: without prototypes and block lists. */
 const read = (text: string): unknown => JSON.parse(JSON.stringify(plain(parseHcl(text).root), big));

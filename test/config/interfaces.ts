@@ -1,5 +1,5 @@
 // The interfaces of a machine that the tests share.
-import type { InterfaceAddress } from "../../src/config/network-interface.ts";
+import type { InterfaceAddress } from "../../src/config/address-template/network-interface.ts";
 
 export const interfaces: readonly InterfaceAddress[] = [
   { name: "lo", address: "127.0.0.1", prefixBits: 8, loopback: true },

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { parseJson } from "../../src/config/json.ts";
-import { ConfigSyntaxError } from "../../src/config/raw-value.ts";
+import { parseJson } from "../../src/config/syntax/json.ts";
+import { ConfigSyntaxError } from "../../src/config/syntax/raw-value.ts";
 
 const texts = [
   "{}",

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { hideSecrets } from "../../src/config/definition-display.ts";
+import { hideSecrets } from "../../src/config/definitions/definition-display.ts";
 import { sanitise } from "../../src/config/sanitise.ts";
 import { built } from "./build.ts";
 

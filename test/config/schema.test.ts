@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { parseJson } from "../../src/config/json.ts";
-import { parseHcl } from "../../src/config/hcl.ts";
+import { parseJson } from "../../src/config/syntax/json.ts";
+import { parseHcl } from "../../src/config/syntax/hcl.ts";
 import { configBlocks, configKeys, type KeyType } from "../../src/config/schema.ts";
 import { defaultSettings, mergeSettings, type Settings, settingsOf } from "../../src/config/settings.ts";
 

@@ -5,8 +5,8 @@ import {
   decodeServiceDefinition,
   dnsWarnings,
   serviceChecks,
-} from "../../src/config/service-definition.ts";
-import { proxyRecord } from "../../src/config/proxy-definition.ts";
+} from "../../src/config/definitions/service-definition.ts";
+import { proxyRecord } from "../../src/config/definitions/proxy-definition.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import { userMap } from "../../src/util/user-map.ts";
 

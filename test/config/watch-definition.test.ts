@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { decodeWatchDefinition, type WatchDefinition } from "../../src/config/watch-definition.ts";
+import { decodeWatchDefinition, type WatchDefinition } from "../../src/config/definitions/watch-definition.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import { toUserMap } from "../../src/util/user-map.ts";
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Portions } from "../../src/host/portions.ts";
+import { Portions } from "../../src/host/work-slicer.ts";
 import { Timers } from "../../src/host/timers.ts";
 import { VirtualClock } from "./virtual-clock.ts";
 

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { PING_PATH } from "../../src/rpc/call.ts";
 import type { Peer, PeerClient } from "../../src/rpc/peer-door.ts";
-import { Router } from "../../src/rpc/router.ts";
+import { Router } from "../../src/rpc/datacenter-router.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import { Random } from "../../src/util/random.ts";
 import { VirtualTime } from "../agent/local-fixture.ts";

@@ -3,7 +3,7 @@
 // what arrives where no process listens is refused, and a process that dies breaks the calls it had.
 import { OperationalError } from "../../src/types/error.ts";
 import type { Random } from "../../src/util/random.ts";
-import { allocate } from "../../src/util/slab.ts";
+import { allocate } from "../../src/util/byte-pool.ts";
 import type { EventQueue } from "./event-queue.ts";
 import type { SimAgent } from "./sim-agent.ts";
 import { between, chance } from "./streams.ts";

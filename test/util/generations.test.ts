@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Generations } from "../../src/util/generations.ts";
+import { Generations } from "../../src/util/two-generation-cache.ts";
 
 test("what is used stays, what is not goes, and is told", () => {
   const dropped: string[] = [];

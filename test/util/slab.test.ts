@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { allocate } from "../../src/util/slab.ts";
+import { allocate } from "../../src/util/byte-pool.ts";
 
 test("allocate: arrays are zeroed, of their length, and share no byte", () => {
   const lengths = [0, 1, 200, 1024, 1025, 5000, 7, 1000, 1000, 1000, 1000, 3];

@@ -2,12 +2,12 @@
 // LAN pool and the WAN pool do it, and one server of each other datacenter that one's LAN pool; a client has its server do so. What
 // cannot be reached is in the report, by name; the others have done it.
 import { decode, encode } from "../../codec/value.ts";
-import { faultList } from "../../config/definition-decoder.ts";
+import { faultList } from "../../config/definitions/definition-decoder.ts";
 import type { AgentConfig } from "../../config/config-types.ts";
 import type { Timers } from "../../host/timers.ts";
 import type { PeerDoor } from "../../rpc/peer-door.ts";
 import type { Route } from "../../rpc/route.ts";
-import type { Router } from "../../rpc/router.ts";
+import type { Router } from "../../rpc/datacenter-router.ts";
 import { OperationalError } from "../../types/error.ts";
 import { toUserMap } from "../../util/user-map.ts";
 import type { Random } from "../../util/random.ts";

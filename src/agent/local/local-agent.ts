@@ -2,7 +2,7 @@
 // restart, what carries them to the catalog. One object, so that the rest of the agent has one thing to start and to stop.
 import { nodeMaintenanceId, serviceMaintenanceId } from "../../check/status.ts";
 import type { AgentConfig } from "../../config/agent-config.ts";
-import type { CheckDefinition, ServiceDefinition } from "../../config/service-definition.ts";
+import type { CheckDefinition, ServiceDefinition } from "../../config/definitions/service-definition.ts";
 import type { Timers } from "../../host/timers.ts";
 import type { Platform } from "../../platform.ts";
 import type { Route } from "../../rpc/route.ts";

@@ -1,10 +1,10 @@
 // What is asked for when a service or a check is registered with the agent, and what becomes of it: ids, names and
 // addresses filled in as Consul does. Pure. https://developer.hashicorp.com/consul/api-docs/agent/service
-import { checkSpec } from "../../check/definition.ts";
+import { checkSpec } from "../../check/spec-from-definition.ts";
 import type { CheckSpec } from "../../check/spec.ts";
-import type { CheckDefinition } from "../../config/check-definition.ts";
-import { proxyRecord } from "../../config/proxy-definition.ts";
-import { type ServiceDefinition, serviceChecks } from "../../config/service-definition.ts";
+import type { CheckDefinition } from "../../config/definitions/check-definition.ts";
+import { proxyRecord } from "../../config/definitions/proxy-definition.ts";
+import { type ServiceDefinition, serviceChecks } from "../../config/definitions/service-definition.ts";
 import type { CheckStatus, HealthCheck, NodeService, ServiceAddress, UserMap } from "../../types/records.ts";
 import { parseIp } from "../../util/ip-address.ts";
 import { toUserMap, userMap } from "../../util/user-map.ts";

@@ -5,8 +5,8 @@ import {
   type CheckDefinition,
   decodeCheckDefinition,
   type ServiceDefinition,
-} from "../../config/service-definition.ts";
-import { type ProxyDefinition, proxyFields } from "../../config/proxy-definition.ts";
+} from "../../config/definitions/service-definition.ts";
+import { type ProxyDefinition, proxyFields } from "../../config/definitions/proxy-definition.ts";
 import { OperationalError } from "../../types/error.ts";
 import { joinHostPort } from "../../util/ip-address.ts";
 import type { Random } from "../../util/random.ts";

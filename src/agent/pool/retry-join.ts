@@ -2,7 +2,7 @@
 // and the members of before a restart (Serf's rejoin). A join is done when one address has answered;
 // should that one know no server either, `server-seeker.ts` goes on.
 import type { RetryJoin } from "../../config/config-types.ts";
-import { faultList } from "../../config/definition-decoder.ts";
+import { faultList } from "../../config/definitions/definition-decoder.ts";
 import type { FailureReason, JoinFailure, RefusalReason } from "../../gossip/types.ts";
 import type { Timer, Timers } from "../../host/timers.ts";
 import { OperationalError } from "../../types/error.ts";

@@ -5,7 +5,7 @@ import type { Timer, Timers } from "../../host/timers.ts";
 import type { Platform } from "../../platform.ts";
 import type { Upstream } from "../../rpc/authority.ts";
 import type { Peer, PeerClient, PeerDoor } from "../../rpc/peer-door.ts";
-import type { Router } from "../../rpc/router.ts";
+import type { Router } from "../../rpc/datacenter-router.ts";
 import { type Backup, stageBackup } from "../../server/snapshots/backup.ts";
 import type { Server } from "../../server/server.ts";
 import { OperationalError } from "../../types/error.ts";

@@ -9,7 +9,7 @@ import { failoverOrder, hasFailover, queryExecuteElsewhere, queryFailover } from
 import type { Timer, Timers } from "../../host/timers.ts";
 import type { Answer, QueryOptions } from "../../rpc/authority.ts";
 import type { Route } from "../../rpc/route.ts";
-import type { Router } from "../../rpc/router.ts";
+import type { Router } from "../../rpc/datacenter-router.ts";
 import type { InstanceHealth } from "../../state/read.ts";
 import type { Logger } from "../telemetry/logs.ts";
 

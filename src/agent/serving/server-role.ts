@@ -11,7 +11,7 @@ import type { Upstream } from "../../rpc/authority.ts";
 import { answerCall, CALL_PATH, PING_PATH } from "../../rpc/call.ts";
 import type { Peer, PeerClient, PeerDoor } from "../../rpc/peer-door.ts";
 import type { RequestOutcomes } from "../../rpc/request-ids.ts";
-import type { Router } from "../../rpc/router.ts";
+import type { Router } from "../../rpc/datacenter-router.ts";
 import type { Route } from "../../rpc/route.ts";
 import type { ServerMember } from "../../server/group/server-health.ts";
 import { absentMembers, type Member, reconcileMember } from "../../server/leader/reconcile.ts";

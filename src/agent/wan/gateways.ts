@@ -6,7 +6,7 @@ import type { RemoteDatacenter } from "../../config/config-types.ts";
 import type { Timer, Timers } from "../../host/timers.ts";
 import { PING_PATH } from "../../rpc/call.ts";
 import type { Peer, PeerClient } from "../../rpc/peer-door.ts";
-import type { KnownDatacenter } from "../../rpc/router.ts";
+import type { KnownDatacenter } from "../../rpc/datacenter-router.ts";
 import type { Random } from "../../util/random.ts";
 import type { Logger } from "../telemetry/logs.ts";
 

@@ -10,7 +10,7 @@ import type { Timer, Timers } from "../../host/timers.ts";
 import type { Peers, Platform } from "../../platform.ts";
 import type { PeerClient } from "../../rpc/peer-door.ts";
 import type { KnownServer } from "../../rpc/datacenter-servers.ts";
-import { type KnownDatacenter, Router } from "../../rpc/router.ts";
+import { type KnownDatacenter, Router } from "../../rpc/datacenter-router.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { Coordinate, UserMap } from "../../types/records.ts";
 import type { Counter, Labels, Meter } from "../../util/instrument.ts";

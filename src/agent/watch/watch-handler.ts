@@ -1,7 +1,7 @@
 // What is called when a watch has something new: a program, which gets it on its standard input, or a URL, to which it is
 // sent. https://developer.hashicorp.com/consul/docs/automate/watch#handlers
 import { capturedOutput } from "../../check/output.ts";
-import type { WatchHandler } from "../../config/watch-definition.ts";
+import type { WatchHandler } from "../../config/definitions/watch-definition.ts";
 import type { Timers } from "../../host/timers.ts";
 import type { Platform } from "../../platform.ts";
 import { OperationalError } from "../../types/error.ts";

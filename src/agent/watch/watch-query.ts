@@ -3,7 +3,7 @@
 // https://developer.hashicorp.com/consul/docs/automate/watch
 import type { Read } from "../../client/transport.ts";
 import type { Watched } from "../../client/watch.ts";
-import type { WatchDefinition } from "../../config/watch-definition.ts";
+import type { WatchDefinition } from "../../config/definitions/watch-definition.ts";
 import { catalogNodes, catalogServices, tagsByService } from "../../endpoint/catalog.ts";
 import type { QueryEndpoint } from "../../endpoint/endpoint.ts";
 import { healthChecks, healthService, healthShape, healthState } from "../../endpoint/health.ts";

@@ -2,8 +2,8 @@
 // after the other, the first time at once. What is shared with the command line's `watch`, the loop with its pauses after
 // failures, is client/watch.ts.
 import { watch as changesOf } from "../../client/watch.ts";
-import { hidePasswords } from "../../config/definition-display.ts";
-import type { WatchDefinition, WatchHandler } from "../../config/watch-definition.ts";
+import { hidePasswords } from "../../config/definitions/definition-display.ts";
+import type { WatchDefinition, WatchHandler } from "../../config/definitions/watch-definition.ts";
 import type { Timers } from "../../host/timers.ts";
 import type { Uint64 } from "../../types/records.ts";
 import { stringifyJson } from "../../util/json.ts";

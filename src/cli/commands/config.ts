@@ -1,7 +1,7 @@
 // `config`: configuration entries, read from HCL or JSON.
-import { parseHcl } from "../../config/hcl.ts";
-import type { RawObject } from "../../config/raw-value.ts";
-import { plainObject } from "../../config/raw-value.ts";
+import { parseHcl } from "../../config/syntax/hcl.ts";
+import type { RawObject } from "../../config/syntax/raw-value.ts";
+import { plainObject } from "../../config/syntax/raw-value.ts";
 import type { FlagSpec } from "../../config/flags.ts";
 import { stringifyJson } from "../../util/json.ts";
 import type { Command, Invocation } from "../command.ts";

@@ -1,13 +1,13 @@
 // `services`: registers and deregisters at the local agent what files or flags describe.
 import type { ServiceRegistration } from "../../client/types.ts";
 import { configFormat } from "../../config/merge.ts";
-import { parseHcl } from "../../config/hcl.ts";
-import { DefinitionError } from "../../config/definition-decoder.ts";
-import { parseJson } from "../../config/json.ts";
+import { parseHcl } from "../../config/syntax/hcl.ts";
+import { DefinitionError } from "../../config/definitions/definition-decoder.ts";
+import { parseJson } from "../../config/syntax/json.ts";
 import { Places } from "../../config/places.ts";
-import type { RawObject } from "../../config/raw-value.ts";
-import { isRawObject } from "../../config/raw-value.ts";
-import { decodeServiceDefinition } from "../../config/service-definition.ts";
+import type { RawObject } from "../../config/syntax/raw-value.ts";
+import { isRawObject } from "../../config/syntax/raw-value.ts";
+import { decodeServiceDefinition } from "../../config/definitions/service-definition.ts";
 import { settingsOf } from "../../config/settings.ts";
 import { quote } from "../../util/quote.ts";
 import type { Command, Invocation } from "../command.ts";

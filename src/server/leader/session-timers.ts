@@ -2,7 +2,7 @@
 // (https://developer.hashicorp.com/consul/docs/automate/session): the timer runs at twice the TTL, and starts anew when
 // a leader is elected, so no election ends a session early. A server that is put to sleep goes on where it was: it is started
 // for every request, and a session would never end.
-import { Portions } from "../../host/portions.ts";
+import { Portions } from "../../host/work-slicer.ts";
 import type { StoredTimes } from "../../host/stored-times.ts";
 import type { Timer, Timers } from "../../host/timers.ts";
 import type { Session } from "../../types/records.ts";

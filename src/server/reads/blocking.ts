@@ -2,7 +2,7 @@
 // the asker has seen → answer; else wait for a change to what was read, or for the deadline. Woken only by what was
 // read; a result that is not newer goes on waiting. The loop is here and nowhere else.
 import type { QueryEndpoint } from "../../endpoint/endpoint.ts";
-import { Portions } from "../../host/portions.ts";
+import { Portions } from "../../host/work-slicer.ts";
 import type { Timer, Timers } from "../../host/timers.ts";
 import { asReplaced, type QueryOptions, type SharedRead } from "../../rpc/authority.ts";
 import type { StateStore } from "../../state/store.ts";

@@ -6,7 +6,7 @@ import type { SharedRead } from "../../rpc/authority.ts";
 import type { Read } from "../../state/read.ts";
 import type { StateStore } from "../../state/store.ts";
 import type { WatchHandle, Watches } from "../../state/watch.ts";
-import { Generations } from "../../util/generations.ts";
+import { Generations } from "../../util/two-generation-cache.ts";
 
 class Kept<R> implements SharedRead<R> {
   readonly read: Read<R>;

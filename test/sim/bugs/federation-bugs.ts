@@ -10,7 +10,7 @@ export const FEDERATION_BUGS: readonly Bug[] = [
     "write-repeated-elsewhere",
     "a write for another datacenter whose answer was lost is sent to another server there",
     edit(
-      "rpc/router.ts",
+      "rpc/datacenter-router.ts",
       'if (code !== "unreachable" && isWrite) throw this.#unknown(datacenter, servers, peer, message);',
       "",
     ),
@@ -19,7 +19,7 @@ export const FEDERATION_BUGS: readonly Bug[] = [
     "lost-write-denied",
     "of a write whose answer was lost between datacenters it is said that nothing was done",
     edit(
-      "rpc/router.ts",
+      "rpc/datacenter-router.ts",
       'if (code !== "unreachable" && isWrite) throw this.#unknown(datacenter, servers, peer, message);',
       'if (code !== "unreachable" && isWrite) throw this.#unreachable(datacenter, new OperationalError("unreachable", message));',
     ),
@@ -43,14 +43,14 @@ export const FEDERATION_BUGS: readonly Bug[] = [
     "one-link-for-all",
     "when one datacenter cannot be reached, requests for all others are refused for a while",
     edit(
-      "rpc/router.ts",
+      "rpc/datacenter-router.ts",
       "    let until = now() + holdMs;",
       `    const breaker = this as { openUntil?: number };
     if (now() < (breaker.openUntil ?? 0)) throw this.#unreachable(datacenter, new OperationalError("unreachable", "circuit open"));
     let until = now() + holdMs;`,
     ),
     edit(
-      "rpc/router.ts",
+      "rpc/datacenter-router.ts",
       "        this.#judge(asked, error);\n",
       "        if (!error.isAnswer) breaker.openUntil = now() + 10_000;\n        this.#judge(asked, error);\n",
     ),
@@ -79,7 +79,7 @@ export const FEDERATION_BUGS: readonly Bug[] = [
     "far-answers-kept",
     "a server keeps stale answers of another datacenter",
     edit(
-      "rpc/router.ts",
+      "rpc/datacenter-router.ts",
       "    return this.#ask(datacenter, hops, false, (peer) =>\n      callQuery(this.#target(datacenter, hops, peer), endpoint, args, options),\n    );",
       `    const kept = ((this as { kept?: Map<string, Promise<Answer<unknown>>> }).kept ??= new Map());
     const key = JSON.stringify([datacenter, endpoint.name, args, options.consistency, options.index]);

@@ -1,6 +1,6 @@
 // Definitions of services, as files, `services register` and `PUT /v1/agent/service/register` give them: one record for
 // all, with Consul's rules and words. https://developer.hashicorp.com/consul/docs/reference/service
-import { quote } from "../util/quote.ts";
+import { quote } from "../../util/quote.ts";
 import {
   bool,
   type Decoded,
@@ -13,11 +13,11 @@ import {
   optional,
   raw,
   string,
-} from "../util/decode.ts";
-import { isUnspecified, parseIp } from "../util/ip-address.ts";
-import { utf8 } from "../util/bytes.ts";
-import { OperationalError } from "../types/error.ts";
-import type { ServiceAddress, ServicePort, UserMap, Weights } from "../types/records.ts";
+} from "../../util/decode.ts";
+import { isUnspecified, parseIp } from "../../util/ip-address.ts";
+import { utf8 } from "../../util/bytes.ts";
+import { OperationalError } from "../../types/error.ts";
+import type { ServiceAddress, ServicePort, UserMap, Weights } from "../../types/records.ts";
 import { type CheckDefinition, checkError, checkFault, checkFields, isCheckStatus } from "./check-definition.ts";
 import {
   blocks,
@@ -27,7 +27,7 @@ import {
   invalid,
   strictFields,
 } from "./definition-decoder.ts";
-import { serviceMetadataFault } from "./metadata.ts";
+import { serviceMetadataFault } from "../metadata.ts";
 import {
   gatewayProxyFaults,
   type ProxyDefinition,

@@ -1,6 +1,6 @@
 // The templates that address settings may contain (https://pkg.go.dev/github.com/hashicorp/go-sockaddr/template):
 // `{{ GetPrivateIP }}`, `{{ GetInterfaceIP "eth0" }}`, `{{ GetAllInterfaces | include "network" "10.0.0.0/8" | attr "address" }}`.
-import { formatIp } from "../util/ip-address.ts";
+import { formatIp } from "../../util/ip-address.ts";
 import { attributeOf, moved } from "./interface-attributes.ts";
 import { InterfaceList } from "./interface-list.ts";
 import { type Candidate, type InterfaceAddress, isForwardable, isInRfc } from "./network-interface.ts";

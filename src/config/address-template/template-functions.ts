@@ -1,6 +1,6 @@
 // The functions that every template of Go has (https://pkg.go.dev/text/template#hdr-Functions), save those for web pages.
 // `and` and `or` are in template-run.ts: they do not look at all of their arguments.
-import { quote } from "../util/quote.ts";
+import { quote } from "../../util/quote.ts";
 import { InterfaceList } from "./interface-list.ts";
 import { isTrue, type TemplateFunction, type Value, wrongArguments } from "./template-run.ts";
 import { AddressTemplateError } from "./template-syntax.ts";

@@ -1,7 +1,7 @@
 // Lists of the addresses of a machine's interfaces, as templates filter and sort them
 // (https://pkg.go.dev/github.com/hashicorp/go-sockaddr/template).
-import { formatIp, isUnspecified, networkContains, parseCidr, parseIp } from "../util/ip-address.ts";
-import { quote } from "../util/quote.ts";
+import { formatIp, isUnspecified, networkContains, parseCidr, parseIp } from "../../util/ip-address.ts";
+import { quote } from "../../util/quote.ts";
 import { addressString } from "./interface-attributes.ts";
 import { type Candidate, type InterfaceAddress, isForwardable, isInRfc } from "./network-interface.ts";
 import { AddressTemplateError } from "./template-syntax.ts";

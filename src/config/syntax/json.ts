@@ -1,7 +1,7 @@
 // JSON (RFC 8259) for configuration files: unlike JSON.parse it says where a text is wrong, refuses a key given twice
 // and keeps integers past 2^53 whole. What the API receives is read elsewhere.
-import { wellFormed } from "../util/bytes.ts";
-import { quote } from "../util/quote.ts";
+import { wellFormed } from "../../util/bytes.ts";
+import { quote } from "../../util/quote.ts";
 import {
   ConfigSyntaxError,
   depthMax,

@@ -1,5 +1,5 @@
 // From the definition of a check, as files and requests give it, to what the scheduler runs.
-import type { CheckDefinition } from "../config/check-definition.ts";
+import type { CheckDefinition } from "../config/definitions/check-definition.ts";
 import { OperationalError } from "../types/error.ts";
 import type { CheckSpec, CheckTarget } from "./spec.ts";
 

@@ -1,7 +1,7 @@
 // The parser of HCL version 1 (https://github.com/hashicorp/hcl/tree/hcl1), with that language's meaning of repetition:
 // blocks under one key add up, lists under one key are joined, of several plain values the last one counts. A text that
 // begins with `{` is JSON.
-import { quote } from "../util/quote.ts";
+import { quote } from "../../util/quote.ts";
 import { HclScanner, type Token } from "./hcl-scanner.ts";
 import { parseJson } from "./json.ts";
 import {

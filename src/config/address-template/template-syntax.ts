@@ -1,6 +1,6 @@
 // The syntax of Go's text templates (https://pkg.go.dev/text/template), as far as addresses use it: texts, pipelines,
 // variables, `if`, `with` and `range`. A text becomes a tree, which template-run.ts evaluates.
-import { quote } from "../util/quote.ts";
+import { quote } from "../../util/quote.ts";
 
 /** The template cannot be read or evaluated. */
 export class AddressTemplateError extends Error {

@@ -1,6 +1,6 @@
 // The tokens of HCL version 1 (https://github.com/hashicorp/hcl/tree/hcl1), which Consul's files, service definitions,
 // config entries and ACL rules are written in.
-import { text } from "../util/bytes.ts";
+import { text } from "../../util/bytes.ts";
 import { ConfigSyntaxError, type Position, PositionCounter } from "./raw-value.ts";
 
 export type TokenType = "identifier" | "string" | "number" | "bool" | "end" | "{" | "}" | "[" | "]" | "," | "=";

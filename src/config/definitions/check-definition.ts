@@ -1,9 +1,9 @@
 // Definitions of health checks, as files and requests give them.
 // https://developer.hashicorp.com/consul/docs/reference/service/health-check
-import { bool, duration, int, list, map, mapped, object, optional, string } from "../util/decode.ts";
-import type { Decoded, Decoder } from "../util/decode.ts";
-import { formatDuration, nsPerMs } from "../util/duration.ts";
-import type { CheckStatus, UserMap } from "../types/records.ts";
+import { bool, duration, int, list, map, mapped, object, optional, string } from "../../util/decode.ts";
+import type { Decoded, Decoder } from "../../util/decode.ts";
+import { formatDuration, nsPerMs } from "../../util/duration.ts";
+import type { CheckStatus, UserMap } from "../../types/records.ts";
 import {
   decodeDefinition,
   DefinitionError,
@@ -11,7 +11,7 @@ import {
   invalid,
   strictFields,
 } from "./definition-decoder.ts";
-import { fileDuration } from "./file-duration.ts";
+import { fileDuration } from "../file-duration.ts";
 
 /** How a check finds out; "" when its definition names no way. */
 export type CheckType =

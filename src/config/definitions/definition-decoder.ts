@@ -1,7 +1,7 @@
 // What the decoders of service, check and proxy definitions share: both spellings of every field, and Consul's words for
 // what it refuses.
-import { decode, DecodeError, type Decoder, list } from "../util/decode.ts";
-import { OperationalError } from "../types/error.ts";
+import { decode, DecodeError, type Decoder, list } from "../../util/decode.ts";
+import { OperationalError } from "../../types/error.ts";
 
 /** Where a definition comes from: a request's body, or a file of the agent or of `services register`. */
 export interface DefinitionOptions {

@@ -1,5 +1,5 @@
 // Evaluates the tree of a template (template-syntax.ts) with the functions that it may call.
-import { quote } from "../util/quote.ts";
+import { quote } from "../../util/quote.ts";
 import { attributeOf } from "./interface-attributes.ts";
 import { InterfaceList } from "./interface-list.ts";
 import type { Candidate } from "./network-interface.ts";

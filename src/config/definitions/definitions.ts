@@ -1,12 +1,12 @@
 // The services, checks and watches of configuration files; a fault names the file and the line.
-import { quote } from "../util/quote.ts";
-import { OperationalError } from "../types/error.ts";
-import type { AgentConfig } from "./config-types.ts";
+import { quote } from "../../util/quote.ts";
+import { OperationalError } from "../../types/error.ts";
+import type { AgentConfig } from "../config-types.ts";
 import { type CheckDefinition, checkError, decodeCheckDefinition } from "./check-definition.ts";
 import { DefinitionError } from "./definition-decoder.ts";
-import type { RawObject } from "./raw-value.ts";
+import type { RawObject } from "../syntax/raw-value.ts";
 import { decodeServiceDefinition } from "./service-definition.ts";
-import type { SettingReader } from "./setting-reader.ts";
+import type { SettingReader } from "../setting-reader.ts";
 import { decodeWatchDefinition } from "./watch-definition.ts";
 
 /** What is wrong goes to the reader's errors. */

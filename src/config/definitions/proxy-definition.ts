@@ -1,11 +1,11 @@
 // The `proxy` part of a service definition. It is kept as Consul's API shows it, with fields left out that are empty: this
 // build has no mesh, but a catalog that holds what proxies read.
 // https://developer.hashicorp.com/consul/docs/reference/proxy/connect-proxy
-import { quote } from "../util/quote.ts";
-import { userMap } from "../util/user-map.ts";
-import { bool, type Decoder, int, object, raw, string } from "../util/decode.ts";
-import { joinHostPort } from "../util/ip-address.ts";
-import type { ServicePort, UserMap } from "../types/records.ts";
+import { quote } from "../../util/quote.ts";
+import { userMap } from "../../util/user-map.ts";
+import { bool, type Decoder, int, object, raw, string } from "../../util/decode.ts";
+import { joinHostPort } from "../../util/ip-address.ts";
+import type { ServicePort, UserMap } from "../../types/records.ts";
 import { blocks, strictFields } from "./definition-decoder.ts";
 
 /** What a proxy connects to for its service. Absent texts are "", absent numbers 0. */

@@ -1,6 +1,6 @@
 // What templates may ask of an address (`attr`, `join`), and how they reckon with it (`math`).
-import { formatIp, type IpAddress, maskIp } from "../util/ip-address.ts";
-import { quote } from "../util/quote.ts";
+import { formatIp, type IpAddress, maskIp } from "../../util/ip-address.ts";
+import { quote } from "../../util/quote.ts";
 import type { Candidate } from "./network-interface.ts";
 import { AddressTemplateError } from "./template-syntax.ts";
 

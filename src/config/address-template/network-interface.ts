@@ -1,7 +1,7 @@
 // The addresses of the machine's interfaces, as a runtime hands them in, and which of them are private, public or not
 // forwardable (RFC 6890).
-import { formatIp, type IpAddress, networkContains, parseCidr, parseIp } from "../util/ip-address.ts";
-import { assert } from "../util/assert.ts";
+import { formatIp, type IpAddress, networkContains, parseCidr, parseIp } from "../../util/ip-address.ts";
+import { assert } from "../../util/assert.ts";
 
 /** One address of one interface that is up. */
 export interface InterfaceAddress {
