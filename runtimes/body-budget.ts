@@ -3,7 +3,7 @@
 import type { Readable } from "node:stream";
 
 /** Room for the bodies that a listener is reading. */
-export class BodyRoom {
+export class BodyBudget {
   readonly #bytesMax: number;
   readonly #held = new Map<Readable, number>();
   #total = 0;

@@ -57,7 +57,7 @@ const u32 = (bytes: Uint8Array, at: number): number =>
   (bytes[at + 3] as number);
 
 /** Cuts a stream of bytes into frames. */
-export class FrameReader {
+export class PeerFrameReader {
   readonly #take: (frame: Frame) => void;
   /** What came of a frame whose end is not there yet. */
   #held: Uint8Array[] = [];

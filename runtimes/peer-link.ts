@@ -1,6 +1,6 @@
 // One end of a stream between two agents: frames in, frames out. What is sent in one turn of the event loop leaves in one
 // write, and what the other end does not take waits here, small frames before the pieces of large answers.
-import { ANSWER, BEAT, CALL, type Frame, FrameReader, frameHead, PART, PART_BYTES } from "./peer-frames.ts";
+import { ANSWER, BEAT, CALL, type Frame, PeerFrameReader, frameHead, PART, PART_BYTES } from "./peer-frames.ts";
 
 /** Where the bytes go; whoever made it tells the link what comes, what is taken, and the end. */
 export interface LinkSink {
@@ -24,7 +24,7 @@ interface Large {
 /** One end. */
 export class PeerLink {
   readonly #sink: LinkSink;
-  readonly #reader: FrameReader;
+  readonly #reader: PeerFrameReader;
   readonly #ended: (why: string) => void;
   #parts: Uint8Array[] = [];
   #bytes = 0;
@@ -43,7 +43,7 @@ export class PeerLink {
    */
   constructor(sink: LinkSink, take: (frame: Frame) => void, ended: (why: string) => void) {
     this.#sink = sink;
-    this.#reader = new FrameReader(take);
+    this.#reader = new PeerFrameReader(take);
     this.#ended = ended;
   }
 

@@ -3,7 +3,7 @@
 // drips in, a log being followed. What is answered at once is not counted, and costs nothing here.
 import { type Reply, textReply, toResponse } from "../src/http/reply.ts";
 import { WebRequest } from "../src/http/web-request.ts";
-import type { DescriptorRoom } from "./node/descriptors.ts";
+import type { DescriptorBudget } from "./node/descriptors.ts";
 import { BUSY_TEXT, FULL_TEXT, type Handle } from "./node/http.ts";
 
 type Chunk = Uint8Array<ArrayBuffer>;
@@ -19,7 +19,7 @@ export interface ConnectionFacts<C> {
 export class WebAnswers<C> {
   readonly #handle: Handle;
   readonly #facts: ConnectionFacts<C>;
-  readonly #room: DescriptorRoom | undefined;
+  readonly #room: DescriptorBudget | undefined;
   /** Requests under way of all clients together. */
   readonly #heldMax: number;
   #max: number;
@@ -30,7 +30,7 @@ export class WebAnswers<C> {
    * @param max requests under way of one address; 0 for any number
    * @param room what is left of the process's descriptors
    */
-  constructor(handle: Handle, max: number, facts: ConnectionFacts<C>, room?: DescriptorRoom) {
+  constructor(handle: Handle, max: number, facts: ConnectionFacts<C>, room?: DescriptorBudget) {
     this.#handle = handle;
     this.#room = room;
     this.#heldMax = room?.clientsMax ?? Number.POSITIVE_INFINITY;

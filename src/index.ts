@@ -1,7 +1,7 @@
 // Proconsul's public surface: an agent for a platform of one's own, and the types that it takes. Ready platforms are in
 // `proconsul/node`, `proconsul/bun` and `proconsul/deno`; the typed client is `proconsul/client`.
 import type { AgentOptions } from "./agent/agent.ts";
-import { poolWays } from "./agent/pool/pool-constructors.ts";
+import { poolConstructors } from "./agent/pool/pool-constructors.ts";
 import { type RunningAgent, startAgent } from "./http/running-agent.ts";
 
 export type { AgentOptions } from "./agent/agent.ts";
@@ -16,5 +16,5 @@ export type { RunningAgent } from "./http/running-agent.ts";
 
 /** Makes an agent and starts it. @throws OperationalError that says what is wrong and what to do. */
 export function createAgent(options: AgentOptions): Promise<RunningAgent> {
-  return startAgent(options, poolWays);
+  return startAgent(options, poolConstructors);
 }

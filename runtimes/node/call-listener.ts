@@ -1,7 +1,7 @@
 // What the listeners for calls of other agents have in common (servers, gossip, gateways): how one is opened and closed, and how a call is
 // refused and answered.
 import type { Server, ServerResponse } from "node:http";
-import type { DescriptorRoom } from "./descriptors.ts";
+import type { DescriptorBudget } from "./descriptors.ts";
 import { apiIsElsewhere } from "../peer-handle.ts";
 import { listen } from "./http.ts";
 import type { PeerListener } from "./peers.ts";
@@ -14,7 +14,7 @@ export interface CallListenerOptions {
   address: string;
   port: number;
   /** What is left of the process's descriptors; nobody is refused for want of them when absent. */
-  room?: DescriptorRoom;
+  room?: DescriptorBudget;
 }
 
 /** @param closed called when it is closed. @throws OperationalError naming the address when it cannot be listened on. */

@@ -24,7 +24,7 @@ export function descriptorLimit(): number {
 }
 
 /** Tells a listener whether there is room for one more connection. */
-export class DescriptorRoom {
+export class DescriptorBudget {
   /** How many connections of clients there is room for. */
   readonly clientsMax: number;
   readonly #limit: number;

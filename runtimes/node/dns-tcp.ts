@@ -4,7 +4,7 @@
 
 import { createServer, type AddressInfo, type Socket } from "node:net";
 import { plainAddress } from "../../src/util/ip-address.ts";
-import type { DescriptorRoom } from "./descriptors.ts";
+import type { DescriptorBudget } from "./descriptors.ts";
 import type { DnsHandle, DnsListener } from "./dns.ts";
 import { listenError } from "./http.ts";
 
@@ -25,7 +25,7 @@ export interface DnsListenOptions {
   /** Told of what the handler throws: bugs, whose question goes unanswered. */
   onError?(error: unknown): void;
   /** What is left of the process's descriptors. */
-  room?: DescriptorRoom;
+  room?: DescriptorBudget;
   /** For tests: `IDLE_MS`. */
   idleMs?: number;
 }

@@ -1,7 +1,7 @@
 // Where gossip comes in, on Node, Bun and Deno: HTTP POST requests on a port of the pool's own (Consul's 8301 and 8302), which
 // answers the path of that pool and nothing else.
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
-import { BodyRoom } from "../body-budget.ts";
+import { BodyBudget } from "../body-budget.ts";
 import { isForeignPage } from "../peer-handle.ts";
 import type { PeerHandle, PeerListener } from "./peers.ts";
 import { answerCall, type CallListenerOptions, openCallListener, refuseCall, refuseOther } from "./call-listener.ts";
@@ -16,7 +16,7 @@ export interface GossipListenOptions extends CallListenerOptions {
 export const GOSSIP_BODY_BYTES_MAX: number = 20 * 1024 * 1024;
 
 /** The states of many members who join at a time. */
-const room = new BodyRoom(16 * GOSSIP_BODY_BYTES_MAX);
+const room = new BodyBudget(16 * GOSSIP_BODY_BYTES_MAX);
 
 /** Longer than any client keeps an idle connection: none is closed as it is used again. */
 const IDLE_MS = 60_000;

@@ -6,7 +6,7 @@ import type { Reply } from "../../src/http/reply.ts";
 import type { HttpRequest } from "../../src/http/request.ts";
 import { joined, tooLarge } from "../../src/http/web-request.ts";
 import { OperationalError } from "../../src/types/error.ts";
-import type { DescriptorRoom } from "./descriptors.ts";
+import type { DescriptorBudget } from "./descriptors.ts";
 import { LastLines, PlainConnection } from "./plain-connection.ts";
 import { pump } from "./stream-body.ts";
 import { encodeTargets } from "./raw-targets.ts";
@@ -21,7 +21,7 @@ export interface HttpListenerOptions {
   headersTimeoutMs?: number;
   idleTimeoutMs?: number;
   /** What is left of the process's descriptors; nobody is refused for want of them when absent. */
-  room?: DescriptorRoom;
+  room?: DescriptorBudget;
   /** Told of a client, by its address, that speaks TLS; once a minute at most. Only `node:http` tells. */
   spokeTls?: (address: string) => void;
 }
@@ -166,7 +166,7 @@ export function listenError(error: NodeJS.ErrnoException, address: string, port:
   return new OperationalError("unreachable", `listen ${where}: ${why}`, { cause: error });
 }
 
-function limitConnections(server: Server, max: () => number, room: DescriptorRoom | undefined): void {
+function limitConnections(server: Server, max: () => number, room: DescriptorBudget | undefined): void {
   const open = new Map<string, number>();
   server.on("connection", (socket: Socket) => {
     if (room?.isFull(socket, "client")) {

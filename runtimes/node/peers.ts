@@ -6,7 +6,7 @@ import type { Socket } from "node:net";
 import type { Readable } from "node:stream";
 import type { Peers } from "../../src/platform.ts";
 import { OperationalError } from "../../src/types/error.ts";
-import { BodyRoom } from "../body-budget.ts";
+import { BodyBudget } from "../body-budget.ts";
 import { isForeignPage, isPeerPath, PEER_BODY_BYTES_MAX, type PeerHandle } from "../peer-handle.ts";
 import { StreamPeers } from "../peer-streams.ts";
 import { openPeerSocket, splitAddress, takeStreams } from "./peer-sockets.ts";
@@ -61,7 +61,7 @@ async function serve(handle: PeerHandle, message: IncomingMessage, response: Ser
   }
 }
 
-const room = new BodyRoom(PEER_BODY_BYTES_MAX);
+const room = new BodyBudget(PEER_BODY_BYTES_MAX);
 
 /** All bytes of what a caller sends. @throws when it is cut short, too large, or the largest while there is no room. */
 export const readCall = (message: Readable): Promise<Uint8Array> => room.hold(message, readBody(message));

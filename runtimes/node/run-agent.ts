@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { agentUsage, type AgentFlags, parseAgentFlags } from "../../src/config/agent-flags.ts";
 import type { AgentConfig, ListenAddress } from "../../src/config/agent-config.ts";
 import { MemoryBlobs, MemoryLogStore } from "../../src/host/memory-store.ts";
-import type { GossipPool } from "../../src/config/config-types.ts";
+import type { GossipPoolConfig } from "../../src/config/config-types.ts";
 import { lonelyAdvice, refusalAdvice } from "../../src/config/start-advice.ts";
 import { CLUSTER_ID_BLOB } from "../../src/agent/pool/cluster-id.ts";
 import { createAgent, type RunningAgent } from "../../src/index.ts";
@@ -16,7 +16,7 @@ import { openBlobs } from "./storage/blobs.ts";
 import { interfaceAddresses, readConfig } from "./config-files.ts";
 import type { CallListenerOptions } from "./call-listener.ts";
 import { acquireDataDir, type DataDirLock } from "./storage/data-dir-lock.ts";
-import { descriptorLimit, DescriptorRoom } from "./descriptors.ts";
+import { descriptorLimit, DescriptorBudget } from "./descriptors.ts";
 import { listenGateway } from "./gateway.ts";
 import { listenGossip } from "./gossip.ts";
 import { heapWatch } from "./heap-watch.ts";
@@ -85,7 +85,7 @@ class AgentProcess {
   readonly #runtime: Runtime;
   readonly #listeners: Closable[] = [];
   readonly #http: HttpListener[] = [];
-  readonly #room = new DescriptorRoom(descriptorLimit(), (message) => this.#running?.agent.log.error(message));
+  readonly #room = new DescriptorBudget(descriptorLimit(), (message) => this.#running?.agent.log.error(message));
   #lock: DataDirLock | null = null;
   /** Once it is written; "" before. */
   #pidFile = "";
@@ -225,7 +225,11 @@ class AgentProcess {
     if (config.server && config.gossipWan !== null) await this.#listenGossip(peer, "wan", config.gossipWan);
   }
 
-  #listenGossip(peer: PeerHandle, kind: "lan" | "wan", { bindAddress: address, port }: GossipPool): Promise<void> {
+  #listenGossip(
+    peer: PeerHandle,
+    kind: "lan" | "wan",
+    { bindAddress: address, port }: GossipPoolConfig,
+  ): Promise<void> {
     const path = `/gossip/1/${kind}`;
     return this.#open(
       `-serf-${kind}-port, -serf-${kind}-bind`,

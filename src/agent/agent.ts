@@ -29,7 +29,7 @@ import { CoordinateSync } from "./pool/coordinate-sync.ts";
 import { Encryption } from "./keys/encryption.ts";
 import { DnsTiming } from "./dns/dns-timing.ts";
 import { Metrics } from "./telemetry/metrics.ts";
-import { Watches } from "./watch/watches.ts";
+import { ConfiguredWatches } from "./watch/watches.ts";
 import { DATACENTER_CALL_PATHS, DatacenterCalls } from "./serving/datacenter-calls.ts";
 import { encodeEvent, Events } from "./events.ts";
 import { DnsService } from "../dns/service.ts";
@@ -44,14 +44,14 @@ import { serversOf, serverWithId } from "./pool/known-servers.ts";
 import { type Logger, Logs } from "./telemetry/logs.ts";
 import { catalogMember, serverTags, shownMember } from "./pool/member-tags.ts";
 import type { PoolEvent } from "./pool/gossip-pool.ts";
-import type { PoolWays } from "./pool/pool-constructors.ts";
+import type { PoolConstructors } from "./pool/pool-constructors.ts";
 import { forceLeave, joinThrough } from "./pool/join-and-force-leave.ts";
 import {
   LAST_ANSWERS_MS,
   RESTORE_PATH,
   serverAddress,
-  ServerPart,
-  type ServerPartOptions,
+  ServerRole,
+  type ServerRoleOptions,
 } from "./serving/server-role.ts";
 import { describeAgent, statistics } from "./telemetry/self.ts";
 import { ORIGIN, Wan } from "./wan/wan.ts";
@@ -92,7 +92,7 @@ export class Agent implements Topology {
   readonly events: Events = new Events();
   /** All calls between agents go through it, both ways. */
   readonly encryption: Encryption;
-  readonly #serverPart: ServerPart | null;
+  readonly #serverPart: ServerRole | null;
   /** The servers that a client knows. */
   readonly #servers: ServerList | null;
   /** Null for a server. */
@@ -109,11 +109,11 @@ export class Agent implements Topology {
   #dnsQuery: QueryOptions;
   readonly #dnsTiming: DnsTiming;
   readonly #instruments: AgentInstruments;
-  readonly #watches: Watches;
+  readonly #watches: ConfiguredWatches;
   readonly #coordinate: CoordinateSync;
   readonly sleeps = (datacenter: string): boolean => this.#wan?.sleeps(datacenter) ?? this.lan.gossip === null;
 
-  constructor({ config, platform, bootstrap, stopped }: AgentOptions, ways: PoolWays | null) {
+  constructor({ config, platform, bootstrap, stopped }: AgentOptions, ways: PoolConstructors | null) {
     this.config = config;
     this.#reloaded = config;
     this.platform = platform;
@@ -229,7 +229,7 @@ export class Agent implements Topology {
       timings: config.timings,
       clusterSize: () => this.lan.pool.members.length,
     });
-    this.#watches = new Watches({
+    this.#watches = new ConfiguredWatches({
       platform,
       timers: this.timers,
       logger: this.log,
@@ -237,7 +237,7 @@ export class Agent implements Topology {
     });
   }
 
-  #makePools(client: PeerClient, ways: PoolWays | null): LanPools {
+  #makePools(client: PeerClient, ways: PoolConstructors | null): LanPools {
     return new LanPools({
       agent: this,
       ways,
@@ -257,7 +257,7 @@ export class Agent implements Topology {
     });
   }
 
-  #makeWan(client: PeerClient, ways: PoolWays | null): Wan {
+  #makeWan(client: PeerClient, ways: PoolConstructors | null): Wan {
     const { config, platform, timers, random, logs, metrics } = this;
     return new Wan({
       ways,
@@ -276,9 +276,9 @@ export class Agent implements Topology {
     });
   }
 
-  #makeServerPart(given: Pick<ServerPartOptions, "client" | "outcomes" | "router" | "bootstrap">): ServerPart {
+  #makeServerPart(given: Pick<ServerRoleOptions, "client" | "outcomes" | "router" | "bootstrap">): ServerRole {
     const { config, platform, timers, metrics, logs } = this;
-    return new ServerPart({
+    return new ServerRole({
       config,
       platform,
       timers,
@@ -492,7 +492,7 @@ export class Agent implements Topology {
   }
 
   #restore(snapshot: Uint8Array): Promise<Uint8Array> {
-    const part = this.#serverPart as ServerPart;
+    const part = this.#serverPart as ServerRole;
     return this.route.toLeader(RESTORE_PATH, snapshot, RESTORE_TIMEOUT_MS, () => part.restoreHere(snapshot));
   }
 

@@ -4,7 +4,7 @@ import { matchesPattern } from "../filter/pattern.ts";
 import { isUuid } from "../util/bytes.ts";
 
 /** An event as it goes around; filters are regular expressions that each receiver tests itself. */
-export interface UserEvent {
+export interface ReceivedEvent {
   ID: string;
   Name: string;
   Payload: Uint8Array | null;
@@ -26,12 +26,12 @@ const EVENT_VERSION = 1;
 
 /** The events that one agent has seen. */
 export class Events {
-  readonly #events: UserEvent[] = [];
+  readonly #events: ReceivedEvent[] = [];
   readonly #waiting = new Set<() => void>();
   /** Whether an event is meant for this node; null before `start`. */
-  #isMine: ((event: UserEvent) => boolean) | null = null;
+  #isMine: ((event: ReceivedEvent) => boolean) | null = null;
   /** What came before that was known. */
-  readonly #early: UserEvent[] = [];
+  readonly #early: ReceivedEvent[] = [];
 
   /** The agent knows its services: only now can it tell which events are meant for it. */
   start(nodeName: string, services: ReadonlyMap<string, { readonly service: EventTarget }>): void {
@@ -41,7 +41,7 @@ export class Events {
   }
 
   /** Notes an event; one that is known already is dropped. */
-  note(event: UserEvent): void {
+  note(event: ReceivedEvent): void {
     if (this.#events.some(({ ID }) => ID === event.ID)) return;
     this.#events.push(event);
     if (this.#events.length > KEPT) this.#events.shift();
@@ -58,7 +58,7 @@ export class Events {
   }
 
   /** Oldest first. @param name "" for all. */
-  list(name: string): UserEvent[] {
+  list(name: string): ReceivedEvent[] {
     return name === "" ? [...this.#events] : this.#events.filter((event) => event.Name === name);
   }
 
@@ -93,12 +93,12 @@ export function encodeEvent({
   TagFilter,
   Version,
   Name,
-}: Omit<UserEvent, "LTime">): Uint8Array {
+}: Omit<ReceivedEvent, "LTime">): Uint8Array {
   return encode({ ID, Name, Payload, NodeFilter, ServiceFilter, TagFilter, Version });
 }
 
 /** Null for what is none, or of a version that is not known here: other members may send anything. */
-export function decodeEvent(bytes: Uint8Array, LTime: number): UserEvent | null {
+export function decodeEvent(bytes: Uint8Array, LTime: number): ReceivedEvent | null {
   try {
     const { ID, Name, Payload, NodeFilter, ServiceFilter, TagFilter, Version } = decode(bytes) as Record<
       string,
@@ -108,7 +108,7 @@ export function decodeEvent(bytes: Uint8Array, LTime: number): UserEvent | null 
     if (!texts.every((text) => typeof text === "string") || !isUuid(ID as string) || Version !== EVENT_VERSION)
       return null;
     if (Payload !== null && !(Payload instanceof Uint8Array)) return null;
-    return { ID, Name, Payload, NodeFilter, ServiceFilter, TagFilter, Version, LTime } as UserEvent;
+    return { ID, Name, Payload, NodeFilter, ServiceFilter, TagFilter, Version, LTime } as ReceivedEvent;
   } catch {
     // Not even a value.
     return null;
@@ -120,7 +120,7 @@ export function decodeEvent(bytes: Uint8Array, LTime: number): UserEvent | null 
  * service and tag.
  */
 export function isEventFor(
-  event: Pick<UserEvent, "NodeFilter" | "ServiceFilter" | "TagFilter">,
+  event: Pick<ReceivedEvent, "NodeFilter" | "ServiceFilter" | "TagFilter">,
   nodeName: string,
   services: Iterable<EventTarget>,
 ): boolean {

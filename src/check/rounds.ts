@@ -54,7 +54,7 @@ interface Entry {
 }
 
 /** The checks of one checker. */
-export class Rounds {
+export class CheckRounds {
   readonly #options: RoundsOptions;
   readonly #entries = new Map<string, Entry>();
   /** Due, in the order in which they will run. */

@@ -4,7 +4,7 @@
 // somebody who means no good cost no more than they are long.
 import type {
   Ack,
-  Answer,
+  GossipAnswer,
   Coordinate,
   MemberRecord,
   MemberRow,
@@ -14,7 +14,7 @@ import type {
   Request,
   Tags,
   Update,
-  UserEvent,
+  GossipEvent,
   Versions,
 } from "../gossip/types.ts";
 import { userMap } from "../util/user-map.ts";
@@ -22,7 +22,7 @@ import { CompactReader, CompactWriter } from "./compact.ts";
 
 // The place of a word in these lists is its byte: new ones go to the end.
 const REQUESTS: readonly Request["type"][] = ["ping", "indirect-ping", "rumours", "push-pull", "who-holds"];
-const ANSWERS: readonly Answer["type"][] = ["ack", "nack", "push-pull-answer", "holder", "refused"];
+const ANSWERS: readonly GossipAnswer["type"][] = ["ack", "nack", "push-pull-answer", "holder", "refused"];
 const UPDATES: readonly Update["type"][] = ["alive", "suspect", "dead", "join-intent", "leave-intent", "user-event"];
 const STATES: readonly MemberState[] = ["alive", "suspect", "dead", "left"];
 const REASONS: readonly RefusalReason[] = ["malformed", "wrong-target", "vetoed", "protocol", "address", "left"];
@@ -77,13 +77,13 @@ export function encodeRequest(message: Request): Uint8Array<ArrayBuffer> {
 
 /** The request that the bytes are, or null when they are none. */
 export function decodeRequest(bytes: Uint8Array): Request | null {
-  const reader = new Reader(bytes);
+  const reader = new GossipReader(bytes);
   const message = readRequest(reader);
   return message === null || reader.isBad || reader.left > 0 ? null : message;
 }
 
 /** The bytes of an answer. */
-export function encodeAnswer(message: Answer): Uint8Array<ArrayBuffer> {
+export function encodeAnswer(message: GossipAnswer): Uint8Array<ArrayBuffer> {
   const writer = new CompactWriter();
   writer.byte(FIRST_ANSWER + ANSWERS.indexOf(message.type));
   if (message.type === "refused") {
@@ -113,8 +113,8 @@ export function encodeAnswer(message: Answer): Uint8Array<ArrayBuffer> {
 }
 
 /** The answer that the bytes are, or null when they are none. */
-export function decodeAnswer(bytes: Uint8Array): Answer | null {
-  const reader = new Reader(bytes);
+export function decodeAnswer(bytes: Uint8Array): GossipAnswer | null {
+  const reader = new GossipReader(bytes);
   const message = readAnswer(reader);
   return message === null || reader.isBad || reader.left > 0 ? null : message;
 }
@@ -154,7 +154,7 @@ function writeUpdate(writer: CompactWriter, update: Update): void {
   }
 }
 
-function writeEvent(writer: CompactWriter, event: UserEvent): void {
+function writeEvent(writer: CompactWriter, event: GossipEvent): void {
   writer.count(event.time);
   writer.text(event.name);
   writer.bytes(event.payload);
@@ -208,7 +208,7 @@ function writeCoordinate(writer: CompactWriter, coordinate: Coordinate | null): 
 
 // ---------------------------------------------------------------------------------------------------------- reading
 
-class Reader extends CompactReader {
+class GossipReader extends CompactReader {
   tagsLeft: number = TAGS_TOTAL_MAX;
 
   name(): string {
@@ -220,7 +220,7 @@ class Reader extends CompactReader {
   }
 }
 
-function readRequest(reader: Reader): Request | null {
+function readRequest(reader: GossipReader): Request | null {
   const type = REQUESTS[reader.byte()];
   const from = reader.name();
   switch (type) {
@@ -243,7 +243,7 @@ function readRequest(reader: Reader): Request | null {
   }
 }
 
-function readAnswer(reader: Reader): Answer | null {
+function readAnswer(reader: GossipReader): GossipAnswer | null {
   const type = ANSWERS[reader.byte() - FIRST_ANSWER];
   if (type === "refused") {
     const reason = REASONS[reader.byte()];
@@ -264,12 +264,12 @@ function readAnswer(reader: Reader): Answer | null {
   }
 }
 
-function readAck(reader: Reader, from: string): Ack {
+function readAck(reader: GossipReader, from: string): Ack {
   const [sequence, coordinate] = [reader.count(), readCoordinate(reader)];
   return { type: "ack", from, updates: readUpdates(reader), coordinate, sequence };
 }
 
-function readUpdates(reader: Reader): Update[] {
+function readUpdates(reader: GossipReader): Update[] {
   const updates: Update[] = [];
   for (let left = reader.length(UPDATE_BYTES_MIN, UPDATES_MAX); left > 0 && !reader.isBad; left -= 1) {
     const update = readUpdate(reader);
@@ -279,7 +279,7 @@ function readUpdates(reader: Reader): Update[] {
   return updates;
 }
 
-function readUpdate(reader: Reader): Update | null {
+function readUpdate(reader: GossipReader): Update | null {
   const type = UPDATES[reader.byte()];
   switch (type) {
     case "alive":
@@ -298,7 +298,7 @@ function readUpdate(reader: Reader): Update | null {
   }
 }
 
-function readEvent(reader: Reader): UserEvent {
+function readEvent(reader: GossipReader): GossipEvent {
   return {
     type: "user-event",
     time: reader.count(),
@@ -308,14 +308,14 @@ function readEvent(reader: Reader): UserEvent {
   };
 }
 
-function readRecord(reader: Reader): MemberRecord {
+function readRecord(reader: GossipReader): MemberRecord {
   const name = reader.name();
   const address = reader.text(ADDRESS_BYTES_MAX);
   const anchor = reader.bool() ? reader.name() : null;
   return { name, address, anchor, tags: readTags(reader), versions: readVersions(reader) };
 }
 
-function readTags(reader: Reader): Tags {
+function readTags(reader: GossipReader): Tags {
   const tags = userMap<string>();
   const length = reader.length(2, Math.min(TAGS_MAX, reader.tagsLeft));
   reader.tagsLeft -= length;
@@ -327,7 +327,7 @@ function readTags(reader: Reader): Tags {
   return tags;
 }
 
-function readVersions(reader: Reader): Versions {
+function readVersions(reader: GossipReader): Versions {
   return {
     protocolMin: reader.count(),
     protocolMax: reader.count(),
@@ -338,7 +338,7 @@ function readVersions(reader: Reader): Versions {
   };
 }
 
-function readState(reader: Reader): PoolState {
+function readState(reader: GossipReader): PoolState {
   const [time, eventTime] = [reader.count(), reader.count()];
   const members: MemberRow[] = [];
   for (let left = reader.length(ROW_BYTES_MIN, ROWS_MAX); left > 0 && !reader.isBad; left -= 1) {
@@ -353,13 +353,13 @@ function readState(reader: Reader): PoolState {
       time: intentTime,
     });
   }
-  const events: UserEvent[] = [];
+  const events: GossipEvent[] = [];
   for (let left = reader.length(UPDATE_BYTES_MIN, EVENTS_MAX); left > 0 && !reader.isBad; left -= 1)
     events.push(readEvent(reader));
   return { members, time, eventTime, events };
 }
 
-function readCoordinate(reader: Reader): Coordinate | null {
+function readCoordinate(reader: GossipReader): Coordinate | null {
   if (!reader.bool()) return null;
   const Vec: number[] = [];
   for (let left = reader.length(8, VECTOR_MAX); left > 0 && !reader.isBad; left -= 1) Vec.push(reader.float());

@@ -48,7 +48,7 @@ export function encodeMessage(message: Message): Uint8Array {
 
 /** The message that the bytes are, or null when they are none. Its data is a copy: the bytes may be reused. */
 export function decodeMessage(bytes: Uint8Array): Message | null {
-  return readWhole(new Reader(bytes, 0, bytes.length));
+  return readWhole(new RaftReader(bytes, 0, bytes.length));
 }
 
 /** Encoded messages as one sequence of bytes. */
@@ -65,7 +65,7 @@ export function encodeBatch(messages: readonly Uint8Array[]): Uint8Array<ArrayBu
 
 /** The messages of a batch; null when any of it is none. */
 export function decodeBatch(bytes: Uint8Array): Message[] | null {
-  const reader = new Reader(bytes, 0, bytes.length);
+  const reader = new RaftReader(bytes, 0, bytes.length);
   const messages: Message[] = [];
   while (reader.left > 0) {
     const part = reader.part(reader.length());
@@ -137,12 +137,12 @@ function writeAppend(writer: Writer, message: AppendEntries): void {
 }
 
 /** What the reader holds, all of it. */
-function readWhole(reader: Reader): Message | null {
+function readWhole(reader: RaftReader): Message | null {
   const message = read(reader);
   return message !== null && !reader.isShort && reader.left === 0 ? message : null;
 }
 
-function read(reader: Reader): Message | null {
+function read(reader: RaftReader): Message | null {
   const type = TYPES[reader.byte()];
   const term = reader.number();
   switch (type) {
@@ -183,7 +183,7 @@ function read(reader: Reader): Message | null {
   }
 }
 
-function readAppend(reader: Reader, term: number): AppendEntries | null {
+function readAppend(reader: RaftReader, term: number): AppendEntries | null {
   const prevIndex = reader.number();
   const prevTerm = reader.number();
   const commit = reader.number();
@@ -195,7 +195,7 @@ function readAppend(reader: Reader, term: number): AppendEntries | null {
   if (count === 0) return { type: "append-entries", term, prevIndex, prevTerm, commit, round, leaseMs, entries };
   // One copy for all entries of the message, which the log keeps and lets go of at about the same time.
   const bytes = reader.bytes(reader.left).slice();
-  const own = new Reader(bytes, 0, bytes.length);
+  const own = new RaftReader(bytes, 0, bytes.length);
   for (let i = 1; i <= count; i += 1) {
     const kind = KINDS[own.byte()];
     const entryTerm = own.number();
@@ -248,7 +248,7 @@ class Writer {
 const NOTHING = new Uint8Array(0);
 
 /** Reads from the front; past the end, or at a number past 2^53, it gives zeros and says so in `isShort`. */
-class Reader {
+class RaftReader {
   readonly #bytes: Uint8Array;
   readonly #end: number;
   #at: number;
@@ -298,10 +298,10 @@ class Reader {
   }
 
   /** A reader of the next bytes, which this one passes over. */
-  part(length: number): Reader {
+  part(length: number): RaftReader {
     const from = this.#at;
     if (this.#has(length)) this.#at += length;
-    return new Reader(this.#bytes, from, this.#at);
+    return new RaftReader(this.#bytes, from, this.#at);
   }
 
   #has(length: number): boolean {

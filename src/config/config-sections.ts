@@ -4,7 +4,7 @@ import { userMap } from "../util/user-map.ts";
 import type {
   AclConfig,
   DnsConfig,
-  GossipPool,
+  GossipPoolConfig,
   HttpConfig,
   InternalTimings,
   Limits,
@@ -190,7 +190,7 @@ export function gossipPool(
   bindAddress: string,
   advertiseAddress: string,
   port: number,
-): GossipPool {
+): GossipPoolConfig {
   return {
     bindAddress,
     advertiseAddress,

@@ -13,7 +13,7 @@ import type { WatchDefinition } from "./definitions/watch-definition.ts";
 export type ListenAddress = { type: "tcp"; host: string; port: number } | { type: "unix"; path: string };
 
 /** One of the two gossip pools. */
-export interface GossipPool {
+export interface GossipPoolConfig {
   bindAddress: string;
   advertiseAddress: string;
   port: number;
@@ -300,9 +300,9 @@ export interface AgentConfig {
   raft: RaftConfig;
   protocolVersion: number;
   autopilot: AutopilotSettings;
-  gossipLan: GossipPool;
+  gossipLan: GossipPoolConfig;
   /** Null when `ports.serf_wan` is off. */
-  gossipWan: GossipPool | null;
+  gossipWan: GossipPoolConfig | null;
   retryJoin: RetryJoin;
   retryJoinWan: RetryJoin;
   /** The address of the web by which a client joins its datacenter, `https://host[:port]`; "" for one that is in a pool. */

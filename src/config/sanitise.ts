@@ -3,7 +3,7 @@
 // https://developer.hashicorp.com/consul/api-docs/agent#read-configuration
 import { formatDuration, nsPerMs } from "../util/duration.ts";
 import { formatCidr, joinHostPort } from "../util/ip-address.ts";
-import type { AgentConfig, GossipPool, ListenAddress, TlsListener } from "./config-types.ts";
+import type { AgentConfig, GossipPoolConfig, ListenAddress, TlsListener } from "./config-types.ts";
 import { checkDisplay, hidden, hideSecrets, isSecret, serviceDisplay } from "./definitions/definition-display.ts";
 import { plain, type RawObject } from "./syntax/raw-value.ts";
 import { SettingReader } from "./setting-reader.ts";
@@ -238,7 +238,7 @@ function http({ httpConfig: each, ...config }: AgentConfig): Record<string, unkn
   };
 }
 
-function gossip(pool: "LAN" | "WAN", each: GossipPool | null): Record<string, unknown> {
+function gossip(pool: "LAN" | "WAN", each: GossipPoolConfig | null): Record<string, unknown> {
   return {
     [`Gossip${pool}GossipInterval`]: text(each?.gossipIntervalMs ?? 0),
     [`Gossip${pool}GossipNodes`]: each?.gossipNodes ?? 0,

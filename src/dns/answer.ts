@@ -12,7 +12,7 @@ export interface Row {
   additionals: readonly ResourceRecord[];
 }
 
-export interface Answer {
+export interface DnsAnswer {
   rcode: number;
   rows: readonly Row[];
   /** True when the rows are in no order of their own. */
@@ -62,7 +62,7 @@ export interface Sections {
 }
 
 /** An answer of no rows, to fill in. */
-export function emptyAnswer(rcode: number = RCODE.NOERROR): Answer {
+export function emptyAnswer(rcode: number = RCODE.NOERROR): DnsAnswer {
   return {
     rcode,
     rows: [],
@@ -78,14 +78,14 @@ export function emptyAnswer(rcode: number = RCODE.NOERROR): Answer {
 }
 
 /** True while everything that the answer was made of is as it was. */
-export function isFresh(answer: Answer): boolean {
+export function isFresh(answer: DnsAnswer): boolean {
   if (answer.fresh === null) return false;
   for (const fresh of answer.fresh) if (!fresh()) return false;
   return true;
 }
 
 /** True when two replies made of the answer may differ. */
-export function varies(answer: Answer): boolean {
+export function varies(answer: DnsAnswer): boolean {
   return answer.shuffle && answer.rows.length > 1;
 }
 
@@ -93,7 +93,7 @@ export function varies(answer: Answer): boolean {
  * Makes the records of one reply: in a fresh order, duplicates left out, the answer's limit kept, and no more rows once
  * there are `answersMax` answers.
  */
-export function arrange(answer: Answer, random: Random, answersMax: number): Sections {
+export function arrange(answer: DnsAnswer, random: Random, answersMax: number): Sections {
   // Shuffled as it goes (Fisher and Yates), so that no more is drawn than is used.
   const shuffle = varies(answer);
   const rows = shuffle ? answer.rows.slice() : (answer.rows as Row[]);
@@ -155,7 +155,7 @@ export function shuffled<T>(items: readonly T[], random: Random): T[] {
 }
 
 /** Makes an answer ready to be used again and again. */
-export function keep(answer: Answer): void {
+export function keep(answer: DnsAnswer): void {
   answer.alike = areAlike(answer.rows);
   if (varies(answer)) answer.deck = new Deck(answer.rows.length);
 }

@@ -6,7 +6,7 @@
 // thus as random as without the cache; only neighbours in time may be alike.
 
 import type { Random } from "../util/random.ts";
-import { type Answer, isFresh, keep, varies } from "./answer.ts";
+import { type DnsAnswer, isFresh, keep, varies } from "./answer.ts";
 import { copyOf } from "./copy.ts";
 import { HEADER_BYTES } from "./wire-reader.ts";
 
@@ -30,7 +30,7 @@ interface Entry {
   /** The question section, exactly as asked: the reply repeats it, letter case and all. */
   question: Uint8Array;
   form: number;
-  answer: Answer;
+  answer: DnsAnswer;
   variants: (Encoded | undefined)[];
   uses: Uint8Array;
   bytes: number;
@@ -39,7 +39,7 @@ interface Entry {
 }
 
 /** What `find` found. A vacant `slot` is to be filled by `put`. */
-export type Found = { encoded: Encoded } | { answer: Answer; slot: number };
+export type Found = { encoded: Encoded } | { answer: DnsAnswer; slot: number };
 
 export class ReplyCache {
   readonly #entries = new Map<number, Entry>();
@@ -86,7 +86,7 @@ export class ReplyCache {
   }
 
   /** Keeps a reply made of `answer`, which must be fresh; in the slot that `find` gave, or as a question's first. */
-  put(packet: Uint8Array, questionEnd: number, form: number, answer: Answer, slot: number, encoded: Encoded): void {
+  put(packet: Uint8Array, questionEnd: number, form: number, answer: DnsAnswer, slot: number, encoded: Encoded): void {
     const key = hashOf(packet, questionEnd, form);
     let entry = this.#entries.get(key);
     if (entry !== undefined && entry.answer !== answer) {
@@ -132,7 +132,7 @@ export class ReplyCache {
   }
 }
 
-function recordsOf({ rows }: Answer): number {
+function recordsOf({ rows }: DnsAnswer): number {
   let records = 0;
   for (const { answers, additionals } of rows) records += answers.length + additionals.length;
   return records;

@@ -4,7 +4,7 @@
 import { OperationalError } from "../types/error.ts";
 import type { Random } from "../util/random.ts";
 import { formatAddress, parseAddress } from "./address.ts";
-import { type Answer, arrange, emptyAnswer, type Row, shuffled } from "./answer.ts";
+import { type DnsAnswer, arrange, emptyAnswer, type Row, shuffled } from "./answer.ts";
 import { type DnsConfig, serviceTtlSeconds } from "./config.ts";
 import { isWireName, withoutFinalDot } from "./name.ts";
 import type { ClientSubnet } from "./query.ts";
@@ -47,7 +47,7 @@ export interface ResolveContext {
 }
 
 /** Who asks, as far as answers depend on it. */
-export interface Client {
+export interface DnsClient {
   /** The address that stands for the client in prepared queries; "" when unknown. */
   from: string;
   edns: boolean;
@@ -64,8 +64,8 @@ export function* resolve(
   parsed: ParsedQuestion,
   name: string,
   type: number,
-  client: Client,
-): Steps<Answer> {
+  client: DnsClient,
+): Steps<DnsAnswer> {
   const resolution = new Resolution(context, client, parsed.domain);
   return yield* resolution.answer(parsed.lookup, name, type, CHASE_DEPTH);
 }
@@ -73,19 +73,19 @@ export function* resolve(
 /** One question on its way, with those that it leads to. */
 class Resolution {
   readonly #context: ResolveContext;
-  readonly #client: Client;
+  readonly #client: DnsClient;
   readonly #domain: string;
   /** Collected from every result used; null once one of them must not be kept. */
   #fresh: (() => boolean)[] | null = [];
 
-  constructor(context: ResolveContext, client: Client, domain: string) {
+  constructor(context: ResolveContext, client: DnsClient, domain: string) {
     this.#context = context;
     this.#client = client;
     this.#domain = domain;
   }
 
-  *answer(lookup: Lookup, name: string, type: number, depth: number): Steps<Answer> {
-    let answer: Answer;
+  *answer(lookup: Lookup, name: string, type: number, depth: number): Steps<DnsAnswer> {
+    let answer: DnsAnswer;
     try {
       answer = yield* this.#dispatch(lookup, this.#asked(name, type), depth);
     } catch (error) {
@@ -104,7 +104,7 @@ class Resolution {
     return { name, type, family: familyOf(type), domain: this.#domain, datacenter, config };
   }
 
-  #dispatch(lookup: Lookup, asked: Asked, depth: number): Steps<Answer> {
+  #dispatch(lookup: Lookup, asked: Asked, depth: number): Steps<DnsAnswer> {
     switch (lookup.type) {
       case "service":
         return this.#service({ ...lookup, kind: "service" }, lookup.port, asked, depth);
@@ -147,13 +147,13 @@ class Resolution {
     return healthy(this.#noted(yield* wait(found)).instances, passingOnly);
   }
 
-  *#service(lookup: Omit<InstancesLookup, "passingOnly">, port: string, asked: Asked, depth: number): Steps<Answer> {
+  *#service(lookup: Omit<InstancesLookup, "passingOnly">, port: string, asked: Asked, depth: number): Steps<DnsAnswer> {
     const instances = yield* this.#instances(lookup);
     const ttl = serviceTtlSeconds(asked.config, lookup.service);
     return yield* this.#instanceAnswer(instances, lookup.datacenter, port, asked, ttl, true, depth);
   }
 
-  *#preparedQuery(lookup: Lookup & { type: "query" }, asked: Asked, depth: number): Steps<Answer> {
+  *#preparedQuery(lookup: Lookup & { type: "query" }, asked: Asked, depth: number): Steps<DnsAnswer> {
     const { datacenter } = lookup;
     const found = this.#context.source.preparedQuery(lookup.query, { datacenter, from: this.#client.from });
     const result = yield* wait(found);
@@ -176,7 +176,7 @@ class Resolution {
     ttl: number,
     shuffle: boolean,
     depth: number,
-  ): Steps<Answer> {
+  ): Steps<DnsAnswer> {
     if (instances.length === 0) return emptyAnswer(RCODE.NXDOMAIN);
     const wan = asked.config.translateWanAddresses && datacenter !== asked.datacenter;
     const srv = asked.type === TYPE.SRV;
@@ -257,7 +257,7 @@ class Resolution {
     return kept.map((record) => ({ ...record, ttl }));
   }
 
-  *#node(lookup: Lookup & { type: "node" }, asked: Asked, depth: number): Steps<Answer> {
+  *#node(lookup: Lookup & { type: "node" }, asked: Asked, depth: number): Steps<DnsAnswer> {
     const { type, config } = asked;
     const answer = emptyAnswer();
     if (type !== TYPE.A && type !== TYPE.AAAA && type !== TYPE.ANY && type !== TYPE.TXT) return answer;
@@ -286,14 +286,14 @@ class Resolution {
     return answer;
   }
 
-  *#virtual(service: string, peer: string, asked: Asked): Steps<Answer> {
+  *#virtual(service: string, peer: string, asked: Asked): Steps<DnsAnswer> {
     const result = this.#noted(yield* wait(this.#context.source.virtualAddress(service, peer)));
     const address = result.address === "" ? null : parseAddress(result.address);
     return address === null ? emptyAnswer() : this.#literal(address, asked);
   }
 
   /** An address by itself: the answer when its family was asked for, beside the answer otherwise. */
-  #literal(address: Uint8Array, asked: Asked): Answer {
+  #literal(address: Uint8Array, asked: Asked): DnsAnswer {
     const answer = emptyAnswer();
     const { name, config } = asked;
     const record = addressRecord(name, TYPE.ANY, address, config.nodeTtlSeconds)!;
@@ -304,7 +304,7 @@ class Resolution {
   }
 
   /** Whose address this is: a node's, else a service's. Always named under the main domain. */
-  *#reverse(address: string | null, asked: Asked): Steps<Answer> {
+  *#reverse(address: string | null, asked: Asked): Steps<DnsAnswer> {
     const answer = emptyAnswer();
     const target = address === null ? "" : yield* this.#reverseTarget(address);
     if (target === "" || !isWireName(target)) answer.rcode = RCODE.NXDOMAIN;
@@ -324,12 +324,12 @@ class Resolution {
     return service === null ? "" : dotted(`${service.Name}.service.${service.Datacenter}`, zones.domain);
   }
 
-  *#nameservers(): Steps<Answer> {
+  *#nameservers(): Steps<DnsAnswer> {
     const { records, glue } = yield* this.#servers();
     return { ...emptyAnswer(), rows: [{ key: "", answers: records, additionals: glue }] };
   }
 
-  *#authority(): Steps<Answer> {
+  *#authority(): Steps<DnsAnswer> {
     const { records, glue } = yield* this.#servers();
     const rows = [{ key: "", answers: [this.#soa()], additionals: [] }];
     return { ...emptyAnswer(), rows, authorities: records, additionals: glue };

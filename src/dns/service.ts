@@ -3,7 +3,7 @@
 
 import type { Random } from "../util/random.ts";
 import { allocate } from "../util/byte-pool.ts";
-import { type Answer, arrange, emptyAnswer, isFresh } from "./answer.ts";
+import { type DnsAnswer, arrange, emptyAnswer, isFresh } from "./answer.ts";
 import { type Encoded, ReplyCache } from "./cache.ts";
 import type { DnsConfig } from "./config.ts";
 import { answersMax, encodeReply, type ReplyForm } from "./encode.ts";
@@ -155,7 +155,7 @@ export class DnsService {
   }
 
   /** An address that is not in the catalog may be known to a recursor. */
-  #finish(query: Query, answer: Answer, reverse: boolean): Awaitable<Uint8Array> {
+  #finish(query: Query, answer: DnsAnswer, reverse: boolean): Awaitable<Uint8Array> {
     if (reverse && answer.rcode === RCODE.NXDOMAIN && this.#context.config.recursors.length > 0) {
       return this.#foreign(query);
     }
@@ -172,7 +172,7 @@ export class DnsService {
   }
 
   /** Encodes a reply, keeps it if it may be kept, and makes it the client's. */
-  #reply(query: Query, answer: Answer, slot: number): Uint8Array {
+  #reply(query: Query, answer: DnsAnswer, slot: number): Uint8Array {
     const encoded = this.#encode(query, answer, true);
     if (query.form !== -1 && query.context === this.#context && isFresh(answer)) {
       this.#cache.put(query.packet, query.questionEnd, query.form, answer, slot, encoded);
@@ -185,7 +185,7 @@ export class DnsService {
     return this.#stamped(this.#encode(query, emptyAnswer(rcode), false), query.id, query.flags);
   }
 
-  #encode(query: Query, answer: Answer, authoritative: boolean): Encoded {
+  #encode(query: Query, answer: DnsAnswer, authoritative: boolean): Encoded {
     const { config } = this.#context;
     const form: ReplyForm = {
       name: query.name,

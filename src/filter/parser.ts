@@ -19,7 +19,7 @@ export class FilterSyntaxError extends Error {
 
 /** @throws FilterSyntaxError */
 export function parseExpression(text: string): Expression {
-  return new Parser(text).whole();
+  return new FilterParser(text).whole();
 }
 
 type Words = readonly [MatchOperator, ...string[]];
@@ -39,7 +39,7 @@ const beforeSelector: readonly Words[] = [
   ["Not In", "not", "in"],
 ];
 
-class Parser {
+class FilterParser {
   readonly #text: string;
   #at = 0;
   #nesting = 0;

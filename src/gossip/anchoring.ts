@@ -1,7 +1,7 @@
 // Members that nobody can call: leaves. A leaf calls its anchor in every probe interval, and gets all news in the answers.
 // Nobody else probes it; its anchor says when it has gone silent, and when the anchor is gone the leaf must find another one
 // before the suspicion of it runs out.
-import type { Core } from "./core.ts";
+import type { GossipCore } from "./core.ts";
 import type { Member } from "./member-table.ts";
 import { isLeaf } from "./member-table.ts";
 import { changeSelf, onSuspect } from "./membership.ts";
@@ -31,13 +31,13 @@ export interface Anchoring {
 // -------------------------------------------------------------------------------------------------------- the anchor
 
 /** A leaf of this member has shown life. */
-export function heardLeaf(core: Core, name: string): void {
+export function heardLeaf(core: GossipCore, name: string): void {
   const member = core.table.get(name);
   if (member !== undefined && member.outbox !== null) member.heardMs = core.now;
 }
 
 /** Looks for leaves that have gone silent. */
-export function onLeafTimeout(core: Core): void {
+export function onLeafTimeout(core: GossipCore): void {
   const { probeIntervalMs } = core.timings;
   core.leafCheckAtMs = Infinity;
   const silentMs = core.awareness.scaleMs(SILENT_INTERVALS * Math.max(probeIntervalMs, LEAF_INTERVAL_MS));
@@ -53,7 +53,7 @@ export function onLeafTimeout(core: Core): void {
 // ---------------------------------------------------------------------------------------------------------- the leaf
 
 /** Takes the member of this name for its anchor, and tells so. */
-export function setAnchor(core: Core, anchoring: Anchoring, name: string): void {
+export function setAnchor(core: GossipCore, anchoring: Anchoring, name: string): void {
   anchoring.anchor = name;
   anchoring.received = 0;
   anchoring.failures = 0;
@@ -62,7 +62,7 @@ export function setAnchor(core: Core, anchoring: Anchoring, name: string): void 
 }
 
 /** The leaf's timer: calls its anchor. */
-export function onAnchorTimeout(core: Core, anchoring: Anchoring): void {
+export function onAnchorTimeout(core: GossipCore, anchoring: Anchoring): void {
   const intervalMs = Math.min(core.timings.probeIntervalMs, LEAF_INTERVAL_MS);
   anchoring.atMs = core.now + intervalMs;
   if (anchoring.isCalling || anchoring.anchor === null) return;
@@ -76,7 +76,7 @@ export function onAnchorTimeout(core: Core, anchoring: Anchoring): void {
 }
 
 /** The anchor has answered with `sequence`, or (null) not. */
-export function onAnchorAnswer(core: Core, anchoring: Anchoring, sequence: number | null): void {
+export function onAnchorAnswer(core: GossipCore, anchoring: Anchoring, sequence: number | null): void {
   anchoring.isCalling = false;
   if (sequence !== null) {
     anchoring.received = sequence;
@@ -90,7 +90,7 @@ export function onAnchorAnswer(core: Core, anchoring: Anchoring, sequence: numbe
 }
 
 /** Asks another member, which becomes the anchor when it answers. Where there is no other, the old one or one that had failed may do. */
-function seekAnchor(core: Core, anchoring: Anchoring): void {
+function seekAnchor(core: GossipCore, anchoring: Anchoring): void {
   const { anchorTag } = core.options;
   const fits = (member: Member): boolean =>
     member.state !== "left" &&
@@ -106,7 +106,7 @@ function seekAnchor(core: Core, anchoring: Anchoring): void {
 }
 
 /** It has not answered. A leaf probes nobody, so this is how it learns that there is no anchor left. */
-export function onAnchorMissed(core: Core, anchoring: Anchoring, { record, incarnation }: Member): void {
+export function onAnchorMissed(core: GossipCore, anchoring: Anchoring, { record, incarnation }: Member): void {
   anchoring.isCalling = false;
   onSuspect(core, { type: "suspect", name: record.name, incarnation, from: core.name });
 }

@@ -1,11 +1,11 @@
 // Two members that claim one name. Among others it is only told. Over this member's own name it is settled: if the other one
 // answers by that name at its address, other members are asked whom they know, and who is known to fewer must go (Serf).
-import type { Core } from "./core.ts";
+import type { GossipCore } from "./core.ts";
 import { incarnationAfter } from "./incarnation.ts";
 import type { Member } from "./member-table.ts";
 import { isLeaf, isReachable } from "./member-table.ts";
 import { broadcast } from "./spreading.ts";
-import type { Answer } from "./types.ts";
+import type { GossipAnswer } from "./types.ts";
 
 /** Members asked at most. */
 const VOTERS_MAX = 16;
@@ -20,7 +20,7 @@ export interface Conflict {
 }
 
 /** `known` is held to be at one address, and somebody says that it is at another. Told once in a while only. */
-export function reportConflict(core: Core, known: Member, otherAddress: string, incarnation = 0): void {
+export function reportConflict(core: GossipCore, known: Member, otherAddress: string, incarnation = 0): void {
   if (core.now - known.conflictMs < core.timings.deadNodeReclaimMs) return;
   known.conflictMs = core.now;
   const { name, address } = known.record;
@@ -32,7 +32,7 @@ export function reportConflict(core: Core, known: Member, otherAddress: string, 
 }
 
 /** Does the other one live? If not, the name is this member's, and the pool is told so. */
-export function onVerified(core: Core, conflict: Conflict, answer: Answer | null): void {
+export function onVerified(core: GossipCore, conflict: Conflict, answer: GossipAnswer | null): void {
   if (answer === null || answer.type !== "ack" || answer.from !== core.name) {
     core.conflict = null;
     if (core.leaving !== null) return;
@@ -54,7 +54,7 @@ export function onVerified(core: Core, conflict: Conflict, answer: Answer | null
 }
 
 /** One of those asked has answered, or will not. */
-export function onVote(core: Core, conflict: Conflict, answer: Answer | null): void {
+export function onVote(core: GossipCore, conflict: Conflict, answer: GossipAnswer | null): void {
   conflict.open -= 1;
   if (answer?.type === "holder") {
     if (answer.address === conflict.otherAddress) conflict.forOther += 1;

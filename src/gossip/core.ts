@@ -17,7 +17,7 @@ import { ProbeRing } from "./probe-ring.ts";
 import { retransmitLimit, suspicionTimeoutMs } from "./scaling.ts";
 import type {
   Alive,
-  Answer,
+  GossipAnswer,
   DropReason,
   GossipEffect,
   GossipOptions,
@@ -58,7 +58,7 @@ export interface Call {
 }
 
 /** The state of one member, and how effects leave it. */
-export class Core {
+export class GossipCore {
   readonly options: GossipOptions;
   readonly timings: GossipTimings;
   readonly name: string;
@@ -170,7 +170,7 @@ export class Core {
     this.effects.push({ type: "call", id: this.#lastCall, to, message, timeoutMs });
   }
 
-  respond(id: number, message: Answer): void {
+  respond(id: number, message: GossipAnswer): void {
     this.effects.push({ type: "respond", id, message });
   }
 }

@@ -1,13 +1,13 @@
 // Recent user events, so that each is delivered once (Serf): by Lamport time, the oldest giving way.
 import { equal } from "../util/bytes.ts";
-import type { UserEvent } from "./types.ts";
+import type { GossipEvent } from "./types.ts";
 
 /** Several events may have one time: members count for themselves. More than so many of one time are nobody's right work. */
 const EVENTS_PER_TIME_MAX = 16;
 
 interface Slot {
   time: number;
-  events: UserEvent[];
+  events: GossipEvent[];
 }
 
 /** User events by Lamport time, in a ring of so many times. */
@@ -22,7 +22,7 @@ export class EventBuffer {
   }
 
   /** Remembers the event; false when it is known, or too old to tell. `clockTime` is the event clock's. */
-  add(event: UserEvent, clockTime: number): boolean {
+  add(event: GossipEvent, clockTime: number): boolean {
     const length = this.#slots.length;
     if (event.time < this.minTime || event.time + length < clockTime) return false;
     const at = event.time % length;
@@ -38,7 +38,7 @@ export class EventBuffer {
   }
 
   /** All of them, oldest first. */
-  get recent(): UserEvent[] {
+  get recent(): GossipEvent[] {
     const slots = this.#slots.filter((slot) => slot !== undefined).sort((a, b) => a.time - b.time);
     return slots.flatMap(({ events }) => events);
   }

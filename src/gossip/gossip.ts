@@ -7,7 +7,7 @@ import { isAllowedAddress } from "./admission.ts";
 import { heardLeaf, onAnchorAnswer, onAnchorMissed, onAnchorTimeout, onLeafTimeout, setAnchor } from "./anchoring.ts";
 import { onVerified, onVote } from "./conflict.ts";
 import type { Call } from "./core.ts";
-import { Core } from "./core.ts";
+import { GossipCore } from "./core.ts";
 import { forceLeave } from "./intents.ts";
 import { onJoin, onJoinAnswer } from "./join.ts";
 import { onLeave, settleLeave } from "./leave.ts";
@@ -23,7 +23,7 @@ import { tagsSize } from "./size.ts";
 import { answerUpdates, onGossipTimeout } from "./spreading.ts";
 import { noteStall } from "./stall.ts";
 import type {
-  Answer,
+  GossipAnswer,
   Coordinate,
   DropReason,
   FailureReason,
@@ -46,7 +46,7 @@ import { sendUserEvent } from "./user-events.ts";
 
 /** One member of a pool; the contract is in types.ts and DESIGN.md. */
 export class Gossip {
-  readonly #core: Core;
+  readonly #core: GossipCore;
   /** As the last step left it: what the host acts on. */
   #deadlineMs: number = Infinity;
   /** The timers that need somebody else run. */
@@ -55,7 +55,7 @@ export class Gossip {
   /** @throws AssertionError when the options contradict each other. */
   constructor(options: GossipOptions) {
     checkOptions(options);
-    this.#core = new Core(options);
+    this.#core = new GossipCore(options);
   }
 
   /** Takes one input to its end. `now` is monotonic milliseconds. The effects are to be carried out in their order. */
@@ -209,7 +209,7 @@ export class Gossip {
 
   // ---------------------------------------------------------------------------------------------------------- answers
 
-  #reply(id: number, message: Answer, rttMs: number | undefined): void {
+  #reply(id: number, message: GossipAnswer, rttMs: number | undefined): void {
     const core = this.#core;
     const call = core.calls.get(id);
     if (call === undefined) return core.drop("unexpected");
@@ -251,7 +251,7 @@ export class Gossip {
   }
 
   /** A call has ended: with `answer`, or else with `failure`. */
-  #answered({ purpose }: Call, answer: Answer | null, failure: FailureReason | null): void {
+  #answered({ purpose }: Call, answer: GossipAnswer | null, failure: FailureReason | null): void {
     const core = this.#core;
     switch (purpose.type) {
       case "probe":
@@ -282,7 +282,7 @@ export class Gossip {
 
   #pulled(
     purpose: Call["purpose"] & { type: "push-pull" },
-    answer: Answer | null,
+    answer: GossipAnswer | null,
     failure: FailureReason | null,
   ): void {
     const core = this.#core;
@@ -300,7 +300,7 @@ export class Gossip {
   }
 
   /** A probe's round trip places both in the network's space. */
-  #measure({ purpose, sentMs }: Call, answer: Answer & { type: "ack" }, rttMs: number | undefined): void {
+  #measure({ purpose, sentMs }: Call, answer: GossipAnswer & { type: "ack" }, rttMs: number | undefined): void {
     const core = this.#core;
     assert(purpose.type === "probe", "only direct probes are measured");
     const { member } = purpose.probe;

@@ -1,6 +1,6 @@
 // Intents to join and to leave (Serf), in Lamport time: they tell leaving from failing, and let one member take a failed one
 // for left (force-leave). The newest intent of a member counts.
-import type { Core } from "./core.ts";
+import type { GossipCore } from "./core.ts";
 import { isReachable } from "./member-table.ts";
 import { forget } from "./membership.ts";
 import { rememberIntent } from "./recent-intents.ts";
@@ -8,14 +8,14 @@ import { broadcast } from "./spreading.ts";
 import type { JoinIntent, LeaveIntent } from "./types.ts";
 
 /** This member says that it is here, later than anything said of it. */
-export function announceJoin(core: Core): void {
+export function announceJoin(core: GossipCore): void {
   const time = core.clock.next();
   core.self.intentTime = time;
   broadcast(core, { type: "join-intent", name: core.name, time });
 }
 
 /** True when the intent is news, to be passed on. */
-export function onJoinIntent(core: Core, { name, time }: Omit<JoinIntent, "type">): boolean {
+export function onJoinIntent(core: GossipCore, { name, time }: Omit<JoinIntent, "type">): boolean {
   if (!core.clock.witness(time)) return false;
   const member = core.table.get(name);
   if (member === undefined) return rememberIntent(core, "join-intent", name, time);
@@ -27,7 +27,7 @@ export function onJoinIntent(core: Core, { name, time }: Omit<JoinIntent, "type"
 }
 
 /** True when the intent is news, to be passed on. */
-export function onLeaveIntent(core: Core, { name, time, prune }: Omit<LeaveIntent, "type">): boolean {
+export function onLeaveIntent(core: GossipCore, { name, time, prune }: Omit<LeaveIntent, "type">): boolean {
   if (!core.clock.witness(time)) return false;
   const member = core.table.get(name);
   if (member === undefined) return rememberIntent(core, "leave-intent", name, time);
@@ -54,7 +54,7 @@ export function onLeaveIntent(core: Core, { name, time, prune }: Omit<LeaveInten
 }
 
 /** Takes a failed member for left, everywhere; one that lives after all says so. False when no member has that name. */
-export function forceLeave(core: Core, name: string, prune: boolean): boolean {
+export function forceLeave(core: GossipCore, name: string, prune: boolean): boolean {
   const member = core.table.get(name);
   if (member === undefined) return false;
   const intent: LeaveIntent = { type: "leave-intent", name, time: core.clock.next(), prune };

@@ -1,5 +1,5 @@
 // Joining a pool through any of its members.
-import type { Core } from "./core.ts";
+import type { GossipCore } from "./core.ts";
 import { announceJoin } from "./intents.ts";
 import { startPushPull } from "./push-pull.ts";
 import type { JoinFailure } from "./types.ts";
@@ -14,7 +14,7 @@ export interface JoinAttempt {
 }
 
 /** Calls all addresses at once, but this member's own. */
-export function onJoin(core: Core, ref: number, addresses: readonly string[], ignoreOld: boolean): void {
+export function onJoin(core: GossipCore, ref: number, addresses: readonly string[], ignoreOld: boolean): void {
   const others = new Set(addresses);
   others.delete(core.self.record.address);
   const join: JoinAttempt = { ref, ignoreOld, open: others.size, contacted: 0, failures: [] };
@@ -23,14 +23,14 @@ export function onJoin(core: Core, ref: number, addresses: readonly string[], ig
 }
 
 /** One of the addresses has answered (null) or not. */
-export function onJoinAnswer(core: Core, join: JoinAttempt, failure: JoinFailure | null): void {
+export function onJoinAnswer(core: GossipCore, join: JoinAttempt, failure: JoinFailure | null): void {
   join.open -= 1;
   if (failure === null) join.contacted += 1;
   else join.failures.push(failure);
   if (join.open === 0) settleJoin(core, join);
 }
 
-function settleJoin(core: Core, join: JoinAttempt): void {
+function settleJoin(core: GossipCore, join: JoinAttempt): void {
   const { ref, contacted, failures } = join;
   if (contacted > 0 && core.leaving === null) announceJoin(core);
   core.emit({ type: "joined", ref, contacted, failures });

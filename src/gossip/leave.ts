@@ -1,6 +1,6 @@
 // Leaving for good (Serf): first the intent, so that others tell it from failing, then the leave itself, each until enough
 // members have acknowledged it; then a while in which it is passed on.
-import type { Core } from "./core.ts";
+import type { GossipCore } from "./core.ts";
 import { broadcast } from "./spreading.ts";
 import type { QueuedUpdate } from "./update-queue.ts";
 
@@ -14,7 +14,7 @@ export interface Leaving {
 }
 
 /** The host's `leave`. */
-export function onLeave(core: Core): void {
+export function onLeave(core: GossipCore): void {
   if (core.leaving !== null) return core.drop("unexpected");
   const { self } = core;
   const time = core.clock.next();
@@ -27,7 +27,7 @@ export function onLeave(core: Core): void {
 }
 
 /** Called at the end of every step: goes on when all has been acknowledged, or time is over. */
-export function settleLeave(core: Core, leaving: Leaving): void {
+export function settleLeave(core: GossipCore, leaving: Leaving): void {
   const isDone = leaving.waitsFor !== null && !leaving.waitsFor.queued;
   if (leaving.phase === "left" || (!isDone && core.now < leaving.deadlineMs)) return;
   if (leaving.phase === "intent") {
@@ -44,7 +44,7 @@ export function settleLeave(core: Core, leaving: Leaving): void {
   }
 }
 
-function end(core: Core, leaving: Leaving): void {
+function end(core: GossipCore, leaving: Leaving): void {
   leaving.phase = "left";
   leaving.waitsFor = null;
   leaving.deadlineMs = Infinity;

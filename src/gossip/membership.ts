@@ -2,7 +2,7 @@
 // incarnation is not behind; only the member itself raises its incarnation, to refute what others say of it.
 import { vetoOf } from "./admission.ts";
 import { reportConflict } from "./conflict.ts";
-import type { Core } from "./core.ts";
+import type { GossipCore } from "./core.ts";
 import { incarnationAfter, isBefore } from "./incarnation.ts";
 import { recallIntent } from "./recent-intents.ts";
 import type { Member } from "./member-table.ts";
@@ -35,7 +35,7 @@ export function sameRecord(a: MemberRecord, b: MemberRecord): boolean {
 }
 
 /** Tells the pool of this member as it is now. */
-function announce(core: Core): void {
+function announce(core: GossipCore): void {
   const { record, incarnation } = core.self;
   // A leaf without an anchor can tell nobody, and nobody could use it.
   if (isLeaf(record) && record.anchor === null) return;
@@ -43,7 +43,7 @@ function announce(core: Core): void {
 }
 
 /** Says that this member lives after all, with an incarnation above what was said of it. */
-function refute(core: Core, incarnation: number): void {
+function refute(core: GossipCore, incarnation: number): void {
   core.self.incarnation = incarnationAfter(core.self.incarnation, incarnation);
   // Others could not reach it: that may be its own fault.
   core.awareness.apply(1);
@@ -51,7 +51,7 @@ function refute(core: Core, incarnation: number): void {
 }
 
 /** This member says something new of itself. */
-export function changeSelf(core: Core, change: Partial<MemberRecord>): void {
+export function changeSelf(core: GossipCore, change: Partial<MemberRecord>): void {
   const { self } = core;
   core.table.setRecord(self, { ...self.record, ...change });
   self.incarnation = incarnationAfter(self.incarnation, self.incarnation);
@@ -60,7 +60,7 @@ export function changeSelf(core: Core, change: Partial<MemberRecord>): void {
 }
 
 /** A member is said to be alive, by itself at first. */
-export function onAlive(core: Core, update: Alive): void {
+export function onAlive(core: GossipCore, update: Alive): void {
   const { incarnation, member: record } = update;
   if (record.name === core.name) return onOwnAlive(core, update);
   const known = core.table.get(record.name);
@@ -97,14 +97,14 @@ export function onAlive(core: Core, update: Alive): void {
 }
 
 /** Its address may change when it has left, or has been dead for a while. */
-function isNameFree(core: Core, member: Member): boolean {
+function isNameFree(core: GossipCore, member: Member): boolean {
   // A leaf probes nobody: it goes by what its anchor has found out.
   if (core.anchoring !== null) return true;
   if (isReachable(member)) return false;
   return member.state === "left" || core.now - member.changedMs >= core.timings.deadNodeReclaimMs;
 }
 
-function onOwnAlive(core: Core, { incarnation, member: record }: Alive): void {
+function onOwnAlive(core: GossipCore, { incarnation, member: record }: Alive): void {
   const { self } = core;
   if (core.leaving !== null || isBefore(incarnation, self.incarnation)) return core.drop("stale");
   if (record.address !== self.record.address) {
@@ -121,7 +121,7 @@ function onOwnAlive(core: Core, { incarnation, member: record }: Alive): void {
 }
 
 /** Leaves of this member get an outbox; a leaf whose anchor is gone is suspect. */
-function settleAnchor(core: Core, member: Member): void {
+function settleAnchor(core: GossipCore, member: Member): void {
   const { anchor } = member.record;
   if (anchor !== core.name) {
     member.outbox = null;
@@ -136,13 +136,13 @@ function settleAnchor(core: Core, member: Member): void {
 }
 
 /** An older incarnation is said to be gone: whoever says so would hold a member for dead that had no need to refute it. */
-function correct(core: Core, member: Member): void {
+function correct(core: GossipCore, member: Member): void {
   core.drop("stale");
   if (isReachable(member)) core.missed.push({ type: "alive", incarnation: member.incarnation, member: member.record });
 }
 
 /** A member could not be reached by `from`. */
-export function onSuspect(core: Core, update: Suspect): void {
+export function onSuspect(core: GossipCore, update: Suspect): void {
   const { name, incarnation, from } = update;
   const member = core.table.get(name);
   if (member === undefined) return core.drop("unknown-member");
@@ -171,11 +171,11 @@ export function onSuspect(core: Core, update: Suspect): void {
 }
 
 /** The anchor of a leaf is gone: everybody sees that for himself, so it is told to nobody. */
-function suspectLeaf(core: Core, leaf: Member): void {
+function suspectLeaf(core: GossipCore, leaf: Member): void {
   if (leaf.state === "alive") startSuspicion(core, leaf, core.name, 0, 1);
 }
 
-function startSuspicion(core: Core, member: Member, from: string, wanted: number, maxMult: number): void {
+function startSuspicion(core: GossipCore, member: Member, from: string, wanted: number, maxMult: number): void {
   const minMs = core.suspicionMinMs;
   core.table.setState(member, "suspect", core.now);
   member.suspicion = new Suspicion(from, wanted, minMs, minMs * maxMult, core.now);
@@ -183,7 +183,7 @@ function startSuspicion(core: Core, member: Member, from: string, wanted: number
 }
 
 /** The timer of suspicions: who has not refuted is dead. */
-export function onSuspicionTimeout(core: Core): void {
+export function onSuspicionTimeout(core: GossipCore): void {
   let nextMs = Infinity;
   const due: Member[] = [];
   for (const member of core.table.all) {
@@ -198,7 +198,7 @@ export function onSuspicionTimeout(core: Core): void {
 }
 
 /** A member is said to be dead; by itself: to have left. */
-export function onDead(core: Core, update: Dead): void {
+export function onDead(core: GossipCore, update: Dead): void {
   const { name, incarnation, from } = update;
   const member = core.table.get(name);
   if (member === undefined) return core.drop("unknown-member");
@@ -222,7 +222,7 @@ export function onDead(core: Core, update: Dead): void {
 }
 
 /** Takes a member out of the table. */
-export function forget(core: Core, member: Member): void {
+export function forget(core: GossipCore, member: Member): void {
   core.table.remove(member);
   core.coordinates?.forget(member.record.name);
   core.emitMember("reap", member);

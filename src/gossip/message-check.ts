@@ -5,7 +5,7 @@ import { LAMPORT_TIME_MAX } from "./lamport.ts";
 import { NAME_LENGTH_MAX } from "./options.ts";
 import { tagsSize, textSize } from "./size.ts";
 import type {
-  Answer,
+  GossipAnswer,
   Coordinate,
   GossipLimits,
   MemberRecord,
@@ -136,7 +136,7 @@ function isCoordinate(value: Coordinate): boolean {
 }
 
 /** True when the answer is whole. */
-export function isAnswer(message: Answer, limits: GossipLimits): boolean {
+export function isAnswer(message: GossipAnswer, limits: GossipLimits): boolean {
   if (!isObject(message)) return false;
   if (message.type === "refused") return typeof message.reason === "string" && typeof message.text === "string";
   if (!isName(message.from)) return false;

@@ -1,11 +1,11 @@
 // The failure detector (SWIM §3.1 with Lifeguard's LHA-Probe): one member is asked in every interval, directly and then through
 // helpers. What comes of it also says how healthy this member is itself: helpers that work send at least a nack.
-import type { Core } from "./core.ts";
+import type { GossipCore } from "./core.ts";
 import type { Member } from "./member-table.ts";
 import { isLeaf } from "./member-table.ts";
 import { onSuspect } from "./membership.ts";
 import { takeUpdates } from "./spreading.ts";
-import type { Answer, FailureReason } from "./types.ts";
+import type { GossipAnswer, FailureReason } from "./types.ts";
 
 /** A helper answers with this share of the time that is left, so that its nack comes in time. */
 const HELPER_SHARE = 0.8;
@@ -27,7 +27,7 @@ export interface Probe {
 }
 
 /** The probe timer: the next of the ring, unless the last probe still goes on. */
-export function onProbeTimeout(core: Core): void {
+export function onProbeTimeout(core: GossipCore): void {
   const { probeIntervalMs } = core.timings;
   core.probeAtMs = core.now + probeIntervalMs;
   if (core.probe !== null || core.leaving !== null) return;
@@ -51,12 +51,12 @@ export function onProbeTimeout(core: Core): void {
 }
 
 /** Time has passed for the probe under way. */
-export function onProbeDeadline(core: Core, probe: Probe): void {
+export function onProbeDeadline(core: GossipCore, probe: Probe): void {
   if (core.now >= probe.deadlineMs) fail(core, probe);
   else if (core.now >= probe.helpAtMs) askHelpers(core, probe);
 }
 
-function askHelpers(core: Core, probe: Probe): void {
+function askHelpers(core: GossipCore, probe: Probe): void {
   probe.helpAtMs = Infinity;
   const helpers = core.table.pick(
     core.timings.indirectChecks,
@@ -77,7 +77,7 @@ function askHelpers(core: Core, probe: Probe): void {
 }
 
 /** The direct call has ended. True when the member answered. */
-export function onDirectAnswer(core: Core, probe: Probe, answer: Answer | null): boolean {
+export function onDirectAnswer(core: GossipCore, probe: Probe, answer: GossipAnswer | null): boolean {
   const isAck = answer?.type === "ack" && answer.from === probe.member.record.name;
   if (!isAck && answer !== null) core.drop("wrong-target");
   if (core.probe !== probe) return isAck;
@@ -93,7 +93,12 @@ export function onDirectAnswer(core: Core, probe: Probe, answer: Answer | null):
 }
 
 /** A helper has answered, or failed. */
-export function onHelperAnswer(core: Core, probe: Probe, answer: Answer | null, failure: FailureReason | null): void {
+export function onHelperAnswer(
+  core: GossipCore,
+  probe: Probe,
+  answer: GossipAnswer | null,
+  failure: FailureReason | null,
+): void {
   if (core.probe !== probe) return;
   // Where somebody else has claimed the name, a helper may have asked that one: at another address.
   const isDisputed = probe.member.conflictMs >= probe.member.changedMs;
@@ -105,17 +110,17 @@ export function onHelperAnswer(core: Core, probe: Probe, answer: Answer | null, 
   settle(core, probe);
 }
 
-function succeed(core: Core): void {
+function succeed(core: GossipCore): void {
   core.probe = null;
   core.awareness.apply(-1);
 }
 
 /** Nobody is left who might still say yes. */
-function settle(core: Core, probe: Probe): void {
+function settle(core: GossipCore, probe: Probe): void {
   if (!probe.isDirectOpen && probe.helpersOpen === 0) fail(core, probe);
 }
 
-function fail(core: Core, probe: Probe): void {
+function fail(core: GossipCore, probe: Probe): void {
   core.probe = null;
   const { nacksExpected, nacks, member, incarnation } = probe;
   core.awareness.apply(nacksExpected > 0 ? nacksExpected - nacks : 1);

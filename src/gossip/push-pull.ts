@@ -1,7 +1,7 @@
 // Full state for full state (memberlist's push-pull, Serf's merge): what gossip has missed is made up, and who joins learns all.
 import { vetoOf } from "./admission.ts";
 import type { Veto } from "./admission.ts";
-import type { Core, Purpose } from "./core.ts";
+import type { GossipCore, Purpose } from "./core.ts";
 import { onJoinIntent, onLeaveIntent } from "./intents.ts";
 import { isLeaf } from "./member-table.ts";
 import { onAlive, onDead, onSuspect, sameRecord } from "./membership.ts";
@@ -10,7 +10,7 @@ import type { MemberRow, PoolState, PushPull } from "./types.ts";
 import { onUserEvent } from "./user-events.ts";
 
 /** All that is known here. */
-function poolState(core: Core): PoolState {
+function poolState(core: GossipCore): PoolState {
   const members: MemberRow[] = [];
   for (const { record, incarnation, state, leaving, intentTime } of core.table.all) {
     // A leaf that has no anchor yet.
@@ -21,13 +21,13 @@ function poolState(core: Core): PoolState {
 }
 
 /** Exchanges full state with whoever is at `address`. */
-export function startPushPull(core: Core, address: string, isJoin: boolean, purpose: Purpose): void {
+export function startPushPull(core: GossipCore, address: string, isJoin: boolean, purpose: Purpose): void {
   const message: PushPull = { type: "push-pull", from: core.name, join: isJoin, state: poolState(core) };
   core.call(address, message, core.timings.pushPullTimeoutMs, purpose, []);
 }
 
 /** The timer: one alive member, by chance. A leaf's anchor is the only one that counts for it. */
-export function onPushPullTimeout(core: Core): void {
+export function onPushPullTimeout(core: GossipCore): void {
   core.pushPullAtMs = core.now + pushPullScale(core.timings.pushPullIntervalMs, core.table.reachable);
   const anchor = core.anchoring?.anchor ?? null;
   const [member] = core.table.pick(
@@ -42,7 +42,7 @@ export function onPushPullTimeout(core: Core): void {
 }
 
 /** A member exchanges state: it gets this one's, with what its own has changed (a refutation above all). */
-export function onPushPull(core: Core, request: number, message: PushPull): void {
+export function onPushPull(core: GossipCore, request: number, message: PushPull): void {
   const joiner = message.join || isMissed(core, message.from) ? message.from : null;
   const veto = mergeState(core, message.state, joiner, message.join, null);
   if (veto !== null) return core.respond(request, { type: "refused", reason: veto.reason, text: veto.text });
@@ -50,7 +50,7 @@ export function onPushPull(core: Core, request: number, message: PushPull): void
 }
 
 /** A member is not in this one's pool, or given up: when it speaks, two pools meet, as when somebody joins. */
-export function isMissed(core: Core, name: string): boolean {
+export function isMissed(core: GossipCore, name: string): boolean {
   const state = core.table.get(name)?.state;
   return state !== "alive" && state !== "suspect";
 }
@@ -61,7 +61,7 @@ export function isMissed(core: Core, name: string): boolean {
  * this time is wanted.
  */
 export function mergeState(
-  core: Core,
+  core: GossipCore,
   state: PoolState,
   joiner: string | null,
   isJoin: boolean,
@@ -84,13 +84,13 @@ export function mergeState(
   return null;
 }
 
-function isNews(core: Core, { member, state }: MemberRow): boolean {
+function isNews(core: GossipCore, { member, state }: MemberRow): boolean {
   if ((state !== "alive" && state !== "suspect") || member.name === core.name) return false;
   const known = core.table.get(member.name);
   return known === undefined || !sameRecord(known.record, member);
 }
 
-function mergeRow(core: Core, { member, incarnation, state, leaving, time }: MemberRow): void {
+function mergeRow(core: GossipCore, { member, incarnation, state, leaving, time }: MemberRow): void {
   const { name } = member;
   switch (state) {
     case "alive":

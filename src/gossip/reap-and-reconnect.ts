@@ -1,6 +1,6 @@
 // The slow timers: forgetting members that have been gone for long, and trying failed ones again (Serf).
 import { durationMs } from "../util/duration.ts";
-import type { Core } from "./core.ts";
+import type { GossipCore } from "./core.ts";
 import type { Member } from "./member-table.ts";
 import { isLeaf, isReachable } from "./member-table.ts";
 import { forget } from "./membership.ts";
@@ -8,7 +8,7 @@ import { startPushPull } from "./push-pull.ts";
 import { expireIntents } from "./recent-intents.ts";
 
 /** Forgets whom it is time to forget. */
-export function onReapTimeout(core: Core): void {
+export function onReapTimeout(core: GossipCore): void {
   core.reapAtMs = core.now + core.timings.reapIntervalMs;
   expireIntents(core);
   for (const member of core.table.all.slice()) {
@@ -18,7 +18,7 @@ export function onReapTimeout(core: Core): void {
   }
 }
 
-function keptMs(core: Core, member: Member): number {
+function keptMs(core: GossipCore, member: Member): number {
   if (member.state === "left") return core.timings.tombstoneTimeoutMs;
   const tag = core.options.reconnectTimeoutTag;
   const stated = tag === null ? undefined : member.record.tags[tag];
@@ -32,7 +32,7 @@ function keptMs(core: Core, member: Member): number {
 }
 
 /** Tries one failed member, the more rarely the more live ones there are to do the same. */
-export function onReconnectTimeout(core: Core): void {
+export function onReconnectTimeout(core: GossipCore): void {
   core.reconnectAtMs = core.now + core.timings.reconnectIntervalMs;
   // A leaf leaves it to others.
   if (core.anchoring !== null) return;

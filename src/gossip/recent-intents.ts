@@ -1,5 +1,5 @@
 // Intents of members that are not known yet: gossip may bring them before the member itself (Serf).
-import type { Core } from "./core.ts";
+import type { GossipCore } from "./core.ts";
 import type { Member } from "./member-table.ts";
 
 /** The newest intent heard of a name. */
@@ -13,7 +13,7 @@ export interface Intent {
 const INTENTS_MAX = 4096;
 
 /** Keeps the intent if it is the newest of this name; false when it is not. */
-export function rememberIntent(core: Core, type: Intent["type"], name: string, time: number): boolean {
+export function rememberIntent(core: GossipCore, type: Intent["type"], name: string, time: number): boolean {
   const known = core.recentIntents.get(name);
   if (known !== undefined && time <= known.time) return false;
   if (known === undefined && core.recentIntents.size >= INTENTS_MAX) {
@@ -25,7 +25,7 @@ export function rememberIntent(core: Core, type: Intent["type"], name: string, t
 }
 
 /** A member has come: what was heard of it before counts now. */
-export function recallIntent(core: Core, member: Member): void {
+export function recallIntent(core: GossipCore, member: Member): void {
   const intent = core.recentIntents.get(member.record.name);
   if (intent === undefined) return;
   core.recentIntents.delete(member.record.name);
@@ -35,7 +35,7 @@ export function recallIntent(core: Core, member: Member): void {
 }
 
 /** Drops those that nobody came for. */
-export function expireIntents(core: Core): void {
+export function expireIntents(core: GossipCore): void {
   for (const [name, { heardMs }] of core.recentIntents) {
     if (core.now - heardMs >= core.timings.recentIntentMs) core.recentIntents.delete(name);
   }

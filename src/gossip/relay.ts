@@ -1,12 +1,12 @@
 // Probing for others (SWIM §3.1: ping-req). Only members that are known are asked, at the address known here: nobody can use
 // this one to call an address of his choice.
-import type { Core } from "./core.ts";
+import type { GossipCore } from "./core.ts";
 import { isLeaf, isReachable } from "./member-table.ts";
 import { answerUpdates, takeUpdates } from "./spreading.ts";
-import type { Answer, IndirectPing } from "./types.ts";
+import type { GossipAnswer, IndirectPing } from "./types.ts";
 
 /** Asks the target, and answers when it has. */
-export function onIndirectPing(core: Core, request: number, { from, target, timeoutMs }: IndirectPing): void {
+export function onIndirectPing(core: GossipCore, request: number, { from, target, timeoutMs }: IndirectPing): void {
   const answer = (type: "ack" | "nack"): void => answerRelay(core, request, from, type);
   if (target === core.name) return answer("ack");
   const member = core.table.get(target);
@@ -23,17 +23,17 @@ export function onIndirectPing(core: Core, request: number, { from, target, time
 
 /** The target has answered, or not. */
 export function onRelayed(
-  core: Core,
+  core: GossipCore,
   relay: { request: number; from: string; target: string },
-  answer: Answer | null,
+  answer: GossipAnswer | null,
 ): void {
   core.relays -= 1;
   answerRelay(core, relay.request, relay.from, answer?.type === "ack" && answer.from === relay.target ? "ack" : "nack");
 }
 
-function answerRelay(core: Core, request: number, to: string, type: "ack" | "nack"): void {
+function answerRelay(core: GossipCore, request: number, to: string, type: "ack" | "nack"): void {
   const { updates, sequence } = answerUpdates(core, to);
-  const message: Answer =
+  const message: GossipAnswer =
     type === "ack"
       ? { type, from: core.name, updates, coordinate: null, sequence }
       : { type, from: core.name, updates };

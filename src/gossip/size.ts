@@ -1,5 +1,5 @@
 // How large updates and messages are about to be, for the piggyback budget: estimates, since the encoder is the host's.
-import type { Answer, MemberRecord, PoolState, Request, Update } from "./types.ts";
+import type { GossipAnswer, MemberRecord, PoolState, Request, Update } from "./types.ts";
 
 /** Type, lengths and numbers of an update. */
 const UPDATE_BYTES = 16;
@@ -60,7 +60,7 @@ function stateSize(state: PoolState): number {
 }
 
 /** Bytes of a whole message, without transport and encryption. */
-export function messageSize(message: Request | Answer): number {
+export function messageSize(message: Request | GossipAnswer): number {
   switch (message.type) {
     case "ping":
     case "indirect-ping":

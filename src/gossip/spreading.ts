@@ -1,6 +1,6 @@
 // How news gets about: on the back of every call and answer, and by itself while there is something to tell (SWIM §4.1,
 // memberlist's gossip). Whom it concerns is told first (Lifeguard's buddy system), so that it can refute at once.
-import type { Core } from "./core.ts";
+import type { GossipCore } from "./core.ts";
 import type { Member } from "./member-table.ts";
 import { isLeaf, isReachable } from "./member-table.ts";
 import type { Update } from "./types.ts";
@@ -10,7 +10,7 @@ import type { QueuedUpdate } from "./update-queue.ts";
 const LEAF_BUDGETS = 8;
 
 /** Lets an update spread from here. What it waits under, or null when there is no need to. */
-export function broadcast(core: Core, update: Update): QueuedUpdate | null {
+export function broadcast(core: GossipCore, update: Update): QueuedUpdate | null {
   if (core.anchoring !== null && core.isHearing && subjectOf(update) !== core.name) return null;
   const item = core.queue.put(update);
   // Set exactly while there are leaves of this member.
@@ -28,7 +28,7 @@ function subjectOf(update: Update): string {
 }
 
 /** What a member should hear first: that it is suspected, or held for dead. */
-function warningFor(core: Core, member: Member | undefined): Update | null {
+function warningFor(core: GossipCore, member: Member | undefined): Update | null {
   if (member === undefined || !core.timings.buddySystem) return null;
   const { state, incarnation, record } = member;
   if (state === "suspect") return { type: "suspect", name: record.name, incarnation, from: core.name };
@@ -47,13 +47,16 @@ function withWarning(warning: Update | null, items: readonly QueuedUpdate[]): Up
 }
 
 /** Updates for a call to `member`. `items` go to `Core.call`. */
-export function takeUpdates(core: Core, member: Member | undefined): { updates: Update[]; items: QueuedUpdate[] } {
+export function takeUpdates(
+  core: GossipCore,
+  member: Member | undefined,
+): { updates: Update[]; items: QueuedUpdate[] } {
   const items = core.queue.take(core.options.limits.piggybackBytes, core.retransmitLimit);
   return { updates: withWarning(warningFor(core, member), items), items };
 }
 
 /** Updates for an answer to the member of this name; `received` is what a leaf's request said. */
-export function answerUpdates(core: Core, name: string, received = 0): { updates: Update[]; sequence: number } {
+export function answerUpdates(core: GossipCore, name: string, received = 0): { updates: Update[]; sequence: number } {
   const { piggybackBytes } = core.options.limits;
   const member = core.table.get(name);
   const warning = warningFor(core, member);
@@ -65,7 +68,7 @@ export function answerUpdates(core: Core, name: string, received = 0): { updates
 }
 
 /** The gossip timer: tells a few members what there is to tell. It stops when there is nothing, or nobody. */
-export function onGossipTimeout(core: Core): void {
+export function onGossipTimeout(core: GossipCore): void {
   const { gossipNodes, gossipIntervalMs, gossipToTheDeadMs } = core.timings;
   core.gossipAtMs = Infinity;
   if (core.queue.size === 0) return;
@@ -82,7 +85,7 @@ export function onGossipTimeout(core: Core): void {
 }
 
 /** Tells one member what there is to tell, and what it should hear first. */
-export function tell(core: Core, member: Member): void {
+export function tell(core: GossipCore, member: Member): void {
   // One that has not answered the last time yet is slow enough. A leaf asks by itself.
   if (member.isBeingTold || isLeaf(member.record)) return;
   const { updates, items } = takeUpdates(core, member);

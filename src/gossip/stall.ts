@@ -1,9 +1,9 @@
 // Stalls of this very process (Lifeguard: local health; here also the event loop's delay). Time in which it could not listen
 // says nothing of others: their answers and refutations wait unread.
-import type { Core } from "./core.ts";
+import type { GossipCore } from "./core.ts";
 
 /** The loop came `ms` too late, as the host says or a late timeout shows. A short delay is none. */
-export function noteStall(core: Core, ms: number): void {
+export function noteStall(core: GossipCore, ms: number): void {
   const { stallMs, probeIntervalMs, probeTimeoutMs } = core.timings;
   if (!(ms > stallMs)) return;
   // Host and timeout may tell of the same one.

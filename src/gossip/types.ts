@@ -98,7 +98,7 @@ export interface LeaveIntent {
 }
 
 /** An event of the pool's users. The same Lamport time, name and payload: the same event. */
-export interface UserEvent {
+export interface GossipEvent {
   type: "user-event";
   time: number;
   name: string;
@@ -108,7 +108,7 @@ export interface UserEvent {
 }
 
 /** What is spread by infection, piggybacked on every message. */
-export type Update = Alive | Suspect | Dead | JoinIntent | LeaveIntent | UserEvent;
+export type Update = Alive | Suspect | Dead | JoinIntent | LeaveIntent | GossipEvent;
 
 // --------------------------------------------------------------------------------------------------------- messages
 
@@ -201,7 +201,7 @@ export interface Refused {
 }
 
 /** What they answer. */
-export type Answer = Ack | Nack | PushPullAnswer | Holder | Refused;
+export type GossipAnswer = Ack | Nack | PushPullAnswer | Holder | Refused;
 
 /** One row of `PoolState`. */
 export interface MemberRow {
@@ -222,7 +222,7 @@ export interface PoolState {
   /** Lamport clock of user events. */
   readonly eventTime: number;
   /** The recent ones, oldest first. */
-  readonly events: readonly UserEvent[];
+  readonly events: readonly GossipEvent[];
 }
 
 // ---------------------------------------------------------------------------------------------------------- options
@@ -344,7 +344,7 @@ export type GossipInput =
   /** `deadline` has passed. Too early or too often does no harm. */
   | { type: "timeout" }
   /** The answer to a call. `rttMs`: the round trip without the making of a connection, if the host can tell. */
-  | { type: "reply"; id: number; message: Answer; rttMs?: number }
+  | { type: "reply"; id: number; message: GossipAnswer; rttMs?: number }
   /** There will be none. */
   | { type: "failed"; id: number; reason: FailureReason }
   /** A member asks; `from` is the address that the connection comes from. Answered once by `respond`, maybe later. */
@@ -391,7 +391,7 @@ export type GossipEffect =
   /** Ask `to`; give exactly one `reply` or `failed`, the latter with `timeout` after `timeoutMs`. */
   | { type: "call"; id: number; to: string; message: Request; timeoutMs: number }
   /** The answer to a `request`. */
-  | { type: "respond"; id: number; message: Answer }
+  | { type: "respond"; id: number; message: GossipAnswer }
   | { type: "member"; event: MemberEventKind; member: MemberView }
   | { type: "user-event"; time: number; name: string; payload: Uint8Array; coalesce: boolean }
   /** `contacted` of the addresses have answered. */

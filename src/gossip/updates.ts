@@ -1,5 +1,5 @@
 // What other members' updates lead to. A wrong one is dropped, and those beside it count.
-import type { Core } from "./core.ts";
+import type { GossipCore } from "./core.ts";
 import { onJoinIntent, onLeaveIntent } from "./intents.ts";
 import { onAlive, onDead, onSuspect } from "./membership.ts";
 import { isUpdate } from "./message-check.ts";
@@ -8,14 +8,14 @@ import type { Update } from "./types.ts";
 import { onUserEvent } from "./user-events.ts";
 
 /** Takes in the updates of a message. */
-export function onUpdates(core: Core, updates: readonly Update[]): void {
+export function onUpdates(core: GossipCore, updates: readonly Update[]): void {
   for (const update of updates) {
     if (isUpdate(update, core.options.limits)) onUpdate(core, update);
     else core.drop("malformed");
   }
 }
 
-function onUpdate(core: Core, update: Update): void {
+function onUpdate(core: GossipCore, update: Update): void {
   switch (update.type) {
     case "alive":
       return onAlive(core, update);
@@ -32,7 +32,7 @@ function onUpdate(core: Core, update: Update): void {
   }
 }
 
-function passOn(core: Core, update: Update, isNews: boolean): void {
+function passOn(core: GossipCore, update: Update, isNews: boolean): void {
   if (isNews) broadcast(core, update);
   else core.drop("stale");
 }

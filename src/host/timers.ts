@@ -11,12 +11,12 @@ export interface Timer {
   readonly pending: boolean;
 }
 
-class Pending implements Timer {
+class PendingTimer implements Timer {
   readonly at: number;
   fire: (() => void) | null;
-  entry: HeapEntry<Pending> | null = null;
+  entry: HeapEntry<PendingTimer> | null = null;
   /** Its place among those that must go off even if the agent is put to sleep. */
-  lasting: HeapEntry<Pending> | null = null;
+  lasting: HeapEntry<PendingTimer> | null = null;
 
   constructor(at: number, fire: () => void) {
     this.at = at;
@@ -30,9 +30,9 @@ class Pending implements Timer {
 
 export class Timers {
   readonly #platform: Pick<Platform, "now" | "wakeAt" | "alarmAt">;
-  readonly #heap = new Heap<Pending>();
+  readonly #heap = new Heap<PendingTimer>();
   /** Those that outlast a sleep; empty where there is none. */
-  readonly #lasting = new Heap<Pending>();
+  readonly #lasting = new Heap<PendingTimer>();
   #armed: number | null = null;
   #firing = false;
 
@@ -65,7 +65,7 @@ export class Timers {
 
   /** Calls `fire` once, at monotonic `at` or later. */
   at(at: number, fire: () => void, lasting = false): Timer {
-    const timer = new Pending(at, fire);
+    const timer = new PendingTimer(at, fire);
     timer.entry = this.#heap.push(at, timer);
     if (lasting && this.#platform.alarmAt !== undefined) {
       timer.lasting = this.#lasting.push(at, timer);
@@ -82,7 +82,7 @@ export class Timers {
 
   /** Cancelling a timer that has fired is no error. */
   cancel(timer: Timer | null): void {
-    if (!(timer instanceof Pending)) return;
+    if (!(timer instanceof PendingTimer)) return;
     timer.fire = null;
     this.#forget(timer);
     if (timer.entry === null) return;
@@ -109,13 +109,13 @@ export class Timers {
     }
   }
 
-  #forget(timer: Pending): void {
+  #forget(timer: PendingTimer): void {
     if (timer.lasting !== null) this.#lasting.cancel(timer.lasting);
     timer.lasting = null;
   }
 
-  #due(now: number): Pending[] {
-    const due: Pending[] = [];
+  #due(now: number): PendingTimer[] {
+    const due: PendingTimer[] = [];
     for (let next = this.#heap.peek(); next !== undefined && next.at <= now; next = this.#heap.peek()) {
       this.#heap.pop();
       next.value.entry = null;

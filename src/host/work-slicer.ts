@@ -6,7 +6,7 @@ import type { Timers } from "./timers.ts";
 const PORTION_MS = 10;
 
 /** What is done with each item says how much of a portion it was. */
-export class Portions<T> {
+export class WorkSlicer<T> {
   readonly #host: { readonly timers: Timers };
   readonly #size: number;
   readonly #work: (item: T) => number;

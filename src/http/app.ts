@@ -3,7 +3,7 @@
 import { Hono } from "hono";
 import type { AgentConfig } from "../config/agent-config.ts";
 import { OperationalError } from "../types/error.ts";
-import { Generations } from "../util/two-generation-cache.ts";
+import { TwoGenerationCache } from "../util/two-generation-cache.ts";
 import type { Sample } from "../util/instrument.ts";
 import type { Agent } from "../agent/agent.ts";
 import { Context } from "./context.ts";
@@ -51,7 +51,7 @@ const KEPT_TARGET_LENGTH_MAX = 512;
 export class HttpApp {
   readonly #agent: Agent;
   readonly #hono: Hono;
-  readonly #kept = new Generations<string, KeptReply>(KEPT_REPLIES_MAX, undefined, weigh);
+  readonly #kept = new TwoGenerationCache<string, KeptReply>(KEPT_REPLIES_MAX, undefined, weigh);
   readonly #guard: Guard;
   #limit: RateLimit | null;
   /** `http_config.response_headers`: on every reply. */

@@ -1,5 +1,5 @@
 // /v1/event: https://developer.hashicorp.com/consul/api-docs/event.
-import type { UserEvent } from "../agent/events.ts";
+import type { ReceivedEvent } from "../agent/events.ts";
 import { compilePattern } from "../filter/pattern.ts";
 import { OperationalError } from "../types/error.ts";
 import { uuid } from "../util/bytes.ts";
@@ -46,7 +46,7 @@ async function fire(c: Context): Promise<Reply> {
   if (TagFilter !== "" && ServiceFilter === "")
     throw new OperationalError("refused", "Cannot provide tag filter without service filter");
   const payload = await c.body(PAYLOAD_BYTES_MAX);
-  const event: UserEvent = {
+  const event: ReceivedEvent = {
     ID: uuid(c.agent.platform.random(16)),
     Name,
     Payload: payload.length === 0 ? null : payload,

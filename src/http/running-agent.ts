@@ -1,6 +1,6 @@
 // A whole agent: the API on top of it, and the doors that a runtime calls.
 import { Agent, type AgentOptions } from "../agent/agent.ts";
-import type { PoolWays } from "../agent/pool/pool-constructors.ts";
+import type { PoolConstructors } from "../agent/pool/pool-constructors.ts";
 import { bootstrapEntries } from "../agent/serving/bootstrap-config-entries.ts";
 import { refuseUnsupported } from "../agent/unsupported-settings.ts";
 import type { AgentConfig } from "../config/agent-config.ts";
@@ -42,7 +42,7 @@ export interface RunningAgent {
  * @param ways how it can be in pools; null for one that is alone but for the sockets that its platform keeps
  * @throws OperationalError that says what is wrong and what to do.
  */
-export async function startAgent(options: AgentOptions, ways: PoolWays | null): Promise<RunningAgent> {
+export async function startAgent(options: AgentOptions, ways: PoolConstructors | null): Promise<RunningAgent> {
   refuseUnsupported(options.config);
   // Servers write them; others are told as well what is wrong with their files.
   if (!options.config.server) bootstrapEntries(options.config);

@@ -1,5 +1,5 @@
 // When the leader may call an entry committed (thesis §3.6.2), and what follows from it.
-import type { Core } from "./core.ts";
+import type { RaftCore } from "./core.ts";
 import type { Leadership } from "./leadership.ts";
 import type { Progress } from "./progress.ts";
 import { beginReadRound } from "./read-index.ts";
@@ -14,7 +14,7 @@ const matchOf = (progress: Progress): number => (progress.state === "lost" ? 0 :
  * term is committed by counting; the ones before it are committed with it (Figure 8 of the Raft paper). The followers are
  * still to be told (`noticeCommit`), unless the leader has stepped down when this returns.
  */
-export function advanceCommit(core: Core, lead: Leadership): void {
+export function advanceCommit(core: RaftCore, lead: Leadership): void {
   const index = lead.reached(core, core.persistence.stableIndex, matchOf);
   if (index <= core.commitIndex || core.log.termAt(index) !== core.term) return;
   const isFirst = core.commitIndex < lead.termStart;
@@ -25,7 +25,7 @@ export function advanceCommit(core: Core, lead: Leadership): void {
 }
 
 /** The configuration in force is committed: who has left is told so and forgotten; a leader that has left steps down (§4.2.2). */
-function settleMembership(core: Core, lead: Leadership): void {
+function settleMembership(core: RaftCore, lead: Leadership): void {
   for (const progress of lead.progress.values()) {
     if (progress.leavingIndex === 0) continue;
     sendEntries(core, lead, progress);

@@ -21,7 +21,7 @@ import type {
   Role,
 } from "./types.ts";
 
-export class Core {
+export class RaftCore {
   readonly id: string;
   readonly isWitness: boolean;
   readonly timings: RaftTimings;

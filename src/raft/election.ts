@@ -1,5 +1,5 @@
 // Elections (thesis §3.4) with pre-vote (§9.6), leader stickiness (§6.2) and the vote a transfer asks for (§3.10).
-import type { Core } from "./core.ts";
+import type { RaftCore } from "./core.ts";
 import { Leadership } from "./leadership.ts";
 import { hearsQuorum } from "./lease.ts";
 import {
@@ -19,7 +19,7 @@ const LISTEN_DIVISOR = 5;
 const NO_DATA: Uint8Array = new Uint8Array(0);
 
 /** The election timer has run out. */
-export function onElectionTimeout(core: Core): void {
+export function onElectionTimeout(core: RaftCore): void {
   // A timer says nothing of what waits behind it: the leader's messages may have come while this process was stalled,
   // and a stall that ended just now makes no timer late. They are let in first; for longer when the timer itself is late.
   if (core.isWitness) {
@@ -38,7 +38,7 @@ export function onElectionTimeout(core: Core): void {
 }
 
 /** Begins a pre-election, or as a sole voter simply leads. */
-export function campaign(core: Core): void {
+export function campaign(core: RaftCore): void {
   if (core.role === "leader" || !core.mayCampaign || core.log.lastIndex === 0) return;
   if (core.now < core.promiseUntilMs || core.persistence.isBlocked(core.now)) {
     setElectionDeadline(core, Math.max(core.promiseUntilMs, core.persistence.blockedUntilMs));
@@ -73,26 +73,26 @@ export function campaign(core: Core): void {
  * Witnesses are asked even if this server knows of no vote of theirs, and could not win: one of them may hold what this server
  * lacks, its vote included, and it campaigns only when it is asked.
  */
-function askForPreVotes(core: Core, servers: readonly Server[]): void {
+function askForPreVotes(core: RaftCore, servers: readonly Server[]): void {
   for (const { id } of servers) if (id !== core.id) core.send(id, voteRequest(core, core.term + 1, true, false));
 }
 
 const isWitnessServer = ({ witness }: Server): boolean => witness === true;
 
 /** Begins an election of the next term. */
-function startElection(core: Core, transfer: boolean): void {
+function startElection(core: RaftCore, transfer: boolean): void {
   becomeCandidate(core);
   for (const id of core.members.voters)
     if (id !== core.id) core.sendAfter(id, voteRequest(core, core.term, false, transfer));
 }
 
-function voteRequest(core: Core, term: number, preVote: boolean, transfer: boolean): RequestVote {
+function voteRequest(core: RaftCore, term: number, preVote: boolean, transfer: boolean): RequestVote {
   const { lastIndex, lastTerm } = core.log;
   return { type: "request-vote", term, preVote, transfer, lastIndex, lastTerm };
 }
 
 /** The leader hands over. Terms are equal here. */
-export function onTimeoutNow(core: Core, from: string, _message: TimeoutNow): void {
+export function onTimeoutNow(core: RaftCore, from: string, _message: TimeoutNow): void {
   const isAble = core.isVoter && !core.isWitness && !core.persistence.isBlocked(core.now);
   if (core.role !== "follower" || core.leader !== from || !isAble) {
     core.drop("stale");
@@ -105,13 +105,13 @@ export function onTimeoutNow(core: Core, from: string, _message: TimeoutNow): vo
 }
 
 /** Term and vote are durable: the own vote counts. */
-export function onVoteDurable(core: Core): void {
+export function onVoteDurable(core: RaftCore): void {
   if (core.role !== "candidate" || core.votes === null || !core.persistence.isHardStateDurable) return;
   core.votes.record(core.id, true);
   decide(core);
 }
 
-function decide(core: Core): void {
+function decide(core: RaftCore): void {
   const result = core.votes!.result(core.members.voters);
   if (result === "lost") becomeFollower(core, core.term, null);
   if (result !== "won") return;
@@ -119,7 +119,7 @@ function decide(core: Core): void {
   else becomeLeader(core);
 }
 
-function becomeLeader(core: Core): void {
+function becomeLeader(core: RaftCore): void {
   core.role = "leader";
   core.votes = null;
   core.electionDeadlineMs = Infinity;
@@ -134,7 +134,7 @@ function becomeLeader(core: Core): void {
 }
 
 /** Someone campaigns, or asks whether it could. */
-export function onRequestVote(core: Core, from: string, message: RequestVote): void {
+export function onRequestVote(core: RaftCore, from: string, message: RequestVote): void {
   const { term, preVote } = message;
   if (term < core.term) {
     answer(core, from, core.term, preVote, false);
@@ -169,27 +169,27 @@ export function onRequestVote(core: Core, from: string, message: RequestVote): v
 }
 
 /** Somebody asked for a vote whose log is older than this one. What it lacks may be committed, and nowhere else: witness.ts. */
-function campaignForOthers(core: Core): void {
+function campaignForOthers(core: RaftCore): void {
   if (core.isWitness && core.role === "follower") campaign(core);
 }
 
-function mayVoteFor(core: Core, candidate: string): boolean {
+function mayVoteFor(core: RaftCore, candidate: string): boolean {
   return core.vote === candidate || (core.vote === null && core.leader === null);
 }
 
 /** A server that hears a leader gives no vote, so that one that cannot hear it disturbs nobody, and a lease can be relied on. */
-function isLeaderAlive(core: Core): boolean {
+function isLeaderAlive(core: RaftCore): boolean {
   return core.leadership === null ? core.now < core.promiseUntilMs : hearsQuorum(core, core.leadership);
 }
 
 /** A granted vote leaves when it is durable; a pre-vote promises nothing. */
-function answer(core: Core, to: string, term: number, preVote: boolean, granted: boolean): void {
+function answer(core: RaftCore, to: string, term: number, preVote: boolean, granted: boolean): void {
   const response: VoteResponse = { type: "vote-response", term, preVote, granted };
   if (granted && !preVote) core.sendAfter(to, response);
   else core.reply(to, response);
 }
 
-export function onVoteResponse(core: Core, from: string, message: VoteResponse): void {
+export function onVoteResponse(core: RaftCore, from: string, message: VoteResponse): void {
   const { term, preVote, granted } = message;
   if (term > core.term && !(preVote && granted)) {
     becomeFollower(core, term, null);

@@ -1,11 +1,11 @@
 // The follower's side of log replication (thesis §3.5).
 import { decodeConfiguration } from "./configuration.ts";
-import type { Core } from "./core.ts";
+import type { RaftCore } from "./core.ts";
 import { becomeFollower, heardLeader } from "./role.ts";
 import type { AppendEntries, Configuration } from "./types.ts";
 
 /** Entries or a heartbeat of a leader. */
-export function onAppendEntries(core: Core, from: string, message: AppendEntries): void {
+export function onAppendEntries(core: RaftCore, from: string, message: AppendEntries): void {
   if (message.term < core.term) {
     // So that a leader that was left behind steps down, and follows a term that this server cannot give up.
     refuse(core, from, message);
@@ -39,7 +39,7 @@ export function onAppendEntries(core: Core, from: string, message: AppendEntries
 }
 
 /** Takes over the entries that the log does not have yet. False when the message was dropped, and nothing changed. */
-function adopt(core: Core, message: AppendEntries): boolean {
+function adopt(core: RaftCore, message: AppendEntries): boolean {
   const { log } = core;
   const { entries } = message;
   let known = 0;
@@ -77,7 +77,7 @@ function adopt(core: Core, message: AppendEntries): boolean {
 }
 
 /** Says up to where the logs agree, as far as it is durable here. */
-function confirm(core: Core, to: string, message: AppendEntries, index: number): void {
+function confirm(core: RaftCore, to: string, message: AppendEntries, index: number): void {
   const { stableIndex } = core.persistence;
   const isHeartbeat = message.entries.length === 0;
   const response = {
@@ -95,7 +95,7 @@ function confirm(core: Core, to: string, message: AppendEntries, index: number):
   else core.sendAfter(to, response);
 }
 
-function refuse(core: Core, to: string, message: AppendEntries): void {
+function refuse(core: RaftCore, to: string, message: AppendEntries): void {
   const hintIndex = core.log.lastNotAbove(message.prevIndex, message.prevTerm);
   core.reply(to, {
     type: "append-response",

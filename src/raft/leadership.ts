@@ -1,6 +1,6 @@
 // What a server knows only while it leads; it is made at the election and thrown away with the role.
 import { findServer } from "./configuration.ts";
-import type { Core } from "./core.ts";
+import type { RaftCore } from "./core.ts";
 import { Progress } from "./progress.ts";
 import { reachedByMajority } from "./quorum.ts";
 import { Rounds } from "./rounds.ts";
@@ -50,7 +50,7 @@ export class Leadership {
   /** Room for one number per voter. */
   readonly #values: number[] = [];
 
-  constructor(core: Core) {
+  constructor(core: RaftCore) {
     this.termStart = core.log.lastIndex + 1;
     this.heartbeatDeadlineMs = core.now + core.timings.heartbeatMs;
     this.leaseFromMs = core.promiseUntilMs;
@@ -59,7 +59,7 @@ export class Leadership {
   }
 
   /** Makes the peers those of the configuration in force. One that has left stays until it was told of the commit. */
-  syncProgress(core: Core): void {
+  syncProgress(core: RaftCore): void {
     for (const { id, witness } of core.configuration.servers) {
       if (id === core.id) continue;
       let progress = this.progress.get(id);
@@ -76,7 +76,7 @@ export class Leadership {
   }
 
   /** The largest value that a majority of voters has reached; `own` is this server's. */
-  reached(core: Core, own: number, of: (progress: Progress) => number): number {
+  reached(core: RaftCore, own: number, of: (progress: Progress) => number): number {
     const { voters } = core.members;
     const values = this.#values;
     values.length = voters.length;

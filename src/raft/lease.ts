@@ -5,7 +5,7 @@
 // with every majority that could elect another leader. The lease counts from r's beginning and is shorter than T by a
 // margin for clocks that run unlike. A restarted server makes the promise anew at `start`, since it may have made it before;
 // a leader that lets another one campaign (TimeoutNow) gives its lease up for the rest of its term.
-import type { Core } from "./core.ts";
+import type { RaftCore } from "./core.ts";
 import type { Leadership } from "./leadership.ts";
 import type { Progress } from "./progress.ts";
 
@@ -15,7 +15,7 @@ const ackedRoundOf = ({ isWitness, ackedRoundBeganMs }: Progress): number =>
   isWitness ? -Infinity : ackedRoundBeganMs;
 
 /** True when no other server can have been elected, and committed anything, up to now. */
-function holdsLease(core: Core, lead: Leadership, now: number): boolean {
+function holdsLease(core: RaftCore, lead: Leadership, now: number): boolean {
   if (now < lead.leaseFromMs) return false;
   if (core.isSoleVoter) return true;
   if (lead.isLeaseRevoked || core.isWitness) return false;
@@ -23,7 +23,7 @@ function holdsLease(core: Core, lead: Leadership, now: number): boolean {
 }
 
 /** True when what is applied here is the newest committed state: the lease holds, and the term's first entry is committed. */
-export function canReadLocally(core: Core, now: number): boolean {
+export function canReadLocally(core: RaftCore, now: number): boolean {
   const lead = core.leadership;
   if (lead === null || core.commitIndex < lead.termStart) return false;
   // Others may have applied, and shown, what is committed and not delivered here yet.
@@ -31,6 +31,6 @@ export function canReadLocally(core: Core, now: number): boolean {
 }
 
 /** False when a majority of voters has been silent for an election timeout: check-quorum (thesis §6.2). */
-export function hearsQuorum(core: Core, lead: Leadership): boolean {
+export function hearsQuorum(core: RaftCore, lead: Leadership): boolean {
   return core.now - lead.reached(core, core.now, contactOf) < core.timings.electionTimeoutMs;
 }

@@ -2,14 +2,14 @@
 // change must be committed, and the leader must have committed an entry of its own term, without which a leader could begin a
 // change against an older one that it does not know of (raft-dev, 2015: "bug in single-server membership changes").
 import { applyChange, encodeConfiguration } from "./configuration.ts";
-import type { Core } from "./core.ts";
+import type { RaftCore } from "./core.ts";
 import type { Leadership } from "./leadership.ts";
 import { refusal } from "./replication.ts";
 import { broadcast } from "./sending.ts";
 import type { ConfigurationChange, RejectReason } from "./types.ts";
 
 /** The host's `change`. */
-export function onChange(core: Core, ref: number, change: ConfigurationChange): void {
+export function onChange(core: RaftCore, ref: number, change: ConfigurationChange): void {
   const lead = core.leadership;
   const next = applyChange(core.configuration, change);
   const reason = refusal(core) ?? changeRefusal(core, lead!, change);
@@ -28,7 +28,7 @@ export function onChange(core: Core, ref: number, change: ConfigurationChange): 
   broadcast(core, lead);
 }
 
-function changeRefusal(core: Core, lead: Leadership, change: ConfigurationChange): RejectReason | null {
+function changeRefusal(core: RaftCore, lead: Leadership, change: ConfigurationChange): RejectReason | null {
   if (core.commitIndex < lead.termStart) return "not-ready";
   if (core.members.index > core.commitIndex) return "config-pending";
   if (applyChange(core.configuration, change) === null) return "invalid";

@@ -4,7 +4,7 @@ import { assert, unreachable } from "../util/assert.ts";
 import { advanceCommit } from "./commit.ts";
 import type { PlacedConfiguration } from "./configuration.ts";
 import { decodeConfiguration, encodeConfiguration, isConfiguration, makeConfiguration } from "./configuration.ts";
-import { Core } from "./core.ts";
+import { RaftCore } from "./core.ts";
 import { campaign, onElectionTimeout, onRequestVote, onTimeoutNow, onVoteDurable, onVoteResponse } from "./election.ts";
 import { onAppendEntries } from "./follower.ts";
 import { canReadLocally, hearsQuorum } from "./lease.ts";
@@ -35,7 +35,7 @@ import { lookWhetherNeeded } from "./witness.ts";
 const BOOTSTRAP_TERM = 1;
 
 export class Raft {
-  readonly #core: Core;
+  readonly #core: RaftCore;
   /** As the last `role` effect said. */
   #saidRole: Role = "follower";
   #saidTerm = -1;
@@ -44,7 +44,7 @@ export class Raft {
   /** @throws AssertionError when the options contradict each other. */
   constructor(options: RaftOptions) {
     checkOptions(options);
-    const core = new Core(options);
+    const core = new RaftCore(options);
     const known = options.snapshot?.index ?? 0;
     for (const entry of options.entries) {
       if (entry.kind !== "config" || entry.index <= known) continue;

@@ -1,7 +1,7 @@
 // Linearizable reads without clocks (thesis §6.4). The leader notes its commit index, then makes sure by a round of
 // heartbeats, begun after the read came, that it still leads; a read that waits until that index is applied sees every write
 // that was acknowledged before the read began. Reads that come while a round is under way share the next one.
-import type { Core } from "./core.ts";
+import type { RaftCore } from "./core.ts";
 import type { Leadership } from "./leadership.ts";
 import type { Progress } from "./progress.ts";
 import { beginRound } from "./sending.ts";
@@ -10,7 +10,7 @@ import type { ReadIndex, ReadIndexResponse } from "./types.ts";
 const ackedRoundOf = (progress: Progress): number => progress.ackedRound;
 
 /** A read of the host, on any server. */
-export function onRead(core: Core, ref: number): void {
+export function onRead(core: RaftCore, ref: number): void {
   const lead = core.leadership;
   if (lead !== null) {
     lead.waitingReads.refs.push(ref);
@@ -24,7 +24,7 @@ export function onRead(core: Core, ref: number): void {
 }
 
 /** Begins a round for the reads that wait, unless one is under way or the commit index is not yet known to be right. */
-export function beginReadRound(core: Core, lead: Leadership): void {
+export function beginReadRound(core: RaftCore, lead: Leadership): void {
   if (lead.reading !== null || core.commitIndex < lead.termStart) return;
   const batch = lead.waitingReads;
   if (batch.refs.length === 0 && batch.remote.length === 0) return;
@@ -37,7 +37,7 @@ export function beginReadRound(core: Core, lead: Leadership): void {
 }
 
 /** An answer has come: are the reads of the present round confirmed by a majority? */
-export function confirmReads(core: Core, lead: Leadership): void {
+export function confirmReads(core: RaftCore, lead: Leadership): void {
   const { reading } = lead;
   if (reading === null || lead.reached(core, lead.rounds.current, ackedRoundOf) < reading.round) return;
   lead.reading = null;
@@ -50,7 +50,7 @@ export function confirmReads(core: Core, lead: Leadership): void {
 }
 
 /** A follower asks. Terms are equal here. */
-export function onReadIndex(core: Core, from: string, message: ReadIndex): void {
+export function onReadIndex(core: RaftCore, from: string, message: ReadIndex): void {
   const lead = core.leadership;
   if (lead === null) {
     core.reply(from, { type: "read-index-response", term: core.term, context: message.context, index: null });
@@ -61,7 +61,7 @@ export function onReadIndex(core: Core, from: string, message: ReadIndex): void 
 }
 
 /** The leader has answered. Terms are equal here. */
-export function onReadIndexResponse(core: Core, from: string, message: ReadIndexResponse): void {
+export function onReadIndexResponse(core: RaftCore, from: string, message: ReadIndexResponse): void {
   const { forwarded } = core;
   if (from !== core.leader || message.context !== forwarded.context) {
     core.drop("stale");
@@ -74,13 +74,13 @@ export function onReadIndexResponse(core: Core, from: string, message: ReadIndex
 }
 
 /** No answer came in time: the host may try again, with a new context. */
-export function onForwardTimeout(core: Core): void {
+export function onForwardTimeout(core: RaftCore): void {
   const refs = core.forwarded.end();
   core.emit({ type: "read-failed", refs, leader: core.leader });
   forwardReads(core);
 }
 
-function forwardReads(core: Core): void {
+function forwardReads(core: RaftCore): void {
   const { forwarded, leader } = core;
   if (leader === null || forwarded.context !== 0 || forwarded.waiting.length === 0) return;
   const context = forwarded.begin(core.now + core.timings.electionTimeoutMs);

@@ -3,13 +3,13 @@
 // of its log, in a term that no other server has used, and leads. Everything in its log then counts as committed.
 // DESIGN.md ("Recovery by hand") says what must be true so that this is safe.
 import { encodeConfiguration, isConfiguration, makeConfiguration } from "./configuration.ts";
-import type { Core } from "./core.ts";
+import type { RaftCore } from "./core.ts";
 import { campaign } from "./election.ts";
 import { becomeFollower, restartElectionTimer } from "./role.ts";
 import type { Configuration } from "./types.ts";
 
 /** The host's `recover`. */
-export function onRecover(core: Core, configuration: Configuration, term: number): void {
+export function onRecover(core: RaftCore, configuration: Configuration, term: number): void {
   const isAlone =
     isConfiguration(configuration) && configuration.servers.length === 1 && configuration.servers[0]!.id === core.id;
   const leadsOthers = core.leadership !== null && !core.isSoleVoter;

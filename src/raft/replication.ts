@@ -1,6 +1,6 @@
 // The leader's side of log replication (thesis §3.5): proposals in, answers of followers in.
 import { advanceCommit } from "./commit.ts";
-import type { Core } from "./core.ts";
+import type { RaftCore } from "./core.ts";
 import type { Leadership } from "./leadership.ts";
 import type { Progress } from "./progress.ts";
 import { confirmReads } from "./read-index.ts";
@@ -9,7 +9,7 @@ import { nudgeTarget, stepAside } from "./transfer.ts";
 import type { AppendResponse, Proposal, RejectReason } from "./types.ts";
 
 /** Why the leader takes no entries now; null when it does. */
-export function refusal(core: Core): RejectReason | null {
+export function refusal(core: RaftCore): RejectReason | null {
   // A witness leads for a moment, and only to hand over what it holds.
   if (core.leadership === null || core.isWitness) return "not-leader";
   if (core.transfer !== null) return "transferring";
@@ -18,7 +18,7 @@ export function refusal(core: Core): RejectReason | null {
 }
 
 /** Appends a batch, or rejects it whole. */
-export function onPropose(core: Core, proposals: readonly Proposal[]): void {
+export function onPropose(core: RaftCore, proposals: readonly Proposal[]): void {
   if (proposals.length === 0) return;
   const refs = proposals.map((proposal) => proposal.ref);
   const lead = core.leadership;
@@ -41,7 +41,7 @@ export function onPropose(core: Core, proposals: readonly Proposal[]): void {
  * Unlimited proposals without a quorum would fill the memory. One batch that alone is larger than the limit (a
  * transaction, where `limits` allow large ones) is let in beside the others: it may never find none.
  */
-function overload(core: Core, lead: Leadership, proposals: readonly Proposal[]): RejectReason | null {
+function overload(core: RaftCore, lead: Leadership, proposals: readonly Proposal[]): RejectReason | null {
   const { maxUncommittedBytes } = core.limits;
   let bytes = 0;
   for (const { data } of proposals) bytes += data.length;
@@ -50,7 +50,7 @@ function overload(core: Core, lead: Leadership, proposals: readonly Proposal[]):
 }
 
 /** A follower has answered. Terms are equal here. */
-export function onAppendResponse(core: Core, from: string, message: AppendResponse): void {
+export function onAppendResponse(core: RaftCore, from: string, message: AppendResponse): void {
   const lead = core.leadership;
   const progress = lead?.progress.get(from);
   if (lead === null || progress === undefined) {
@@ -72,7 +72,7 @@ export function onAppendResponse(core: Core, from: string, message: AppendRespon
   if (core.leadership === lead) confirmReads(core, lead);
 }
 
-function onSuccess(core: Core, lead: Leadership, progress: Progress, message: AppendResponse): void {
+function onSuccess(core: RaftCore, lead: Leadership, progress: Progress, message: AppendResponse): void {
   const isMeeting = message.index >= progress.next - 1;
   const isNews = progress.acknowledge(message.index, lead.rounds.current);
   switch (progress.state) {
@@ -100,7 +100,7 @@ function onSuccess(core: Core, lead: Leadership, progress: Progress, message: Ap
   if (core.isWitness) stepAside(core, lead, progress);
 }
 
-function onRefusal(core: Core, lead: Leadership, progress: Progress, message: AppendResponse): void {
+function onRefusal(core: RaftCore, lead: Leadership, progress: Progress, message: AppendResponse): void {
   const isCurrent =
     (progress.state === "probe" && message.index === progress.next - 1) ||
     (progress.state === "replicate" && message.index > progress.match && message.index < progress.next);
@@ -117,12 +117,12 @@ function onRefusal(core: Core, lead: Leadership, progress: Progress, message: Ap
  * True when the answer proves that the follower no longer holds what it had: its log ends before what it had confirmed, in an
  * answer to a message sent after that confirmation came; or it is a voter and holds nothing, though nobody becomes a voter with an empty log.
  */
-function hasLostData(core: Core, progress: Progress, { round, lastIndex }: AppendResponse): boolean {
+function hasLostData(core: RaftCore, progress: Progress, { round, lastIndex }: AppendResponse): boolean {
   if (progress.match > 0) return round > progress.matchRound && lastIndex < progress.match;
   return lastIndex === 0 && (core.members.voters.includes(progress.id) || progress.state === "lost");
 }
 
-function onLostData(core: Core, lead: Leadership, progress: Progress, message: AppendResponse): void {
+function onLostData(core: RaftCore, lead: Leadership, progress: Progress, message: AppendResponse): void {
   // Were it given the log again it would vote again, having forgotten what it promised and confirmed: a committed entry
   // could be lost. It stays as it is until it is removed and comes back under another id.
   if (progress.state === "lost") return;
@@ -138,7 +138,7 @@ function onLostData(core: Core, lead: Leadership, progress: Progress, message: A
 }
 
 /** The transport lost a message, probably: what was sent after it would only be refused. */
-export function onUnreachable(core: Core, peer: string): void {
+export function onUnreachable(core: RaftCore, peer: string): void {
   const progress = core.leadership?.progress.get(peer);
   if (progress?.state !== "replicate") return;
   progress.becomeProbe(progress.match + 1);

@@ -1,5 +1,5 @@
 // Changes of role that need nothing but the server's own state, and the clock of the followers.
-import type { Core } from "./core.ts";
+import type { RaftCore } from "./core.ts";
 import { LEASE_SHARE } from "./options.ts";
 import { VoteTally } from "./quorum.ts";
 
@@ -7,7 +7,7 @@ import { VoteTally } from "./quorum.ts";
 const FIRST_CAMPAIGN_DIVISOR = 8;
 
 /** Draws a new election timeout in [T, 2T) and lets it begin now (thesis §3.4). */
-export function restartElectionTimer(core: Core): void {
+export function restartElectionTimer(core: RaftCore): void {
   const { electionTimeoutMs } = core.timings;
   core.electionTimeoutMs = electionTimeoutMs + core.random.below(Math.max(1, Math.floor(electionTimeoutMs)));
   setElectionDeadline(core, core.now + core.electionTimeoutMs);
@@ -18,20 +18,20 @@ export function restartElectionTimer(core: Core): void {
  * campaigned at the same moment, or a voter's promise had a little left to run. So the first ones come soon, and only a
  * server that fails again and again (it is cut off, or its disk is slow) takes the whole election timeout between them.
  */
-function restartCampaignTimer(core: Core): void {
+function restartCampaignTimer(core: RaftCore): void {
   const { electionTimeoutMs } = core.timings;
   const baseMs = Math.min(electionTimeoutMs, (electionTimeoutMs * 2 ** core.campaigns) / FIRST_CAMPAIGN_DIVISOR);
   setElectionDeadline(core, core.now + baseMs + core.random.below(Math.max(1, Math.floor(baseMs))));
 }
 
 /** A server keeps its own promise too: it does not campaign while it could not vote. */
-export function setElectionDeadline(core: Core, atMs: number): void {
+export function setElectionDeadline(core: RaftCore, atMs: number): void {
   core.electionDeadlineMs = Math.max(atMs, core.promiseUntilMs);
   core.wasPutOff = false;
 }
 
 /** A message of the leader of this term has come: no vote for anybody else until its lease must have run out. */
-export function heardLeader(core: Core, leaseMs: number): void {
+export function heardLeader(core: RaftCore, leaseMs: number): void {
   core.lastHeardMs = core.now;
   // The leader may have been started with another lease than this server would use itself.
   const promiseMs = Math.max(core.timings.electionTimeoutMs, leaseMs / LEASE_SHARE);
@@ -40,7 +40,7 @@ export function heardLeader(core: Core, leaseMs: number): void {
 }
 
 /** Follows `leader`, or nobody yet. A later term is taken over, without a vote in it. */
-export function becomeFollower(core: Core, term: number, leader: string | null): void {
+export function becomeFollower(core: RaftCore, term: number, leader: string | null): void {
   const wasTimed = core.role !== "leader";
   if (term > core.term) setTerm(core, term, null);
   endLeadership(core);
@@ -53,7 +53,7 @@ export function becomeFollower(core: Core, term: number, leader: string | null):
 }
 
 /** Asks whether an election would be won, at no cost to anyone (thesis §9.6). */
-export function becomePreCandidate(core: Core): void {
+export function becomePreCandidate(core: RaftCore): void {
   core.role = "pre-candidate";
   setLeader(core, null);
   core.votes = new VoteTally();
@@ -63,7 +63,7 @@ export function becomePreCandidate(core: Core): void {
 }
 
 /** Opens an election of the next term. The own vote counts once it is durable. */
-export function becomeCandidate(core: Core): void {
+export function becomeCandidate(core: RaftCore): void {
   setTerm(core, core.term + 1, core.id);
   core.role = "candidate";
   setLeader(core, null);
@@ -71,21 +71,21 @@ export function becomeCandidate(core: Core): void {
   restartCampaignTimer(core);
 }
 
-function setTerm(core: Core, term: number, vote: string | null): void {
+function setTerm(core: RaftCore, term: number, vote: string | null): void {
   core.term = term;
   core.vote = vote;
   core.persistence.markHardState();
 }
 
 /** Reads that were asked of one leader are not answered by the next. */
-export function setLeader(core: Core, leader: string | null): void {
+export function setLeader(core: RaftCore, leader: string | null): void {
   if (core.leader === leader) return;
   core.leader = leader;
   const refs = core.forwarded.clear();
   if (refs.length > 0) core.emit({ type: "read-failed", refs, leader });
 }
 
-function endLeadership(core: Core): void {
+function endLeadership(core: RaftCore): void {
   const lead = core.leadership;
   if (lead === null) return;
   core.leadership = null;

@@ -1,7 +1,7 @@
 // What a leader sends to its followers (thesis §3.5, §10.2.1): entries as fast as flow control lets them, and heartbeats,
 // which are messages without entries. Nothing here waits for the leader's own disk: an entry counts as held by the
 // leader only once it is durable there, but it may be on its way to the others before.
-import type { Core } from "./core.ts";
+import type { RaftCore } from "./core.ts";
 import type { Leadership } from "./leadership.ts";
 import type { Progress } from "./progress.ts";
 import type { AppendEntries, Entry } from "./types.ts";
@@ -10,12 +10,12 @@ import { isLeftInPeace } from "./witness.ts";
 const NO_ENTRIES: readonly Entry[] = [];
 
 /** Sends to every follower what it lacks. */
-export function broadcast(core: Core, lead: Leadership): void {
+export function broadcast(core: RaftCore, lead: Leadership): void {
   for (const progress of lead.progress.values()) sendEntries(core, lead, progress);
 }
 
 /** Sends what the follower lacks, as far as its state allows; in `probe` also a message without entries. */
-export function sendEntries(core: Core, lead: Leadership, progress: Progress): void {
+export function sendEntries(core: RaftCore, lead: Leadership, progress: Progress): void {
   if (progress.isWitness && isLeftInPeace(core, lead, progress)) return;
   if (progress.state === "probe") {
     if (!progress.isPaused) sendAppend(core, lead, progress);
@@ -26,7 +26,7 @@ export function sendEntries(core: Core, lead: Leadership, progress: Progress): v
   }
 }
 
-function sendAppend(core: Core, lead: Leadership, progress: Progress): void {
+function sendAppend(core: RaftCore, lead: Leadership, progress: Progress): void {
   const { next } = progress;
   const prevTerm = core.log.termAt(next - 1);
   if (prevTerm === null) {
@@ -44,7 +44,7 @@ function sendAppend(core: Core, lead: Leadership, progress: Progress): void {
 
 /** The message that begins with entry `next`. Followers that stand at the same place get the same object. */
 function appendMessage(
-  core: Core,
+  core: RaftCore,
   lead: Leadership,
   next: number,
   prevTerm: number,
@@ -76,7 +76,7 @@ function appendMessage(
 }
 
 function appendEntries(
-  core: Core,
+  core: RaftCore,
   lead: Leadership,
   prevIndex: number,
   prevTerm: number,
@@ -95,7 +95,7 @@ function appendEntries(
 }
 
 /** The follower needs what the log no longer has. Only one that was heard of late is sent a snapshot. */
-function requestSnapshot(core: Core, progress: Progress): void {
+function requestSnapshot(core: RaftCore, progress: Progress): void {
   const isAlive = progress.hasAnswered && core.now - progress.lastContactMs < core.timings.electionTimeoutMs;
   if (isAlive && core.now >= progress.snapshotAfterMs) {
     progress.becomeSnapshot(core.snapshotIndex);
@@ -111,7 +111,7 @@ function requestSnapshot(core: Core, progress: Progress): void {
  * A message without entries. Its `prevIndex` is what the follower is known to hold, so that it cannot be refused whatever
  * is still under way; in `probe` it is the place being probed.
  */
-export function sendHeartbeat(core: Core, lead: Leadership, progress: Progress): void {
+export function sendHeartbeat(core: RaftCore, lead: Leadership, progress: Progress): void {
   if (progress.isWitness && isLeftInPeace(core, lead, progress)) return;
   let prevIndex = progress.match;
   if (progress.state === "probe") {
@@ -129,7 +129,7 @@ export function sendHeartbeat(core: Core, lead: Leadership, progress: Progress):
 }
 
 /** Asks where the follower stands when entries sent long enough ago were not acknowledged: a refusal shows that they were lost. */
-export function probeForLoss(core: Core, lead: Leadership, progress: Progress): void {
+export function probeForLoss(core: RaftCore, lead: Leadership, progress: Progress): void {
   const prevTerm = core.log.termAt(progress.next - 1);
   if (prevTerm === null) {
     // What was sent is gone from the log meanwhile.
@@ -142,7 +142,7 @@ export function probeForLoss(core: Core, lead: Leadership, progress: Progress): 
 }
 
 /** Begins a round: a heartbeat to every follower. Returns the round's number. */
-export function beginRound(core: Core, lead: Leadership): number {
+export function beginRound(core: RaftCore, lead: Leadership): number {
   const round = lead.rounds.begin(core.now);
   for (const progress of lead.progress.values()) {
     // What came while a witness was left in peace.
@@ -153,12 +153,12 @@ export function beginRound(core: Core, lead: Leadership): number {
 }
 
 /** True when the follower could go on to a commit index that nothing sent has told it of. A witness applies nothing. */
-function needsNotice(core: Core, { isWitness, state, match, sentCommit }: Progress): boolean {
+function needsNotice(core: RaftCore, { isWitness, state, match, sentCommit }: Progress): boolean {
   return state === "replicate" && !isWitness && Math.min(core.commitIndex, match) > sentCommit;
 }
 
 /** Tells followers of the commit index: now, or soon if nothing else does it before. */
-export function noticeCommit(core: Core, lead: Leadership): void {
+export function noticeCommit(core: RaftCore, lead: Leadership): void {
   for (const progress of lead.progress.values()) {
     if (!needsNotice(core, progress)) continue;
     if (core.timings.commitNotifyMs === 0) sendHeartbeat(core, lead, progress);
@@ -167,7 +167,7 @@ export function noticeCommit(core: Core, lead: Leadership): void {
 }
 
 /** The notice is due. */
-export function sendNotices(core: Core, lead: Leadership): void {
+export function sendNotices(core: RaftCore, lead: Leadership): void {
   lead.notifyDeadlineMs = Infinity;
   for (const progress of lead.progress.values()) if (needsNotice(core, progress)) sendHeartbeat(core, lead, progress);
 }

@@ -1,7 +1,7 @@
 // Snapshots (thesis chapter 5). Their bytes never pass through this machine: the host takes, sends, receives and restores
 // them, and tells it where they stand in the log.
 import { assert } from "../util/assert.ts";
-import type { Core } from "./core.ts";
+import type { RaftCore } from "./core.ts";
 import { becomeFollower, heardLeader } from "./role.ts";
 import type { SnapshotPoint } from "./types.ts";
 
@@ -9,7 +9,7 @@ import type { SnapshotPoint } from "./types.ts";
 const PATIENCE = 4;
 
 /** A snapshot of this server's own state is durable: the log below it may go, but for what trails. */
-export function onSnapshotTaken(core: Core, snapshot: SnapshotPoint): void {
+export function onSnapshotTaken(core: RaftCore, snapshot: SnapshotPoint): void {
   assert(snapshot.index <= core.deliveredIndex, `snapshot ${snapshot.index} is beyond what was delivered`);
   if (snapshot.index <= core.snapshotIndex) return;
   core.snapshotIndex = snapshot.index;
@@ -27,7 +27,7 @@ export function onSnapshotTaken(core: Core, snapshot: SnapshotPoint): void {
 }
 
 /** A follower that is being sent a snapshot will ask for what comes after it; without that it would need another one, and so on. */
-function neededByFollowers(core: Core): number {
+function neededByFollowers(core: RaftCore): number {
   let index = Infinity;
   for (const progress of core.leadership?.progress.values() ?? []) {
     if (progress.state !== "snapshot") continue;
@@ -42,7 +42,7 @@ function neededByFollowers(core: Core): number {
  * A snapshot has come from a peer. What it holds is committed, whoever sent it, so it is worth having even when its sender
  * no longer leads; it takes the place of the whole log unless the log leads up to it.
  */
-export function onSnapshotReceived(core: Core, from: string, term: number, snapshot: SnapshotPoint): void {
+export function onSnapshotReceived(core: RaftCore, from: string, term: number, snapshot: SnapshotPoint): void {
   if (term > core.term || (term === core.term && core.leader === null && core.role !== "leader")) {
     becomeFollower(core, term, from);
   }
@@ -70,7 +70,7 @@ export function onSnapshotReceived(core: Core, from: string, term: number, snaps
 }
 
 /** Tells the sender what is durable here. Round 0: it answers no heartbeat. */
-function confirm(core: Core, to: string, index: number): void {
+function confirm(core: RaftCore, to: string, index: number): void {
   core.sendAfter(to, {
     type: "append-response",
     term: core.term,
@@ -84,7 +84,7 @@ function confirm(core: Core, to: string, index: number): void {
 }
 
 /** The sending of a snapshot has ended. Where the follower stands it says itself; this only gets things moving again. */
-export function onSnapshotSent(core: Core, peer: string, index: number, ok: boolean): void {
+export function onSnapshotSent(core: RaftCore, peer: string, index: number, ok: boolean): void {
   const progress = core.leadership?.progress.get(peer);
   if (progress?.state !== "snapshot") return;
   progress.becomeProbe(ok ? Math.max(progress.match, Math.min(index, core.log.lastIndex)) + 1 : progress.match + 1);

@@ -1,7 +1,7 @@
 // Leadership transfer (thesis §3.10): the leader stops taking proposals, brings the target up to date and tells it to
 // campaign at once. It ends when a leader of a later term is heard, or in failure after one election timeout.
 import { isWitness } from "./configuration.ts";
-import type { Core } from "./core.ts";
+import type { RaftCore } from "./core.ts";
 import type { Leadership } from "./leadership.ts";
 import type { Progress } from "./progress.ts";
 import { becomeFollower } from "./role.ts";
@@ -17,7 +17,7 @@ export interface Transfer {
 }
 
 /** The host's `transfer`. */
-export function onTransfer(core: Core, ref: number, to: string | null): void {
+export function onTransfer(core: RaftCore, ref: number, to: string | null): void {
   const lead = core.leadership;
   const reject = (reason: RejectReason): void => {
     core.emit({ type: "rejected", refs: [ref], reason, leader: core.leader });
@@ -33,7 +33,7 @@ export function onTransfer(core: Core, ref: number, to: string | null): void {
 }
 
 /** The voter that can take over soonest; undefined when none was heard of late. */
-function bestSuccessor(core: Core, lead: Leadership): Progress | undefined {
+function bestSuccessor(core: RaftCore, lead: Leadership): Progress | undefined {
   let best: Progress | undefined;
   for (const progress of lead.progress.values()) {
     if (!core.members.voters.includes(progress.id) || progress.isWitness || progress.state === "lost") continue;
@@ -44,33 +44,33 @@ function bestSuccessor(core: Core, lead: Leadership): Progress | undefined {
 }
 
 /** Tells the target of the transfer under way to campaign, once it holds the whole log. Repeated at every heartbeat. */
-export function nudgeTarget(core: Core, lead: Leadership): void {
+export function nudgeTarget(core: RaftCore, lead: Leadership): void {
   const { transfer } = core;
   if (transfer === null) return;
   const progress = lead.progress.get(transfer.target);
   if (progress !== undefined && progress.match === core.log.lastIndex) sendTimeoutNow(core, lead, progress.id);
 }
 
-function sendTimeoutNow(core: Core, lead: Leadership, to: string): void {
+function sendTimeoutNow(core: RaftCore, lead: Leadership, to: string): void {
   lead.isLeaseRevoked = true;
   core.send(to, { type: "timeout-now", term: core.term });
 }
 
 /** A witness that leads has the first server take over that holds its whole log; said with every answer, since it may get lost. */
-export function stepAside(core: Core, lead: Leadership, progress: Progress): void {
+export function stepAside(core: RaftCore, lead: Leadership, progress: Progress): void {
   const isFit = core.members.voters.includes(progress.id) && !progress.isWitness;
   if (isFit && progress.match === core.log.lastIndex) sendTimeoutNow(core, lead, progress.id);
 }
 
 /** Steps down of its own accord; if some voter holds the whole log it is told to take over. */
-export function handOver(core: Core, lead: Leadership): void {
+export function handOver(core: RaftCore, lead: Leadership): void {
   const successor = bestSuccessor(core, lead);
   if (successor !== undefined && successor.match === core.log.lastIndex) sendTimeoutNow(core, lead, successor.id);
   becomeFollower(core, core.term, null);
 }
 
 /** Called at the end of every step: reports a transfer whose end is known. */
-export function settleTransfer(core: Core): void {
+export function settleTransfer(core: RaftCore): void {
   const { transfer } = core;
   if (transfer === null) return;
   if (core.term > transfer.term && core.leader !== null && core.leader !== core.id) {

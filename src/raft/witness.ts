@@ -5,7 +5,7 @@
 // office, but for a word now and then, so that the witness is never far behind. And a witness campaigns when somebody asks for
 // its vote whose log is older than its own, since entries may be committed that only it still holds; it then hands over to the
 // first who holds them too. Neither changes what counts as a majority.
-import type { Core } from "./core.ts";
+import type { RaftCore } from "./core.ts";
 import type { Leadership } from "./leadership.ts";
 import type { Progress } from "./progress.ts";
 
@@ -22,7 +22,7 @@ const contactOf = ({ isWitness, hasAnswered, lastContactMs }: Progress): number 
 const matchOf = ({ isWitness, state, match }: Progress): number => (isWitness || state === "lost" ? 0 : match);
 
 /** Looks, at every heartbeat, whether the other voters are enough: they answer, and hold what there was a moment ago. */
-export function lookWhetherNeeded(core: Core, lead: Leadership): void {
+export function lookWhetherNeeded(core: RaftCore, lead: Leadership): void {
   const patienceMs = core.timings.electionTimeoutMs / PATIENCE_DIVISOR;
   const heldIndex = lead.reached(core, core.persistence.stableIndex, matchOf);
   if (heldIndex >= lead.awaited.index) lead.awaited = { index: core.log.lastIndex, sinceMs: core.now };
@@ -31,7 +31,7 @@ export function lookWhetherNeeded(core: Core, lead: Leadership): void {
 }
 
 /** True when nothing is to be said to a witness now. */
-export function isLeftInPeace(core: Core, lead: Leadership, progress: Progress): boolean {
+export function isLeftInPeace(core: RaftCore, lead: Leadership, progress: Progress): boolean {
   const { match, state, hasAnswered, lastContactMs, spokeMs } = progress;
   if (lead.isWitnessNeeded || progress.leavingIndex !== 0) return false;
   // What was begun is brought to its end, if it answers.

@@ -52,7 +52,7 @@ const UNFIT: ReadonlySet<ErrorCode> = new Set(["unreachable", "shutting-down", "
 export const noPath = (): OperationalError => new OperationalError("no-path-to-datacenter", "No path to datacenter");
 
 /** The other datacenters, as one server knows them. */
-export class Router implements Topology {
+export class DatacenterRouter implements Topology {
   readonly #options: RouterOptions;
   readonly #servers = new Map<string, DatacenterServers>();
 

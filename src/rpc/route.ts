@@ -23,7 +23,7 @@ import {
 import { isSilence, type Question } from "./kept-answer.ts";
 import type { Peer, PeerClient } from "./peer-door.ts";
 import type { RequestOutcomes } from "./request-ids.ts";
-import { noPath, type Router } from "./datacenter-router.ts";
+import { noPath, type DatacenterRouter } from "./datacenter-router.ts";
 
 export interface RouteOptions {
   /** This agent's server; null for a client. */
@@ -31,7 +31,7 @@ export interface RouteOptions {
   readonly upstream: Upstream;
   readonly topology: Topology;
   /** A server's way to other datacenters; a client asks its server to go it. */
-  readonly router: Router | null;
+  readonly router: DatacenterRouter | null;
   /** The way to other servers. */
   readonly client: PeerClient;
   readonly timers: Timers;
@@ -339,7 +339,7 @@ export class Route {
     return datacenter === "" || datacenter === this.#options.topology.datacenter ? null : { datacenter, hops };
   }
 
-  get #router(): Router {
+  get #router(): DatacenterRouter {
     const { router } = this.#options;
     if (router === null) throw noPath();
     return router;

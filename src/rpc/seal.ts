@@ -11,7 +11,7 @@ import { sha256 } from "@noble/hashes/sha2.js";
 import type { CipherKey, Platform } from "../platform.ts";
 import { assert } from "../util/assert.ts";
 import { concat, equal, hex, utf8 } from "../util/bytes.ts";
-import { Generations } from "../util/two-generation-cache.ts";
+import { TwoGenerationCache } from "../util/two-generation-cache.ts";
 import { ReplayWindow } from "./replay-window.ts";
 import {
   decodeSealed,
@@ -98,7 +98,7 @@ export class Seal {
   #version = 0;
   readonly #name: string;
   readonly #platform: SealOptions["platform"];
-  readonly #lives = new Generations<string, Life>(LIVES_MAX);
+  readonly #lives = new TwoGenerationCache<string, Life>(LIVES_MAX);
   #counter = 0;
 
   constructor({ keys, name, platform }: SealOptions) {

@@ -9,7 +9,7 @@
 import type { Peers, Platform } from "../platform.ts";
 import { OperationalError } from "../types/error.ts";
 import { equal } from "../util/bytes.ts";
-import { Generations } from "../util/two-generation-cache.ts";
+import { TwoGenerationCache } from "../util/two-generation-cache.ts";
 import { decodeReply, encodeError } from "./envelope.ts";
 import type { RefusalLog } from "./refusal-log.ts";
 import {
@@ -68,7 +68,7 @@ interface Target {
 export class SealedPeers implements Peers {
   readonly #peers: Peers;
   readonly #options: SealedOptions;
-  readonly #targets = new Generations<string, Target>(ADDRESSES_MAX);
+  readonly #targets = new TwoGenerationCache<string, Target>(ADDRESSES_MAX);
 
   constructor(peers: Peers, options: SealedOptions) {
     this.#peers = peers;

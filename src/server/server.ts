@@ -28,15 +28,15 @@ import { ChangeSignal } from "../rpc/change-signal.ts";
 import { careSettings, healthThresholds } from "./group/autopilot-settings.ts";
 import { Consensus } from "./consensus/consensus.ts";
 import { Federation } from "./federation/federation.ts";
-import { Group } from "./group/raft-members.ts";
+import { RaftMembers } from "./group/raft-members.ts";
 import { ServerInstruments } from "./server-metrics.ts";
 import { LeaderDuties } from "./leader/leader-duties.ts";
 import { operatorLog } from "./consensus/operator-log.ts";
-import { Pending } from "./consensus/pending-write.ts";
+import { PendingWrite } from "./consensus/pending-write.ts";
 import { noLeader, refused, rejection, valueOf } from "./consensus/proposal-errors.ts";
 import { ReadCache } from "./reads/read-cache.ts";
 import { Reads } from "./reads/reads.ts";
-import { Replication } from "./consensus/raft-transport.ts";
+import { RaftTransport } from "./consensus/raft-transport.ts";
 import { type LoggedCommand, type RestorePart, RestoreReader, RestoreWriter } from "./snapshots/restore-through-log.ts";
 import type { ServerOptions } from "./server-options.ts";
 import { SnapshotTaker } from "./snapshots/snapshot-taker.ts";
@@ -53,7 +53,7 @@ export class Server implements Authority, BlockingHost, PrepareContext {
   readonly cache: ReadCache = new ReadCache(this.watches, SHARED_ANSWERS_MAX);
   readonly datacenter: string;
   readonly sessionTtlMinMs: number;
-  readonly group: Group;
+  readonly group: RaftMembers;
   readonly federation: Federation;
   readonly failover: Failover;
   readonly #options: ServerOptions;
@@ -63,7 +63,7 @@ export class Server implements Authority, BlockingHost, PrepareContext {
   readonly #duties: LeaderDuties;
   /** Tells when who leads may have changed. */
   readonly #leadership: ChangeSignal;
-  readonly #replication: Replication;
+  readonly #replication: RaftTransport;
   readonly reads: Reads;
   readonly #snapshots: SnapshotTaker;
   readonly #restoring = new RestoreReader();
@@ -95,7 +95,7 @@ export class Server implements Authority, BlockingHost, PrepareContext {
     this.sessionTtlMinMs = options.sessionTtlMinMs;
     this.failover = options.failover;
     this.random = new Random(seedOf(options.platform.random(4)));
-    this.group = new Group({
+    this.group = new RaftMembers({
       ...options,
       address: options.ownAddress,
       server: this,
@@ -107,7 +107,7 @@ export class Server implements Authority, BlockingHost, PrepareContext {
       failed: (error) => this.#fail(error),
     });
     this.federation = new Federation({ ...options, server: this, random: this.random });
-    this.#replication = new Replication({
+    this.#replication = new RaftTransport({
       platform: options.platform,
       timers: options.timers,
       client: options.client,
@@ -195,7 +195,7 @@ export class Server implements Authority, BlockingHost, PrepareContext {
         platform: this.#platform,
         timers: this.timers,
         dispatchLog: this.#instruments.dispatchLog,
-        apply: (entry, proposal) => this.#apply(entry, proposal as Pending<LoggedCommand, CommandResult> | null),
+        apply: (entry, proposal) => this.#apply(entry, proposal as PendingWrite<LoggedCommand, CommandResult> | null),
         roleChanged: (role, term, leader) => this.#roleChanged(role, term, this.#replication.ledBy(leader)),
         configurationChanged: () => this.#groupChanged(),
         send: (to, message) => this.#replication.send(to, message),
@@ -390,19 +390,19 @@ export class Server implements Authority, BlockingHost, PrepareContext {
     // Where several datacenters write the same keys, the time decides between writes that knew nothing of each other.
     const isStamped = this.#state.stamping && command.type !== "server.restore";
     const said = isStamped ? { ...command, atMs: this.wallMs } : command;
-    const pending = new Pending<LoggedCommand, CommandResult>(encode(said), said, startedMs, sample);
+    const pending = new PendingWrite<LoggedCommand, CommandResult>(encode(said), said, startedMs, sample);
     this.#instruments.proposals.add(1);
     this.#running.propose(pending);
     return pending.outcome();
   }
 
   #changeGroup(change: ConfigurationChange): CommandResult | Promise<CommandResult> {
-    const pending = new Pending<LoggedCommand, CommandResult>(NOTHING, null, this.#platform.now(), null);
+    const pending = new PendingWrite<LoggedCommand, CommandResult>(NOTHING, null, this.#platform.now(), null);
     this.#running.change(change, pending);
     return pending.outcome();
   }
 
-  #apply(entry: Entry, pending: Pending<LoggedCommand, CommandResult> | null): void {
+  #apply(entry: Entry, pending: PendingWrite<LoggedCommand, CommandResult> | null): void {
     if (this.#stored === null) this.#applyEntry(entry, pending);
     else this.#changing(() => this.#applyEntry(entry, pending));
   }
@@ -414,7 +414,7 @@ export class Server implements Authority, BlockingHost, PrepareContext {
     else this.#stored.apply(change, after);
   }
 
-  #applyEntry(entry: Entry, pending: Pending<LoggedCommand, CommandResult> | null): void {
+  #applyEntry(entry: Entry, pending: PendingWrite<LoggedCommand, CommandResult> | null): void {
     this.#applied = entry.index;
     this.#restoring.passed(entry);
     const command = entry.kind === "command" ? ((pending?.command ?? decode(entry.data)) as LoggedCommand) : null;
@@ -494,7 +494,11 @@ export class Server implements Authority, BlockingHost, PrepareContext {
   }
 
   /** A part of a restore, or an entry of the group's own. */
-  #applyOther(part: RestorePart | null, entry: Entry, pending: Pending<LoggedCommand, CommandResult> | null): void {
+  #applyOther(
+    part: RestorePart | null,
+    entry: Entry,
+    pending: PendingWrite<LoggedCommand, CommandResult> | null,
+  ): void {
     const index = entry.index + this.#indexOffset;
     const taken = part === null || this.#restoring.take(entry, part);
     if (typeof taken === "boolean") {

@@ -7,7 +7,7 @@ import type { StateStorage, StoredTable } from "./stored-tables.ts";
 const LONE_MAX = 1000;
 
 /** The rows of one table. They hold until the first write, which needs the whole. */
-export class LoneRows<V extends object> {
+export class RowCache<V extends object> {
   readonly #table: StoredTable;
   readonly #decode: StateStorage["decode"];
   /** What was read, null where there is nothing: there is one record of each, however it was come by. */

@@ -1,5 +1,5 @@
 // The ordered map over a stored table: each record is read when it is asked for, and what was read lately is kept in memory.
-import { Generations } from "../util/two-generation-cache.ts";
+import { TwoGenerationCache } from "../util/two-generation-cache.ts";
 import type { OrderedMap, OrderedMapSnapshot } from "./ordered-map.ts";
 import type { StateStorage, StoredTable } from "./stored-tables.ts";
 
@@ -14,7 +14,7 @@ export class StoredMap<V> implements OrderedMap<V> {
   readonly #table: StoredTable;
   readonly #storage: StateStorage;
   readonly #weigh: ((value: V) => number) | undefined;
-  readonly #kept = new Generations<string, { value: V }>(KEPT_MAX);
+  readonly #kept = new TwoGenerationCache<string, { value: V }>(KEPT_MAX);
   /** Views that are still read. */
   readonly #views = new Set<WeakRef<StoredView<V>>>();
 

@@ -10,7 +10,7 @@ import { FederationTable, LinkTable } from "./federation.ts";
 import { KVTable } from "./kv.ts";
 import { NodeTable } from "./node.ts";
 import { fold, keyOf, prefixEnd, under } from "./key.ts";
-import { LoneRows, nameWeight } from "./row-cache.ts";
+import { RowCache, nameWeight } from "./row-cache.ts";
 import { QueryTable } from "./prepared-query.ts";
 import { ServiceTable } from "./service.ts";
 import { SessionTable } from "./session.ts";
@@ -36,8 +36,8 @@ interface WholeTables {
 
 /** What can be read without the whole of its table. */
 interface Lone {
-  readonly services: LoneRows<NodeService>;
-  readonly checks: LoneRows<HealthCheck>;
+  readonly services: RowCache<NodeService>;
+  readonly checks: RowCache<HealthCheck>;
 }
 
 /** The state but for the indexes of topics. */
@@ -68,7 +68,7 @@ export class Tables {
   constructor(storage: StateStorage | null = null) {
     this.#storage = storage;
     this.kv = new KVTable(this.floor, storage);
-    this.#lone = storage && { services: new LoneRows(storage, "services"), checks: new LoneRows(storage, "checks") };
+    this.#lone = storage && { services: new RowCache(storage, "services"), checks: new RowCache(storage, "checks") };
     this.#unread = new Set(storage === null ? [] : (Object.keys(this.#whole) as (keyof WholeTables)[]));
   }
 
@@ -159,7 +159,7 @@ export class Tables {
       after: unknown,
     ) => void;
     const lone = name === "services" || name === "checks" ? this.#lone?.[name] : undefined;
-    for (const [key, record] of (lone ?? new LoneRows(storage, name)).takeAll()) write(key, null, record);
+    for (const [key, record] of (lone ?? new RowCache(storage, name)).takeAll()) write(key, null, record);
     if (name === "services") this.#whole.services.deriveNames();
   }
 

@@ -59,7 +59,7 @@ function parse(text: string, stream: boolean): unknown {
       // Our own parser tells what is wrong.
     }
   }
-  return new Parser(text, stream).whole();
+  return new JsonParser(text, stream).whole();
 }
 
 /** True when the text has more than DEPTH_MAX opening brackets, in strings or not. */
@@ -94,7 +94,7 @@ function isDeep(text: string): boolean {
 
 const numberForm = /(-?(?:0|[1-9]\d*))(\.\d+)?([eE][+-]?\d+)?/y;
 
-class Parser {
+class JsonParser {
   readonly #text: string;
   readonly #stream: boolean;
   #at = 0;

@@ -2,7 +2,7 @@
 // when the young one is full. A hit costs one Map look-up; an exact order of use, as in lru.ts, would cost a delete and an
 // insert more.
 
-export class Generations<K, V> {
+export class TwoGenerationCache<K, V> {
   readonly #youngMax: number;
   readonly #dropped: ((value: V) => void) | undefined;
   readonly #weigh: ((value: V) => number) | undefined;

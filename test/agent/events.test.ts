@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { decodeEvent, encodeEvent, Events, isEventFor, type UserEvent } from "../../src/agent/events.ts";
+import { decodeEvent, encodeEvent, Events, isEventFor, type ReceivedEvent } from "../../src/agent/events.ts";
 import { encode } from "../../src/codec/value.ts";
 import { Random } from "../../src/util/random.ts";
 
-const event: Omit<UserEvent, "LTime"> = {
+const event: Omit<ReceivedEvent, "LTime"> = {
   ID: "b54fe110-7af5-cafc-d1fb-afc8ba432b1c",
   Name: "deploy",
   Payload: Uint8Array.of(1, 2),

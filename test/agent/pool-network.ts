@@ -1,13 +1,13 @@
-// Several gossip pools' members in one process on one virtual clock, each a `Pool` on a platform of its own, with a network
+// Several gossip pools' members in one process on one virtual clock, each a `GossipPool` on a platform of its own, with a network
 // between them that delays and cuts. The same seed gives the same run. Time passes only in `advance`, `until` and `run`.
 import assert from "node:assert/strict";
 import { setImmediate } from "node:timers/promises";
 import { Logs } from "../../src/agent/telemetry/logs.ts";
 import { Counter, Sample } from "../../src/util/instrument.ts";
-import { Pool, type PoolEvent } from "../../src/agent/pool/gossip-pool.ts";
+import { GossipPool, type PoolEvent } from "../../src/agent/pool/gossip-pool.ts";
 import { type PoolKind, poolSettings } from "../../src/agent/pool/gossip-settings.ts";
 import type { AgentConfig } from "../../src/config/agent-config.ts";
-import type { GossipPool } from "../../src/config/config-types.ts";
+import type { GossipPoolConfig } from "../../src/config/config-types.ts";
 import type { MemberEventKind, MemberStatus, MemberView } from "../../src/gossip/types.ts";
 import { MemoryBlobs } from "../../src/host/memory-store.ts";
 import { Timers } from "../../src/host/timers.ts";
@@ -151,7 +151,7 @@ export class TestMember {
   exhausted = 0;
   life = 0;
   isUp = false;
-  pool!: Pool;
+  pool!: GossipPool;
   #wakeAt: number | null = null;
 
   constructor(network: PoolNetwork, name: string, at: number, change: Partial<AgentConfig>, kind: PoolKind) {
@@ -168,7 +168,7 @@ export class TestMember {
       suspicionMult: 4,
       retransmitMult: 4,
     };
-    const pool: GossipPool = { ...base.gossipLan, ...timings, advertiseAddress: this.host, port: 8301 };
+    const pool: GossipPoolConfig = { ...base.gossipLan, ...timings, advertiseAddress: this.host, port: 8301 };
     this.config = {
       ...base,
       dev: false,
@@ -218,7 +218,7 @@ export class TestMember {
     const timers = new Timers(platform);
     const logs = new Logs(platform);
     logs.follow("trace", (event) => this.lines.push(formatText(event, 0).slice("1970-01-01T00:00:00.000Z ".length)));
-    this.pool = new Pool({
+    this.pool = new GossipPool({
       ...poolSettings(this.config, this.kind),
       platform,
       peers: platform.peers,

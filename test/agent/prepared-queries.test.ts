@@ -6,7 +6,7 @@ import type { FailoverResult } from "../../src/endpoint/failover.ts";
 import type { QueryExecution } from "../../src/endpoint/query.ts";
 import type { Answer, QueryOptions } from "../../src/rpc/authority.ts";
 import type { Route } from "../../src/rpc/route.ts";
-import type { Router } from "../../src/rpc/datacenter-router.ts";
+import type { DatacenterRouter } from "../../src/rpc/datacenter-router.ts";
 import type { InstanceHealth } from "../../src/state/read.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import type { PreparedQuery } from "../../src/types/records.ts";
@@ -61,7 +61,7 @@ class Datacenters {
           });
         });
       },
-    } as unknown as Router;
+    } as unknown as DatacenterRouter;
     const walk = failoverOf({ router, timers: time.timers, logger: this.log.logger });
     const results: (FailoverResult & { atMs: number })[] = [];
     void walk({ query: query(failover), connect: false, stale: true }).then((found) => {

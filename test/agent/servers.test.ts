@@ -1,7 +1,7 @@
 // How a server finds out about the others.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Servers, type ServersOptions } from "../../src/agent/serving/bootstrap-directory.ts";
+import { BootstrapDirectory, type BootstrapDirectoryOptions } from "../../src/agent/serving/bootstrap-directory.ts";
 import type { Peer } from "../../src/rpc/peer-door.ts";
 import { VirtualTime } from "./local-fixture.ts";
 
@@ -10,7 +10,7 @@ test("a server that comes while nobody is being asked, as the last one has gone,
   const peers: Peer[] = [];
   const asked: string[] = [];
   const raft = { lastIndex: 5, term: 2, configuration: { servers: [] } };
-  const servers: Servers = new Servers({
+  const servers: BootstrapDirectory = new BootstrapDirectory({
     server: { isVirgin: false, leading: false, raft },
     cluster: { value: "" },
     level: { own: {} },
@@ -28,7 +28,7 @@ test("a server that comes while nobody is being asked, as the last one has gone,
     expect: 0,
     peers: () => [...peers],
     log: () => {},
-  } as unknown as ServersOptions);
+  } as unknown as BootstrapDirectoryOptions);
   servers.start();
   servers.memberChanged();
   await time.advance(10_000);

@@ -1,7 +1,7 @@
 // A checker's rounds on a virtual clock: bursts, thresholds over sleeps, late and repeated alarms, and how many run at a time.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type KeptResult, Rounds, type RoundsEffect, type RoundsInput } from "../../src/check/rounds.ts";
+import { type KeptResult, CheckRounds, type RoundsEffect, type RoundsInput } from "../../src/check/rounds.ts";
 import { boundedSpec, type CheckSpec, noTiming } from "../../src/check/spec.ts";
 import type { CheckStatus } from "../../src/types/records.ts";
 
@@ -14,7 +14,7 @@ const task = (id: string, given: CheckSpec, revision = 1): RoundsInput & { type:
 
 /** A checker that can be put to sleep: `kept` is what outlives it. */
 class World {
-  rounds: Rounds;
+  rounds: CheckRounds;
   now = 1_000_300;
   answer: (id: string) => CheckStatus = () => "passing";
   readonly ran: string[] = [];
@@ -24,7 +24,7 @@ class World {
   writes = 0;
 
   constructor() {
-    this.rounds = new Rounds({ runsMax: 5, phaseMs: 300 });
+    this.rounds = new CheckRounds({ runsMax: 5, phaseMs: 300 });
   }
 
   set(id: string, given: CheckSpec): void {
@@ -42,7 +42,7 @@ class World {
 
   sleep(): void {
     const nextAt = this.rounds.deadline ?? 0;
-    this.rounds = new Rounds({ runsMax: 5, phaseMs: 300 });
+    this.rounds = new CheckRounds({ runsMax: 5, phaseMs: 300 });
     for (const [id, given] of this.specs)
       this.#take(this.rounds.step(this.now, { ...task(id, given), kept: this.kept.get(id) ?? null, nextAt }));
   }
@@ -84,7 +84,7 @@ test("the first run is at once, the next ones with all others of the interval, a
 });
 
 test("five run at a time, the others when one has ended; one that takes longer than its interval is not started twice", () => {
-  const rounds = new Rounds({ runsMax: 5, phaseMs: 0 });
+  const rounds = new CheckRounds({ runsMax: 5, phaseMs: 0 });
   for (let at = 0; at < 12; at++) rounds.step(1000, task(`c${at}`, spec(1000)));
   const started: string[] = [];
   const take = (effects: RoundsEffect[]): (RoundsEffect & { type: "run" })[] => {
@@ -167,7 +167,7 @@ test("how old a result is is known after a sleep: a checker that has not rung fo
 });
 
 test("a check that is changed or removed while it runs: the old run counts no more", () => {
-  const rounds = new Rounds({ runsMax: 5, phaseMs: 0 });
+  const rounds = new CheckRounds({ runsMax: 5, phaseMs: 0 });
   rounds.step(1000, task("a", spec(10_000), 5));
   const [run] = rounds.step(1000, { type: "timeout" });
   assert.ok(run?.type === "run");

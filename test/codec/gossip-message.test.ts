@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { decodeAnswer, decodeRequest, encodeAnswer, encodeRequest } from "../../src/codec/gossip-message.ts";
-import type { Answer, MemberRecord, PoolState, Request, Update } from "../../src/gossip/types.ts";
+import type { GossipAnswer, MemberRecord, PoolState, Request, Update } from "../../src/gossip/types.ts";
 import { concat } from "../../src/util/bytes.ts";
 import { Random } from "../../src/util/random.ts";
 import { toUserMap } from "../../src/util/user-map.ts";
@@ -62,7 +62,7 @@ const requests: readonly Request[] = [
   { type: "push-pull", from: "a", join: false, state: { members: [], time: 0, eventTime: 0, events: [] } },
   { type: "who-holds", from: "a", name: "b" },
 ];
-const answers: readonly Answer[] = [
+const answers: readonly GossipAnswer[] = [
   { type: "ack", from: "b", updates, coordinate, sequence: big },
   { type: "ack", from: "b", updates: [], coordinate: null, sequence: 0 },
   { type: "nack", from: "b", updates },

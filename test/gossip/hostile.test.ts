@@ -5,7 +5,7 @@ import { LAMPORT_TIME_MAX } from "../../src/gossip/lamport.ts";
 import { isAnswer } from "../../src/gossip/message-check.ts";
 import { checkOptions, GOSSIP_LIMITS, LAN_TIMINGS, WAN_TIMINGS } from "../../src/gossip/options.ts";
 import type {
-  Answer,
+  GossipAnswer,
   GossipInput,
   GossipLimits,
   GossipOptions,
@@ -35,7 +35,7 @@ function machine(...members: string[]): Gossip {
 }
 
 let lastRequest = 0;
-function request(gossip: Gossip, message: Request): Answer {
+function request(gossip: Gossip, message: Request): GossipAnswer {
   lastRequest += 1;
   const answers = gossip
     .step(0, { type: "request", id: lastRequest, from: "x:1", message })
@@ -152,7 +152,7 @@ test("answers: of a wrong shape count as none, to no call are dropped", () => {
   for (const message of answers) {
     const gossip = machine("b");
     gossip.step(0, { type: "join", ref: 1, addresses: ["z:1"], ignoreOld: false });
-    const effects = gossip.step(0, { type: "reply", id: 1, message: message as Answer });
+    const effects = gossip.step(0, { type: "reply", id: 1, message: message as GossipAnswer });
     assert.equal(gossip.dropped.malformed, 1, JSON.stringify(message));
     assert.deepEqual(
       effects.map(({ type }) => type),
@@ -314,7 +314,7 @@ test("random messages of the right types: nothing throws, and each is answered",
         waiting.add(i);
       } else if (draw < 8 && open.length > 0) {
         const id = open.splice(random.below(open.length), 1)[0]!;
-        const answers: Answer[] = [
+        const answers: GossipAnswer[] = [
           { type: "ack", from: pick(names), updates: updates(), coordinate: null, sequence: 0 },
           { type: "nack", from: pick(names), updates: updates() },
           { type: "holder", from: pick(names), address: "other:1" },

@@ -4,7 +4,7 @@ import { hostOf, isAllowedAddress, versionsMeet } from "../../src/gossip/admissi
 import { EventBuffer } from "../../src/gossip/event-buffer.ts";
 import { MemberTable, statusOf } from "../../src/gossip/member-table.ts";
 import { ProbeRing } from "../../src/gossip/probe-ring.ts";
-import type { MemberState, UserEvent } from "../../src/gossip/types.ts";
+import type { MemberState, GossipEvent } from "../../src/gossip/types.ts";
 import { parseCidr } from "../../src/util/ip-address.ts";
 import { Random } from "../../src/util/random.ts";
 import { VERSIONS } from "./network.ts";
@@ -87,7 +87,7 @@ test("ring: with nobody to probe there is no next", () => {
 });
 
 test("event buffer: each event once, the oldest forgotten, the too old refused", () => {
-  const event = (time: number, name: string): UserEvent => ({
+  const event = (time: number, name: string): GossipEvent => ({
     type: "user-event",
     time,
     name,

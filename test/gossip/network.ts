@@ -5,7 +5,7 @@ import { Gossip } from "../../src/gossip/gossip.ts";
 import { GOSSIP_LIMITS, LAN_TIMINGS } from "../../src/gossip/options.ts";
 import { messageSize } from "../../src/gossip/size.ts";
 import type {
-  Answer,
+  GossipAnswer,
   FailureReason,
   GossipEffect,
   GossipInput,
@@ -60,7 +60,7 @@ export interface NetworkOptions {
 type Happening =
   | { type: "wake"; host: Host; deadline: number }
   | { type: "request"; from: Host; id: number; to: string; message: Request }
-  | { type: "answer"; from: Host; to: Host; id: number; message: Answer }
+  | { type: "answer"; from: Host; to: Host; id: number; message: GossipAnswer }
   | { type: "failed"; to: Host; id: number; reason: FailureReason }
   | { type: "do"; what: () => void };
 
@@ -228,7 +228,7 @@ export class Network {
     return latencyMs * (1 + this.random.float());
   }
 
-  #send(message: Request | Answer): boolean {
+  #send(message: Request | GossipAnswer): boolean {
     this.messages += 1;
     this.bytes += messageSize(message);
     const { loss = 0 } = this.options;

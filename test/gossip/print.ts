@@ -1,5 +1,5 @@
 // How transcripts and traces show updates, messages and effects: one short line each.
-import type { Answer, GossipEffect, MemberRow, Request, Update } from "../../src/gossip/types.ts";
+import type { GossipAnswer, GossipEffect, MemberRow, Request, Update } from "../../src/gossip/types.ts";
 
 export function printUpdate(update: Update): string {
   switch (update.type) {
@@ -23,7 +23,7 @@ function printRow({ member, incarnation, state, leaving, time }: MemberRow): str
   return `${member.name}@${incarnation} ${state}${leaving ? " leaving" : ""}${time > 0 ? ` t${time}` : ""}`;
 }
 
-export function printMessage(message: Request | Answer): string {
+export function printMessage(message: Request | GossipAnswer): string {
   switch (message.type) {
     case "ping":
       return `ping ${message.target} ${printUpdates(message.updates)}`;

@@ -3,7 +3,7 @@
 import { Gossip } from "../../src/gossip/gossip.ts";
 import { LAN_TIMINGS } from "../../src/gossip/options.ts";
 import type {
-  Answer,
+  GossipAnswer,
   FailureReason,
   GossipInput,
   GossipTimings,
@@ -175,7 +175,7 @@ class Transcript {
     return effects.map(printEffect).join("\n") || "ok";
   }
 
-  #answer(type: "ack" | "nack", from: string, updates: readonly Update[]): Answer {
+  #answer(type: "ack" | "nack", from: string, updates: readonly Update[]): GossipAnswer {
     return type === "ack" ? { type, from, updates, coordinate: null, sequence: 0 } : { type, from, updates };
   }
 

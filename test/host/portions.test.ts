@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Portions } from "../../src/host/work-slicer.ts";
+import { WorkSlicer } from "../../src/host/work-slicer.ts";
 import { Timers } from "../../src/host/timers.ts";
 import { VirtualClock } from "./virtual-clock.ts";
 
@@ -9,7 +9,7 @@ function turns(size: number, cost: number, takesMs: number): number[] {
   const clock = new VirtualClock();
   const timers = new Timers(clock);
   let done = 0;
-  const portions = new Portions<number>({ timers }, size, () => {
+  const portions = new WorkSlicer<number>({ timers }, size, () => {
     done += 1;
     clock.at += takesMs;
     return cost;

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { PING_PATH } from "../../src/rpc/call.ts";
 import type { Peer, PeerClient } from "../../src/rpc/peer-door.ts";
-import { Router } from "../../src/rpc/datacenter-router.ts";
+import { DatacenterRouter } from "../../src/rpc/datacenter-router.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import { Random } from "../../src/util/random.ts";
 import { VirtualTime } from "../agent/local-fixture.ts";
@@ -29,7 +29,7 @@ for (const [how, error] of ends)
       isAlive: true,
       distanceMs: null,
     }));
-    const router = new Router({
+    const router = new DatacenterRouter({
       datacenter: "dc1",
       client: { call } as unknown as PeerClient,
       timers: time.timers,

@@ -8,7 +8,7 @@ import type { PeerHandle, PeerListener } from "../../runtimes/node/peers.ts";
 import { NodePlatform } from "../../runtimes/node/platform.ts";
 import { Logs } from "../../src/agent/telemetry/logs.ts";
 import { Counter, Sample } from "../../src/util/instrument.ts";
-import { Pool } from "../../src/agent/pool/gossip-pool.ts";
+import { GossipPool } from "../../src/agent/pool/gossip-pool.ts";
 import { poolSettings } from "../../src/agent/pool/gossip-settings.ts";
 import { MemoryBlobs, MemoryLogStore } from "../../src/host/memory-store.ts";
 import { Timers } from "../../src/host/timers.ts";
@@ -211,7 +211,10 @@ test("gossip calls: only so many idle connections are kept", async () => {
 });
 
 /** One agent's pool on the platform of this runtime, with a listener of its own. */
-async function startPool(name: string, at: number): Promise<{ pool: Pool; address: string; stop(): Promise<void> }> {
+async function startPool(
+  name: string,
+  at: number,
+): Promise<{ pool: GossipPool; address: string; stop(): Promise<void> }> {
   let handle: PeerHandle = async () => new Uint8Array(0);
   const listener = await listenGossip((path, bytes, from) => handle(path, bytes, from), {
     address: "127.0.0.1",
@@ -227,7 +230,7 @@ async function startPool(name: string, at: number): Promise<{ pool: Pool; addres
   });
   const timers = new Timers(platform);
   const base = testConfig({ flags: ["-dev"] });
-  const pool = new Pool({
+  const pool = new GossipPool({
     ...poolSettings(
       {
         ...base,
@@ -267,7 +270,7 @@ async function startPool(name: string, at: number): Promise<{ pool: Pool; addres
 test("gossip: three pools by real sockets join, see one fail, and one leave", async () => {
   const [a, b, c] = [await startPool("a", 1), await startPool("b", 2), await startPool("c", 3)];
   for (const { pool } of [b, c]) assert.equal((await pool.join([a.address, "127.0.0.1:1"], true)).contacted, 1);
-  const counts = (pool: Pool, alive: number): boolean => pool.counts.alive === alive;
+  const counts = (pool: GossipPool, alive: number): boolean => pool.counts.alive === alive;
   await until(() => [a, b, c].every(({ pool }) => counts(pool, 3)), "all know all");
   await c.stop();
   await until(() => a.pool.counts.failed === 1 && b.pool.counts.failed === 1, "the stopped one has failed");

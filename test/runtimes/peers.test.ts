@@ -4,7 +4,7 @@ import { createServer as createHttpServer } from "node:http";
 import { connect, createServer, type Socket } from "node:net";
 import { PassThrough } from "node:stream";
 import { test } from "node:test";
-import { BodyRoom } from "../../runtimes/body-budget.ts";
+import { BodyBudget } from "../../runtimes/body-budget.ts";
 import { readBody } from "../../runtimes/node/peers.ts";
 import { OperationalError } from "../../src/types/error.ts";
 
@@ -84,7 +84,7 @@ test("peers: a web page of another origin is refused, what a proxy on a page's o
 });
 
 test("peers: what all callers send at a time has a bound, and the largest has to go", async () => {
-  const room = new BodyRoom(100);
+  const room = new BodyBudget(100);
   const [small, large] = [new PassThrough(), new PassThrough()];
   const calls = [room.hold(small, readBody(small)), room.hold(large, readBody(large))] as const;
   const isRefused = assert.rejects(calls[1], /no room/);

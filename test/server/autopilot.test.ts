@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { healthShape, stateShape } from "../../src/endpoint/operator.ts";
 import { Timers } from "../../src/host/timers.ts";
 import type { Raft } from "../../src/raft/raft.ts";
-import { Autopilot, type ServerMember } from "../../src/server/group/server-health.ts";
+import { HealthMonitor, type ServerMember } from "../../src/server/group/server-health.ts";
 
 /** A leader `a` with voters `b` and `c`, as its Raft machine and the pool see them; a test turns what it likes. */
 class Group {
@@ -29,11 +29,11 @@ class Group {
   diskFull = false;
   servers = ["a", "b", "c"].map((id) => ({ id, address: `${id}:8300`, voter: true }));
   readonly timers = new Timers({ now: () => this.nowMs, wakeAt: (at) => (this.woken = at) });
-  readonly autopilot: Autopilot;
+  readonly autopilot: HealthMonitor;
   sleeps = false;
 
   constructor() {
-    this.autopilot = new Autopilot({
+    this.autopilot = new HealthMonitor({
       timers: this.timers,
       raft: raftOf(this),
       now: () => this.nowMs,

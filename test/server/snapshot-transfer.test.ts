@@ -7,7 +7,7 @@ import { Timers } from "../../src/host/timers.ts";
 import { PeerClient, PeerDoor } from "../../src/rpc/peer-door.ts";
 import { RequestIds } from "../../src/rpc/request-ids.ts";
 import type { Consensus } from "../../src/server/consensus/consensus.ts";
-import { Replication } from "../../src/server/consensus/raft-transport.ts";
+import { RaftTransport } from "../../src/server/consensus/raft-transport.ts";
 import { SNAPSHOT_PATH, SnapshotReceiver, SnapshotSender } from "../../src/server/snapshots/snapshot-transfer.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import { crc32c } from "../../src/util/crc32c.ts";
@@ -177,7 +177,7 @@ test("of a snapshot whose sender was lost on the way nothing stays once another 
 
 test("a snapshot that is refused, since all of it is here, does not take this server's own of the same entry with it", async () => {
   const blobs = new MemoryBlobs();
-  const replication = new Replication({
+  const replication = new RaftTransport({
     platform: { blobs, now: () => 0 },
     timers: new Timers(new VirtualClock()),
     client,

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Generations } from "../../src/util/two-generation-cache.ts";
+import { TwoGenerationCache } from "../../src/util/two-generation-cache.ts";
 
 test("what is used stays, what is not goes, and is told", () => {
   const dropped: string[] = [];
-  const map = new Generations<number, string>(8, (value) => dropped.push(value));
+  const map = new TwoGenerationCache<number, string>(8, (value) => dropped.push(value));
   map.set(0, "used");
   for (let key = 1; key <= 100; key++) {
     assert.equal(map.get(0), "used");
@@ -20,7 +20,7 @@ test("what is used stays, what is not goes, and is told", () => {
 
 test("replacing, deleting and clearing tell what goes, each once", () => {
   const dropped: string[] = [];
-  const map = new Generations<string, string>(4, (value) => dropped.push(value));
+  const map = new TwoGenerationCache<string, string>(4, (value) => dropped.push(value));
   map.set("a", "1");
   map.set("a", "2");
   map.set("b", "3");
@@ -33,7 +33,7 @@ test("replacing, deleting and clearing tell what goes, each once", () => {
 });
 
 test("a value that weighs more leaves room for fewer", () => {
-  const map = new Generations<number, number>(8, undefined, (weight) => weight);
+  const map = new TwoGenerationCache<number, number>(8, undefined, (weight) => weight);
   for (let key = 0; key < 100; key++) {
     map.set(key, 2);
     map.get(key - 1);

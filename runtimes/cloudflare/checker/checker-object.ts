@@ -3,7 +3,7 @@
 // keeps it in memory. What it is to run, and what must outlive a sleep of each check, stand in its SQLite.
 import { probe, type ProbeMeans } from "../../../src/agent/local/check-probe.ts";
 import type { CheckerAnswer, CheckerTask } from "../../../src/check/checker-orders.ts";
-import { type KeptResult, Rounds, type RoundsEffect, type RoundsInput } from "../../../src/check/rounds.ts";
+import { type KeptResult, CheckRounds, type RoundsEffect, type RoundsInput } from "../../../src/check/rounds.ts";
 import { MachineHost } from "../../../src/host/machine-host.ts";
 import { Timers } from "../../../src/host/timers.ts";
 import { utf8 } from "../../../src/util/bytes.ts";
@@ -69,7 +69,7 @@ class Work {
   readonly #environment: Environment;
   readonly #sql: SqlStorage;
   readonly #place: CheckerPlace;
-  readonly #rounds: Rounds;
+  readonly #rounds: CheckRounds;
   readonly #timers: Timers;
   readonly #host: MachineHost<RoundsInput, RoundsEffect>;
   readonly #running = new Map<string, AbortController>();
@@ -91,7 +91,10 @@ class Work {
     this.#environment = environment;
     this.#sql = state.storage.sql;
     this.#place = place;
-    this.#rounds = new Rounds({ runsMax: RUNS_MAX, phaseMs: Number(fnv1a64(utf8(checkerName(place))) % PHASE_MS) });
+    this.#rounds = new CheckRounds({
+      runsMax: RUNS_MAX,
+      phaseMs: Number(fnv1a64(utf8(checkerName(place))) % PHASE_MS),
+    });
     const now = (): number => Date.now();
     this.#timers = new Timers({ now, wakeAt: (at) => this.#wakeAt(at) });
     const send = (request: Request): Promise<Response> => fetch(request);

@@ -5,7 +5,7 @@ import { answerDns, packetRequest } from "../dns.ts";
 import { held } from "../worker/held-watches.ts";
 import { DATACENTER_HEADER, DNS_PATH, REPLICA_HEADER } from "../object-protocol.ts";
 import type { ObjectState, ObjectStub } from "../object-state.ts";
-import { Replica, type StaleAnswer } from "./replica.ts";
+import { RegionReplica, type StaleAnswer } from "./replica.ts";
 import { ReplicaDns } from "./replica-dns.ts";
 import { openLink } from "./replica-link.ts";
 import { type Environment, objectOf } from "../settings.ts";
@@ -18,7 +18,7 @@ export class ReplicaObject {
   readonly #region: string;
   readonly #timers: Timers;
   #timer: ReturnType<typeof setTimeout> | undefined;
-  #replica: Replica | null = null;
+  #replica: RegionReplica | null = null;
   #dns: ReplicaDns | null = null;
 
   constructor({ id }: ObjectState, environment: Environment) {
@@ -43,8 +43,8 @@ export class ReplicaObject {
     return answer === null ? (held(request, request, object) ?? object().fetch(request)) : this.#response(answer);
   }
 
-  #of(datacenter: string): Replica {
-    this.#replica ??= new Replica({
+  #of(datacenter: string): RegionReplica {
+    this.#replica ??= new RegionReplica({
       timers: this.#timers,
       now: () => Date.now(),
       open: (listener) =>

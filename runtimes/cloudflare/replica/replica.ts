@@ -71,7 +71,7 @@ class Followed {
 }
 
 /** The answers of one datacenter in one region. */
-export class Replica {
+export class RegionReplica {
   readonly #options: ReplicaOptions;
   /** By their targets, the least lately asked for first. */
   readonly #followed = new Map<string, Followed>();

@@ -13,7 +13,7 @@ import type { Random } from "../../util/random.ts";
 import { shuffled } from "../../util/shuffle.ts";
 import { toUserMap } from "../../util/user-map.ts";
 import type { Encryption } from "./encryption.ts";
-import type { Pool } from "../pool/gossip-pool.ts";
+import type { GossipPool } from "../pool/gossip-pool.ts";
 import { openAnswer, openQuery, type PoolScope, queryHead, sealAnswer } from "../pool/gossip-envelope.ts";
 
 /** What is asked of every member. */
@@ -45,7 +45,7 @@ export interface KeyringReport {
 
 /** What it works with. */
 export interface KeyringPoolOptions {
-  readonly pool: Pick<Pool, "members" | "self" | "path" | "fire">;
+  readonly pool: Pick<GossipPool, "members" | "self" | "path" | "fire">;
   readonly scope: PoolScope;
   readonly encryption: Pick<Encryption, "keys" | "install" | "use" | "remove" | "sealed">;
   readonly platform: Pick<Platform, "wall" | "random">;

@@ -7,7 +7,7 @@ import type { AgentConfig } from "../../config/config-types.ts";
 import type { Timers } from "../../host/timers.ts";
 import type { PeerDoor } from "../../rpc/peer-door.ts";
 import type { Route } from "../../rpc/route.ts";
-import type { Router } from "../../rpc/datacenter-router.ts";
+import type { DatacenterRouter } from "../../rpc/datacenter-router.ts";
 import { OperationalError } from "../../types/error.ts";
 import { toUserMap } from "../../util/user-map.ts";
 import type { Random } from "../../util/random.ts";
@@ -23,7 +23,7 @@ export interface KeyringOptions {
   readonly random: Random;
   readonly route: Pick<Route, "toLeader">;
   /** Null at a client. */
-  readonly router: Router | null;
+  readonly router: DatacenterRouter | null;
   readonly lan: KeyringPoolOptions["pool"];
   /** Null where there is no WAN pool. */
   readonly wan: KeyringPoolOptions["pool"] | null;
@@ -103,7 +103,7 @@ export class Keyring {
 
   async #all(question: KeyringQuestion): Promise<KeyringReport[]> {
     const { config } = this.#options;
-    const router = this.#options.router as Router;
+    const router = this.#options.router as DatacenterRouter;
     const others = router.datacenters().filter((name) => name !== config.datacenter);
     return Promise.all([
       ...(this.#wan === null ? [] : [this.#wan.run(question)]),

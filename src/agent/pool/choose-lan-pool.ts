@@ -15,8 +15,8 @@ import type { Logs } from "../telemetry/logs.ts";
 import { resolveAddresses } from "./member-address.ts";
 import type { JoinResult } from "./retry-join.ts";
 import { poolSettings } from "./gossip-settings.ts";
-import type { Pool, PoolListener, PoolOptions } from "./gossip-pool.ts";
-import type { PoolWays } from "./pool-constructors.ts";
+import type { GossipPool, PoolListener, PoolOptions } from "./gossip-pool.ts";
+import type { PoolConstructors } from "./pool-constructors.ts";
 
 /** What of the agent its pool uses. */
 export interface PooledAgent {
@@ -32,7 +32,7 @@ export interface PooledAgent {
 /** What it is made with. */
 export interface LanPoolsOptions {
   /** Null where the platform is an anchor. */
-  readonly ways: PoolWays | null;
+  readonly ways: PoolConstructors | null;
   readonly agent: PooledAgent;
   /** The way to an anchor. */
   readonly client: PeerClient;
@@ -45,7 +45,7 @@ export interface LanPoolsOptions {
 
 /** One of the three is the agent's pool; the others are null. */
 export class LanPools {
-  readonly gossip: Pool | null;
+  readonly gossip: GossipPool | null;
   readonly leaf: LeafPool | null;
   readonly anchor: AnchorPool | null;
   readonly pool: LanPool;
@@ -59,7 +59,7 @@ export class LanPools {
     const { peers } = encryption;
     const given = { ...poolSettings(config, "lan"), platform, timers, logs, meter, peers, module, client, listener };
     this.#given = given;
-    const needs = (): PoolWays => {
+    const needs = (): PoolConstructors => {
       if (ways !== null) return ways;
       throw new OperationalError("unsupported", "this agent is an anchor: it joins no other, by retry_join or gossip");
     };

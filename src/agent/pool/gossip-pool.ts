@@ -8,7 +8,7 @@
 import { decodeRequest, encodeAnswer } from "../../codec/gossip-message.ts";
 import { Gossip } from "../../gossip/gossip.ts";
 import type {
-  Answer,
+  GossipAnswer,
   Coordinate,
   GossipEffect,
   GossipInput,
@@ -34,9 +34,9 @@ import type { Meter } from "../../util/instrument.ts";
 import { openRequest, sealAnswer } from "./gossip-envelope.ts";
 import { rejection } from "./errors.ts";
 import { Joiner, type JoinResult } from "./retry-join.ts";
-import { PoolKeeper } from "../wan/wan-rejoin.ts";
+import { WanRejoin } from "../wan/wan-rejoin.ts";
 import type { PoolSettings } from "./gossip-settings.ts";
-import { type PoolMemory, PoolSnapshot } from "./saved-members.ts";
+import { type PoolMemory, SavedMembers } from "./saved-members.ts";
 
 /** A user event as the pool delivers it, once. */
 export interface PoolEvent {
@@ -91,20 +91,20 @@ interface Waiter {
 }
 
 /** One pool. */
-export class Pool {
+export class GossipPool {
   readonly #options: PoolOptions;
   readonly #gossip: Gossip;
   readonly #host: MachineHost<GossipInput, GossipEffect>;
   readonly #log: Logger;
   readonly #joiner: Joiner;
   /** Of the pool of several datacenters only: within one, members find each other. */
-  readonly #keeper: PoolKeeper | null;
-  readonly #snapshot: PoolSnapshot;
+  readonly #keeper: WanRejoin | null;
+  readonly #snapshot: SavedMembers;
   readonly #calls: PoolCalls;
   readonly #instruments: PoolInstruments;
   readonly #refusals: RefusalLog;
   /** Answers that are owed, by request. */
-  readonly #open = new Map<number, (answer: Answer) => void>();
+  readonly #open = new Map<number, (answer: GossipAnswer) => void>();
   /** The agent's own requests to the machine, by `ref`. */
   readonly #waiters = new Map<number, Waiter>();
   readonly #leavers: (() => void)[] = [];
@@ -160,7 +160,7 @@ export class Pool {
       isInCompany: () => this.#isInCompany,
     });
     this.#keeper = kind === "lan" ? null : this.#makeKeeper(logs.logger("agent"));
-    this.#snapshot = new PoolSnapshot({
+    this.#snapshot = new SavedMembers({
       blobs: platform.blobs,
       name: kind === "lan" ? "serf/local.snapshot" : "serf/remote.snapshot",
       timers,
@@ -169,9 +169,9 @@ export class Pool {
     });
   }
 
-  #makeKeeper(log: Logger): PoolKeeper {
+  #makeKeeper(log: Logger): WanRejoin {
     const { timers, retryJoin, gossip } = this.#options;
-    return new PoolKeeper({
+    return new WanRejoin({
       timers,
       log,
       written: retryJoin.addresses,
@@ -360,7 +360,7 @@ export class Pool {
 
   // --------------------------------------------------------------------------------------------------------- requests
 
-  #answer(from: string, bytes: Uint8Array): Answer | Promise<Answer> {
+  #answer(from: string, bytes: Uint8Array): GossipAnswer | Promise<GossipAnswer> {
     const opened = openRequest(bytes, this.#options);
     if (typeof opened === "string") {
       this.#refusals.note(from, opened);

@@ -1,6 +1,6 @@
 // What a gossip pool is run with, from the agent's configuration: who it is in the pool, its timings, whom it lets in.
 // https://developer.hashicorp.com/consul/docs/reference/agent/configuration-file/gossip
-import type { AgentConfig, GossipPool, RetryJoin } from "../../config/config-types.ts";
+import type { AgentConfig, GossipPoolConfig, RetryJoin } from "../../config/config-types.ts";
 import { GOSSIP_LIMITS, LAN_TIMINGS, WAN_TIMINGS } from "../../gossip/options.ts";
 import type { GossipOptions, GossipTimings, MergeRule } from "../../gossip/types.ts";
 import { assert } from "../../util/assert.ts";
@@ -63,7 +63,7 @@ export function poolSettings(config: AgentConfig, kind: PoolKind): PoolSettings 
   };
 }
 
-function timingsOf(pool: GossipPool, kind: PoolKind): GossipTimings {
+function timingsOf(pool: GossipPoolConfig, kind: PoolKind): GossipTimings {
   const { probeIntervalMs, probeTimeoutMs } = pool;
   return {
     ...(kind === "lan" ? LAN_TIMINGS : WAN_TIMINGS),

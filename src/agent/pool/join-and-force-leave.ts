@@ -1,11 +1,11 @@
 // What an operator asks of an agent's pools: to join them through another agent, and to take a failed member for left.
 import { OperationalError } from "../../types/error.ts";
-import type { Pool } from "./gossip-pool.ts";
+import type { GossipPool } from "./gossip-pool.ts";
 import { joinError } from "./retry-join.ts";
 import type { Wan } from "../wan/wan.ts";
 
 /** Joins a pool through the agent at an address; null: this agent is in none of that kind. @throws OperationalError that says why not. */
-export async function joinThrough(address: string, pool: Pick<Pool, "join"> | null): Promise<void> {
+export async function joinThrough(address: string, pool: Pick<GossipPool, "join"> | null): Promise<void> {
   if (pool === null)
     throw new OperationalError("refused", "a client agent is in no WAN pool: join datacenters at their servers");
   const { contacted, failures } = await pool.join([address], true);
@@ -16,7 +16,7 @@ export async function joinThrough(address: string, pool: Pick<Pool, "join"> | nu
 export async function forceLeave(
   node: string,
   prune: boolean,
-  lan: Pick<Pool, "forceLeave"> | null,
+  lan: Pick<GossipPool, "forceLeave"> | null,
   wan: Pick<Wan, "forceLeave"> | null,
   datacenter: string,
 ): Promise<void> {

@@ -3,11 +3,11 @@
 import type { MemberView } from "../../gossip/types.ts";
 import type { UserMap } from "../../types/records.ts";
 import { toUserMap } from "../../util/user-map.ts";
-import type { Pool } from "./gossip-pool.ts";
+import type { GossipPool } from "./gossip-pool.ts";
 
 /** The pool as the agent uses it; each member is described there. */
 export type LanPool = Pick<
-  Pool,
+  GossipPool,
   | "path"
   | "start"
   | "loopDelay"

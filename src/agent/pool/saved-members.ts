@@ -56,7 +56,7 @@ export interface PoolSnapshotOptions {
 }
 
 /** Keeps one snapshot up to date. */
-export class PoolSnapshot {
+export class SavedMembers {
   readonly #options: PoolSnapshotOptions;
   #timer: Timer | null = null;
   #isStopped = false;

@@ -5,7 +5,7 @@ import type { Timer, Timers } from "../../host/timers.ts";
 import type { Platform } from "../../platform.ts";
 import type { Upstream } from "../../rpc/authority.ts";
 import type { Peer, PeerClient, PeerDoor } from "../../rpc/peer-door.ts";
-import type { Router } from "../../rpc/datacenter-router.ts";
+import type { DatacenterRouter } from "../../rpc/datacenter-router.ts";
 import { type Backup, stageBackup } from "../../server/snapshots/backup.ts";
 import type { Server } from "../../server/server.ts";
 import { OperationalError } from "../../types/error.ts";
@@ -55,7 +55,7 @@ interface ServerBackupsOptions {
   readonly server: Server;
   readonly client: PeerClient;
   /** The way to other datacenters. */
-  readonly router: Router;
+  readonly router: DatacenterRouter;
   readonly platform: Platform;
   readonly timers: Timers;
   /** How long to wait for a leader. */

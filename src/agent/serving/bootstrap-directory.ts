@@ -44,7 +44,7 @@ interface Hello {
 }
 
 /** What it needs of the agent. */
-export interface ServersOptions {
+export interface BootstrapDirectoryOptions {
   readonly server: Server;
   readonly cluster: ClusterId;
   readonly founders: Founders;
@@ -97,8 +97,8 @@ function isMember(member: unknown): member is Member {
 }
 
 /** The directory, and the work of filling it. */
-export class Servers {
-  readonly #options: ServersOptions;
+export class BootstrapDirectory {
+  readonly #options: BootstrapDirectoryOptions;
   readonly #known = new Map<string, { hello: Hello }>();
   /** Ids of servers that refuse, as the log has it. */
   readonly #refusals = new Set<string>();
@@ -110,7 +110,7 @@ export class Servers {
   #saidLost = false;
   #saidOutdated = false;
 
-  constructor(options: ServersOptions) {
+  constructor(options: BootstrapDirectoryOptions) {
     this.#options = options;
   }
 

@@ -8,7 +8,7 @@ import type { Route } from "../../rpc/route.ts";
 import { OperationalError } from "../../types/error.ts";
 import { concat, isUtf8, text, utf8 } from "../../util/bytes.ts";
 import type { Server } from "../../server/server.ts";
-import { decodeEvent, encodeEvent, type UserEvent } from "../events.ts";
+import { decodeEvent, encodeEvent, type ReceivedEvent } from "../events.ts";
 import type { DatacenterCoordinates, Wan } from "../wan/wan.ts";
 
 /** What it works with. */
@@ -19,7 +19,7 @@ export interface DatacenterCallsOptions {
   readonly wan: Wan | null;
   readonly server: Server | null;
   /** Tells every agent of this datacenter. @throws OperationalError when it is too large. */
-  fire(event: Omit<UserEvent, "LTime">): Promise<void>;
+  fire(event: Omit<ReceivedEvent, "LTime">): Promise<void>;
   /** Puts a state in place of this datacenter's. @throws OperationalError when it is damaged. */
   restore(snapshot: Uint8Array): Promise<unknown>;
 }
@@ -88,7 +88,7 @@ export class DatacenterCalls {
   }
 
   /** Tells every agent of a datacenter, "" for this one. @throws OperationalError when it is too large, or cannot get there. */
-  async fire(event: Omit<UserEvent, "LTime">, datacenter: string): Promise<void> {
+  async fire(event: Omit<ReceivedEvent, "LTime">, datacenter: string): Promise<void> {
     const { fire } = this.#options;
     // Any agent can tell its own pool.
     if (this.#isOwn(datacenter)) await fire(event);

@@ -9,7 +9,7 @@ import { failoverOrder, hasFailover, queryExecuteElsewhere, queryFailover } from
 import type { Timer, Timers } from "../../host/timers.ts";
 import type { Answer, QueryOptions } from "../../rpc/authority.ts";
 import type { Route } from "../../rpc/route.ts";
-import type { Router } from "../../rpc/datacenter-router.ts";
+import type { DatacenterRouter } from "../../rpc/datacenter-router.ts";
 import type { InstanceHealth } from "../../state/read.ts";
 import type { Logger } from "../telemetry/logs.ts";
 
@@ -88,7 +88,7 @@ function withResult(
 /** What it works with. */
 export interface FailoverOptions {
   /** The way to other datacenters. */
-  readonly router: Pick<Router, "datacenter" | "datacenters" | "isSilent" | "query">;
+  readonly router: Pick<DatacenterRouter, "datacenter" | "datacenters" | "isSilent" | "query">;
   readonly timers: Timers;
   readonly logger: Pick<Logger, "warn">;
 }

@@ -11,7 +11,7 @@ import type { Upstream } from "../../rpc/authority.ts";
 import { answerCall, CALL_PATH, PING_PATH } from "../../rpc/call.ts";
 import type { Peer, PeerClient, PeerDoor } from "../../rpc/peer-door.ts";
 import type { RequestOutcomes } from "../../rpc/request-ids.ts";
-import type { Router } from "../../rpc/datacenter-router.ts";
+import type { DatacenterRouter } from "../../rpc/datacenter-router.ts";
 import type { Route } from "../../rpc/route.ts";
 import type { ServerMember } from "../../server/group/server-health.ts";
 import { absentMembers, type Member, reconcileMember } from "../../server/leader/reconcile.ts";
@@ -34,11 +34,11 @@ import type { Metrics } from "../telemetry/metrics.ts";
 import { splitHostPort } from "../pool/member-address.ts";
 import { failoverOf } from "./prepared-queries.ts";
 import { ServerSeeker, type ServerSeekerOptions } from "../pool/server-seeker.ts";
-import { Servers } from "./bootstrap-directory.ts";
-import { WitnessKeeper } from "./witness-enlistment.ts";
+import { BootstrapDirectory } from "./bootstrap-directory.ts";
+import { WitnessEnlistment } from "./witness-enlistment.ts";
 
 /** What it works with. */
-export interface ServerPartOptions {
+export interface ServerRoleOptions {
   readonly config: AgentConfig;
   readonly platform: Platform;
   readonly timers: Timers;
@@ -53,7 +53,7 @@ export interface ServerPartOptions {
   /** The servers of a new group, this one among them and the same on each; absent: what the configuration says. */
   readonly bootstrap: Configuration | undefined;
   /** The way to other datacenters. */
-  readonly router: Router;
+  readonly router: DatacenterRouter;
   /** The door of requests, which is made after this. */
   readonly route: () => Route;
   /** This agent, and everybody that the LAN pool knows, this agent among them. */
@@ -104,14 +104,14 @@ function raftTimings({ multiplier }: RaftConfig): RaftTimings {
 }
 
 /** The server's part of one agent. */
-export class ServerPart {
+export class ServerRole {
   readonly server: Server;
-  readonly #options: ServerPartOptions;
-  readonly #servers: Servers;
+  readonly #options: ServerRoleOptions;
+  readonly #servers: BootstrapDirectory;
   readonly #cluster: ClusterId;
   readonly #founders: Founders;
   readonly #level: GroupLevel;
-  readonly #witness: WitnessKeeper;
+  readonly #witness: WitnessEnlistment;
   readonly #seeker: ServerSeeker;
   readonly #configEntries: readonly ConfigEntryInput[];
   #timer: Timer | null = null;
@@ -121,7 +121,7 @@ export class ServerPart {
   /** By name, members of whom something is being written, as the pool said last. */
   readonly #writing = new Map<string, Member>();
 
-  constructor(options: ServerPartOptions) {
+  constructor(options: ServerRoleOptions) {
     const { config, platform, timers, client, outcomes, door, metrics, logs } = options;
     this.#options = options;
     this.#configEntries = bootstrapEntries(config);
@@ -171,7 +171,7 @@ export class ServerPart {
     this.#level = new GroupLevel(this.server, uuid(platform.random(16)), (message, fields) =>
       logger.info(message, fields),
     );
-    this.#servers = new Servers({
+    this.#servers = new BootstrapDirectory({
       cluster: this.#cluster,
       level: this.#level,
       founders: this.#founders,
@@ -185,7 +185,7 @@ export class ServerPart {
       log: (level, message, fields) => logger[level](message, fields),
     });
     this.#servers.serve(door);
-    this.#witness = new WitnessKeeper({
+    this.#witness = new WitnessEnlistment({
       address: config.witness?.address ?? null,
       server: this.server,
       cluster: this.#cluster,

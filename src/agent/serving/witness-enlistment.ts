@@ -23,7 +23,7 @@ const LOOK_MS = 2000;
 const TIMEOUT_MS = 5000;
 
 /** Works while this server leads. */
-export class WitnessKeeper {
+export class WitnessEnlistment {
   readonly #options: WitnessKeeperOptions;
   #timer: Timer | null = null;
   #isStopped = false;

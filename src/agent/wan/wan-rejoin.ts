@@ -31,7 +31,7 @@ export interface PoolKeeperOptions {
 const ATTEMPTS_AT_ONCE = 3;
 
 /** From `start` to `stop`. */
-export class PoolKeeper {
+export class WanRejoin {
   readonly #options: PoolKeeperOptions;
   /** What the written addresses stood for when they were looked up last. */
   readonly #addresses = new Map<string, readonly string[]>();

@@ -10,7 +10,7 @@ import type { Timer, Timers } from "../../host/timers.ts";
 import type { Peers, Platform } from "../../platform.ts";
 import type { PeerClient } from "../../rpc/peer-door.ts";
 import type { KnownServer } from "../../rpc/datacenter-servers.ts";
-import { type KnownDatacenter, Router } from "../../rpc/datacenter-router.ts";
+import { type KnownDatacenter, DatacenterRouter } from "../../rpc/datacenter-router.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { Coordinate, UserMap } from "../../types/records.ts";
 import type { Counter, Labels, Meter } from "../../util/instrument.ts";
@@ -20,16 +20,16 @@ import { distance } from "../../util/vivaldi.ts";
 import { Gateways } from "./gateways.ts";
 import type { Logs } from "../telemetry/logs.ts";
 import { serverTags, shownMember } from "../pool/member-tags.ts";
-import type { Pool } from "../pool/gossip-pool.ts";
+import type { GossipPool } from "../pool/gossip-pool.ts";
 import { splitHostPort } from "../pool/member-address.ts";
 import type { JoinResult } from "../pool/retry-join.ts";
 import { poolSettings } from "../pool/gossip-settings.ts";
-import type { PoolWays } from "../pool/pool-constructors.ts";
+import type { PoolConstructors } from "../pool/pool-constructors.ts";
 
 /** What it works with. */
 export interface WanOptions {
   /** Null: there is no WAN pool, whatever the configuration says. */
-  readonly ways: PoolWays | null;
+  readonly ways: PoolConstructors | null;
   readonly config: AgentConfig;
   readonly platform: Platform;
   readonly peers: Peers;
@@ -68,10 +68,10 @@ export const ORIGIN: Coordinate = { Vec: [0, 0, 0, 0, 0, 0, 0, 0], Error: 1.5, A
 
 /** The part of one server. */
 export class Wan {
-  readonly router: Router;
+  readonly router: DatacenterRouter;
   readonly #options: WanOptions;
   /** Null when the port of the WAN pool is off: there is then one datacenter. */
-  readonly #pool: Pool | null;
+  readonly #pool: GossipPool | null;
   readonly #gateways: Gateways;
   #timer: Timer | null = null;
   readonly #asked = new Map<string, { answered: Counter; failed: Counter }>();
@@ -95,7 +95,7 @@ export class Wan {
         options.changed();
       },
     });
-    this.router = new Router({
+    this.router = new DatacenterRouter({
       datacenter: config.datacenter,
       client,
       timers,
@@ -126,7 +126,7 @@ export class Wan {
     return counters;
   }
 
-  #makePool(ways: PoolWays): Pool {
+  #makePool(ways: PoolConstructors): GossipPool {
     const { config, platform, peers, timers, logs, meter, changed, stop, failed } = this.#options;
     return ways.gossip({
       ...poolSettings(config, "wan"),
@@ -180,7 +180,7 @@ export class Wan {
   }
 
   /** The WAN pool; null when there is none. */
-  get pool(): Pool | null {
+  get pool(): GossipPool | null {
     return this.#pool;
   }
 
@@ -191,7 +191,7 @@ export class Wan {
 
   /** Answers a call of another member, from an IP address. */
   handle(from: string, bytes: Uint8Array): Promise<Uint8Array> {
-    return (this.#pool as Pool).handle(from, bytes);
+    return (this.#pool as GossipPool).handle(from, bytes);
   }
 
   loopDelay(ms: number): void {
@@ -258,7 +258,7 @@ export class Wan {
   }
 
   #coordinateOf(name: string): Coordinate | null {
-    const pool = this.#pool as Pool;
+    const pool = this.#pool as GossipPool;
     return (name === pool.self.name ? pool.coordinate : pool.coordinateOf(name)) as Coordinate | null;
   }
 
@@ -302,7 +302,7 @@ export class Wan {
   /** Has the servers of the LAN pool join that are not in the WAN pool. Alone there is nobody, and no timer. */
   async #flood(): Promise<void> {
     const { lanMembers, config, logs } = this.#options;
-    const pool = this.#pool as Pool;
+    const pool = this.#pool as GossipPool;
     let isAlone = true;
     this.#isFlooding = true;
     for (const member of lanMembers()) {

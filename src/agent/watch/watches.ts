@@ -21,7 +21,7 @@ export interface WatchesOptions extends HandlerMeans {
 }
 
 /** The watches of one agent. */
-export class Watches {
+export class ConfiguredWatches {
   readonly #options: WatchesOptions;
   #stop: AbortController = new AbortController();
 

@@ -45,10 +45,10 @@ type Token = Partial<Record<"text" | "raw" | "number" | "variable" | "fields" | 
 
 /** Reads a template. @throws AddressTemplateError */
 export function parseTemplate(source: string): Node[] {
-  return new Parser(source).whole();
+  return new TemplateParser(source).whole();
 }
 
-class Parser {
+class TemplateParser {
   readonly #source: string;
   #at = 0;
   /** The last token that was looked at, and where it ends. */

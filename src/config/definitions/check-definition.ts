@@ -236,7 +236,7 @@ export function checkFault(check: CheckDefinition): string | null {
 }
 
 /** True for what a check may start with: nothing, or one of the three statuses. */
-export function isCheckStatus(status: string): boolean {
+export function isInitialStatus(status: string): boolean {
   return status === "" || status === "passing" || status === "warning" || status === "critical";
 }
 
@@ -248,7 +248,7 @@ export function decodeCheckDefinition(raw: unknown, options: DefinitionOptions):
   const check = decodeDefinition(checkFields[options.source], raw, options);
   const fromFile = options.source === "file";
   if (check.name === "" && !(fromFile && check.id !== "")) throw invalid("Missing check name");
-  if (!isCheckStatus(check.status)) throw invalid("Bad check status");
+  if (!isInitialStatus(check.status)) throw invalid("Bad check status");
   const fault = checkFault(check);
   if (fault !== null) throw invalid(fromFile ? fault : `Invalid check: ${fault}`);
   if (check.id === "") check.id = check.name;

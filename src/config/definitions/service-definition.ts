@@ -18,7 +18,7 @@ import { isUnspecified, parseIp } from "../../util/ip-address.ts";
 import { utf8 } from "../../util/bytes.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { ServiceAddress, ServicePort, UserMap, Weights } from "../../types/records.ts";
-import { type CheckDefinition, checkError, checkFault, checkFields, isCheckStatus } from "./check-definition.ts";
+import { type CheckDefinition, checkError, checkFault, checkFields, isInitialStatus } from "./check-definition.ts";
 import {
   blocks,
   decodeDefinition,
@@ -224,7 +224,7 @@ function judgeChecks(checks: readonly CheckDefinition[], prefix: string | null):
     if (fault !== null) throw invalid(prefix + fault);
   }
   for (const check of checks) {
-    if (!isCheckStatus(check.status))
+    if (!isInitialStatus(check.status))
       throw checkError(check, "Status for checks must 'passing', 'warning', 'critical'");
   }
 }

@@ -23,10 +23,10 @@ export interface HclOptions {
 /** Parses a whole text. @throws ConfigSyntaxError with line and column. */
 export function parseHcl(source: string, options: HclOptions = {}): RawDocument {
   if (/^\s*\{/.test(source)) return parseJson(source);
-  return new Parser(source, options.refuseDuplicates ?? false).document();
+  return new HclParser(source, options.refuseDuplicates ?? false).document();
 }
 
-class Parser {
+class HclParser {
   readonly #scanner: HclScanner;
   readonly #refuseDuplicates: boolean;
   readonly #positions: Positions = new WeakMap();

@@ -22,10 +22,10 @@ const literals: ReadonlyMap<string, RawValue> = new Map<string, RawValue>([
 
 /** Parses a text whose root is an object. @throws ConfigSyntaxError with line and column. */
 export function parseJson(source: string): RawDocument {
-  return new Parser(source).document();
+  return new ConfigJsonParser(source).document();
 }
 
-class Parser {
+class ConfigJsonParser {
   readonly #source: string;
   readonly #positions: Positions = new WeakMap();
   readonly #counter: PositionCounter;

@@ -1,7 +1,7 @@
 // What only an operator can mend, as the log tells it: what happened, what the server does meanwhile, and what is to be done.
 import type { OperationalError } from "../../types/error.ts";
 import type { ConsensusHost } from "./consensus.ts";
-import type { Group } from "../group/raft-members.ts";
+import type { RaftMembers } from "../group/raft-members.ts";
 import type { ServerOptions } from "../server-options.ts";
 
 /** A server that missed the beginning of its group is empty as well, for as long as it takes it to hear of that. */
@@ -10,7 +10,7 @@ const LOST_FOR_SURE_MS = 5000;
 /** @param addressOf where a server takes calls; null when nobody knows. */
 export function operatorLog(
   { log, timers }: Pick<ServerOptions, "log" | "timers">,
-  group: Pick<Group, "nameOf" | "isLost">,
+  group: Pick<RaftMembers, "nameOf" | "isLost">,
   addressOf: (id: string) => string | null,
 ): Pick<ConsensusHost, "spaceChanged" | "peerLostData"> & { snapshotDamaged(name: string, error: unknown): void } {
   return {

@@ -4,7 +4,7 @@ import type { Sample } from "../../util/instrument.ts";
 import type { Proposal } from "./consensus.ts";
 
 /** A proposal of a command `C` with a result `R`, and the command itself, so that its own server need not decode it. */
-export class Pending<C, R> implements Proposal {
+export class PendingWrite<C, R> implements Proposal {
   readonly data: Uint8Array;
   /** Null for a change of the group. */
   readonly command: C | null;

@@ -13,7 +13,7 @@ import { deleteSnapshot, pruneSnapshots, SnapshotDecoder } from "../snapshots/sn
 import { SNAPSHOT_PATH, SnapshotReceiver, SnapshotSender } from "../snapshots/snapshot-transfer.ts";
 import { WitnessLink } from "../witness/witness-link.ts";
 
-export interface ReplicationOptions {
+export interface RaftTransportOptions {
   readonly platform: Pick<Platform, "blobs" | "now">;
   readonly timers: Timers;
   readonly client: PeerClient;
@@ -34,8 +34,8 @@ const FAR = { small: { timeoutMs: 2000, hangsMs: 200 }, entries: { timeoutMs: 10
 const CALLERS_MAX = 256;
 
 /** This server's ends of the wires to the others. */
-export class Replication {
-  readonly #options: ReplicationOptions;
+export class RaftTransport {
+  readonly #options: RaftTransportOptions;
   readonly #sender: MessageSender;
   readonly #snapshotSender: SnapshotSender;
   readonly #snapshotReceiver: SnapshotReceiver<StateStore>;
@@ -44,7 +44,7 @@ export class Replication {
   /** Stores of received snapshots that the machine has not decided about, by index. */
   readonly #stores = new Map<number, StateStore>();
 
-  constructor(options: ReplicationOptions) {
+  constructor(options: RaftTransportOptions) {
     const { platform, timers, client, electionTimeoutMs, address, log } = options;
     this.#options = options;
     const near = {

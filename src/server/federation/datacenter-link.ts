@@ -55,7 +55,7 @@ const NO_COUNTS = { written: 0, deleted: 0, conflicts: 0 };
 const TIMINGS = { retryMinMs: 500, retryMaxMs: 15_000, paceMs: 50, answerMs: QUESTION_WAIT_MS + 30_000 };
 
 /** A replicator of one kind from one datacenter. */
-export class ReplicationLink<B> implements Link {
+export class DatacenterLink<B> implements Link {
   readonly #host: LinkHost;
   readonly #options: LinkOptions<B>;
   readonly #replicator: Replicator<Question, QuestionAnswer, B>;

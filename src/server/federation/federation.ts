@@ -23,7 +23,7 @@ import { sameData } from "../../state/equal.ts";
 import type { StateStore } from "../../state/store.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { ConfigEntry, KVRule, KVRuleInput, Primary } from "../../types/records.ts";
-import { type Link, type LinkHost, type LinkOptions, ReplicationLink } from "./datacenter-link.ts";
+import { type Link, type LinkHost, type LinkOptions, DatacenterLink } from "./datacenter-link.ts";
 
 /** How long the stamp of a deleted key is kept, and how often it is looked at. */
 const REMEMBERED_MS = 7 * 24 * 3_600_000;
@@ -309,7 +309,7 @@ export class Federation implements FederationView {
       const pace = this.#pace(source, `primary ${source}`);
       wanted.set(
         `primary ${source} ${pace.rests}`,
-        () => new ReplicationLink(host, { name, kind, ...pace, write: (batch: PrimaryBatch) => this.#hear(batch) }),
+        () => new DatacenterLink(host, { name, kind, ...pace, write: (batch: PrimaryBatch) => this.#hear(batch) }),
       );
     }
     if (primary.Datacenter !== datacenter) {
@@ -320,7 +320,7 @@ export class Federation implements FederationView {
       wanted.set(
         `config-entries ${source} ${primary.Epoch} ${pace.rests}`,
         () =>
-          new ReplicationLink(host, {
+          new DatacenterLink(host, {
             name,
             kind,
             ...pace,
@@ -358,7 +358,7 @@ export class Federation implements FederationView {
     const { From: source, Prefix: prefix, ToPrefix: toPrefix, Mode: mode } = rule;
     /** The source has named its history, as far as is known. */
     let isNamed = false;
-    return new ReplicationLink(host, {
+    return new DatacenterLink(host, {
       name: { kind: "kv", source, prefix, toPrefix, mode },
       kind,
       ...this.#pace(source, `kv ${JSON.stringify(rule)}`),

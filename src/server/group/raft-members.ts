@@ -2,7 +2,7 @@
 import type { GroupHealth, ServerGroup } from "../../endpoint/server-group.ts";
 import type { ConfigurationChange, Server as RaftServer } from "../../raft/types.ts";
 import { isWitness } from "../../raft/configuration.ts";
-import { Autopilot, type AutopilotHost, WITNESS_NAME } from "./server-health.ts";
+import { HealthMonitor, type AutopilotHost, WITNESS_NAME } from "./server-health.ts";
 import { type CareSettings, nextChange } from "./autopilot.ts";
 import type { Consensus } from "../consensus/consensus.ts";
 import { Recovery, type RecoveryHost } from "./quorum-recovery.ts";
@@ -18,9 +18,9 @@ export interface GroupHost
   change(change: ConfigurationChange): Promise<unknown>;
 }
 
-export class Group implements ServerGroup {
+export class RaftMembers implements ServerGroup {
   readonly #host: GroupHost;
-  readonly #autopilot: Autopilot;
+  readonly #autopilot: HealthMonitor;
   readonly recovery: Recovery;
   readonly stateCheck: StateCheck;
   /** A change of autopilot's is under way. */
@@ -28,7 +28,7 @@ export class Group implements ServerGroup {
 
   constructor(host: GroupHost) {
     this.#host = host;
-    this.#autopilot = new Autopilot({
+    this.#autopilot = new HealthMonitor({
       timers: host.timers,
       get raft() {
         return host.consensus().raft;

@@ -53,7 +53,7 @@ export interface AutopilotHost {
 const NO_META: UserMap = Object.freeze(userMap<string>()) as UserMap;
 
 /** Looks from time to time, and remembers what it saw. */
-export class Autopilot {
+export class HealthMonitor {
   readonly #host: AutopilotHost;
   #health: GroupHealth = { servers: [], healthy: false, failureTolerance: 0 };
   /** Since when each server's health is what it is, by the monotonic clock. */

@@ -2,7 +2,7 @@
 // (https://developer.hashicorp.com/consul/docs/automate/session): the timer runs at twice the TTL, and starts anew when
 // a leader is elected, so no election ends a session early. A server that is put to sleep goes on where it was: it is started
 // for every request, and a session would never end.
-import { Portions } from "../../host/work-slicer.ts";
+import { WorkSlicer } from "../../host/work-slicer.ts";
 import type { StoredTimes } from "../../host/stored-times.ts";
 import type { Timer, Timers } from "../../host/timers.ts";
 import type { Session } from "../../types/records.ts";
@@ -23,7 +23,7 @@ export class SessionTimers {
   readonly #expire: (id: string) => Promise<unknown>;
   readonly #running = new Map<string, Timer>();
   readonly #times: StoredTimes | null;
-  readonly #ends: Portions<() => void>;
+  readonly #ends: WorkSlicer<() => void>;
 
   /**
    * @param expire writes the end of a session through the log.
@@ -33,7 +33,7 @@ export class SessionTimers {
     this.#timers = timers;
     this.#expire = expire;
     this.#times = times;
-    this.#ends = new Portions({ timers }, ENDS_A_TURN, (end) => {
+    this.#ends = new WorkSlicer({ timers }, ENDS_A_TURN, (end) => {
       end();
       return 1;
     });

@@ -2,7 +2,7 @@
 // the asker has seen → answer; else wait for a change to what was read, or for the deadline. Woken only by what was
 // read; a result that is not newer goes on waiting. The loop is here and nowhere else.
 import type { QueryEndpoint } from "../../endpoint/endpoint.ts";
-import { Portions } from "../../host/work-slicer.ts";
+import { WorkSlicer } from "../../host/work-slicer.ts";
 import type { Timer, Timers } from "../../host/timers.ts";
 import { asReplaced, type QueryOptions, type SharedRead } from "../../rpc/authority.ts";
 import type { StateStore } from "../../state/store.ts";
@@ -40,11 +40,11 @@ export class Blocking {
   readonly #host: BlockingHost;
   readonly #waiting = new Set<Waiting>();
   /** Those that were woken look again. */
-  readonly #woken: Portions<Waiting>;
+  readonly #woken: WorkSlicer<Waiting>;
 
   constructor(host: BlockingHost) {
     this.#host = host;
-    this.#woken = new Portions(host, ANSWERS_A_TURN, (waiter) => {
+    this.#woken = new WorkSlicer(host, ANSWERS_A_TURN, (waiter) => {
       // Its client may have gone meanwhile, or its time come.
       if (!this.#waiting.has(waiter)) return 0;
       // What nobody else is given is read and encoded for one alone: of a long list that is enough for a turn.
@@ -65,7 +65,7 @@ export class Blocking {
     const isForeign = options.index > state.lastIndex && (options.consistency !== "stale" || this.#host.sure);
     const asked = isForeign ? { ...options, waitMs: Math.min(options.waitMs, FOREIGN_INDEX_WAIT_MS) } : options;
     return new Promise((resolve, reject) => {
-      const waiter = new Waiter(this.#host, endpoint, args, asked, resolve, reject, this.#waiting, this.#woken);
+      const waiter = new BlockedQuery(this.#host, endpoint, args, asked, resolve, reject, this.#waiting, this.#woken);
       waiter.wait(shared);
     });
   }
@@ -93,7 +93,7 @@ interface Waiting {
   abandon(): void;
 }
 
-class Waiter<A, R> implements Waiting {
+class BlockedQuery<A, R> implements Waiting {
   readonly #host: BlockingHost;
   readonly #endpoint: QueryEndpoint<A, R>;
   readonly #args: A;
@@ -102,7 +102,7 @@ class Waiter<A, R> implements Waiting {
   readonly #resolve: (shared: SharedRead<R>) => void;
   readonly #reject: (error: unknown) => void;
   readonly #all: Set<Waiting>;
-  readonly #woken: Portions<Waiting>;
+  readonly #woken: WorkSlicer<Waiting>;
   readonly #timer: Timer;
   readonly #forget: (() => void) | undefined;
   #watch: WatchHandle | null = null;
@@ -115,7 +115,7 @@ class Waiter<A, R> implements Waiting {
     resolve: (shared: SharedRead<R>) => void,
     reject: (error: unknown) => void,
     all: Set<Waiting>,
-    woken: Portions<Waiting>,
+    woken: WorkSlicer<Waiting>,
   ) {
     this.#host = host;
     this.#endpoint = endpoint;

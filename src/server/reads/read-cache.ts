@@ -6,7 +6,7 @@ import type { SharedRead } from "../../rpc/authority.ts";
 import type { Read } from "../../state/read.ts";
 import type { StateStore } from "../../state/store.ts";
 import type { WatchHandle, Watches } from "../../state/watch.ts";
-import { Generations } from "../../util/two-generation-cache.ts";
+import { TwoGenerationCache } from "../../util/two-generation-cache.ts";
 
 class Kept<R> implements SharedRead<R> {
   readonly read: Read<R>;
@@ -30,12 +30,12 @@ class Kept<R> implements SharedRead<R> {
 
 export class ReadCache {
   readonly #watches: Watches;
-  readonly #kept: Generations<string, Kept<unknown>>;
+  readonly #kept: TwoGenerationCache<string, Kept<unknown>>;
 
   /** @param answersMax how many answers are kept, of long lists and large values fewer; the least recently used goes first. */
   constructor(watches: Watches, answersMax: number) {
     this.#watches = watches;
-    this.#kept = new Generations(
+    this.#kept = new TwoGenerationCache(
       answersMax,
       (kept) => kept.drop(),
       ({ weight }) => weight,

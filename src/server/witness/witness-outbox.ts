@@ -6,7 +6,7 @@ const KEPT_MS = 2000;
 const KEPT = 64;
 
 /** Messages by the server that they are for. */
-export class Letterbox {
+export class WitnessOutbox {
   readonly #now: () => number;
   readonly #letters = new Map<string, { message: Message; atMs: number }[]>();
 

@@ -17,7 +17,7 @@ import { uuid } from "../../util/bytes.ts";
 import { crc32c } from "../../util/crc32c.ts";
 import { seedOf } from "../../util/random.ts";
 import { Consensus } from "../consensus/consensus.ts";
-import { Letterbox } from "./witness-outbox.ts";
+import { WitnessOutbox } from "./witness-outbox.ts";
 import { RECOVERY_PATH } from "../group/quorum-recovery.ts";
 import {
   deleteSnapshot,
@@ -64,7 +64,7 @@ export class Witness {
   readonly #identity: Identity;
   readonly #door: PeerDoor;
   readonly #consensus: Consensus;
-  readonly #letters: Letterbox;
+  readonly #letters: WitnessOutbox;
   readonly #receiver: SnapshotReceiver<null>;
   /** The newest snapshot that came, until the machine has decided about it. */
   #received: SnapshotPoint | null = null;
@@ -98,7 +98,7 @@ export class Witness {
     const { platform, timers, datacenter, log, failed } = options;
     this.#options = options;
     this.#identity = identity;
-    this.#letters = new Letterbox(() => platform.now());
+    this.#letters = new WitnessOutbox(() => platform.now());
     this.#door = new PeerDoor({ id: identity.id, datacenter, address: "" }, failed);
     this.#receiver = new SnapshotReceiver({
       blobs: platform.blobs,

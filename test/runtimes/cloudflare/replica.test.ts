@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import type { ObjectNamespace } from "../../../runtimes/cloudflare/object-state.ts";
 import { nearestRegion } from "../../../runtimes/cloudflare/regions.ts";
-import { type Kept, IDLE_MS, Replica } from "../../../runtimes/cloudflare/replica/replica.ts";
+import { type Kept, IDLE_MS, RegionReplica } from "../../../runtimes/cloudflare/replica/replica.ts";
 import type { Link, LinkListener } from "../../../runtimes/cloudflare/replica/replica-link.ts";
 import {
   ALL,
@@ -110,7 +110,7 @@ test("a stale read goes to the nearest replica, if the datacenter is not nearer;
 class World {
   nowMs = 1_000_000;
   readonly timers: Timers = new Timers({ now: () => this.nowMs, wakeAt: () => {} });
-  readonly replica: Replica;
+  readonly replica: RegionReplica;
   asks: ReplicaAsk[] = [];
   canConnect = true;
   opened = 0;
@@ -118,7 +118,7 @@ class World {
   #listener: LinkListener | null = null;
 
   constructor() {
-    this.replica = new Replica({
+    this.replica = new RegionReplica({
       timers: this.timers,
       now: () => this.nowMs,
       open: async (listener) => {
