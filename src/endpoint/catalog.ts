@@ -20,7 +20,7 @@ export const catalogRegister: CommandEndpoint<CatalogRegister, true> = {
     checkNode(node.Node, node.ID);
     if (node.Address === "" && !skipNodeUpdate) throw refused("Must provide address if SkipNodeUpdate is not set");
     if (service !== null) checkService(service.ID, service.Service, service.Address);
-    // Not the request itself: another agent may have put into it what only a leader says with a command.
+    // Copy the fields one by one: a forwarded request could carry command fields that only the leader may set.
     const command: CatalogRegister = {
       type: "catalog.register",
       node: { ...node, Datacenter: context.datacenter },
@@ -38,13 +38,13 @@ export const catalogRegister: CommandEndpoint<CatalogRegister, true> = {
   },
 };
 
-/** @throws OperationalError with Consul's words for a node without a name or with an ID that is no UUID. */
+/** @throws OperationalError with Consul's message if the node has no name or its ID is not a UUID. */
 export function checkNode(name: string, id: string): void {
   if (name === "") throw refused("Must provide node");
   if (id !== "" && !isUuid(id)) throw refused(`Bad node ID: '${id}' is not a UUID`);
 }
 
-/** @throws OperationalError with Consul's words for a service without a name or with an address that names no host. */
+/** @throws OperationalError with Consul's message if the service has no name or has a wildcard address. */
 export function checkService(id: string, name: string, address: string): void {
   if (id === "" && name === "")
     throw refused(
@@ -56,7 +56,7 @@ export function checkService(id: string, name: string, address: string): void {
 
 const refused = (message: string): OperationalError => new OperationalError("refused", message);
 
-/** Removes a node, a service or a check; what is not there is no error. */
+/** Removes a node, a service or a check. Succeeds even if it does not exist. */
 export const catalogDeregister: CommandEndpoint<CatalogDeregister, true> = {
   kind: "command",
   name: "catalog.deregister",
@@ -139,7 +139,7 @@ export const catalogNode: QueryEndpoint<string, Node | null> = {
   key: (node) => `catalog.node-record:${node}`,
 };
 
-/** The first node with this address, or null: reverse look-ups. */
+/** The first node with this address, or null. Used for reverse lookups. */
 export const catalogNodeByAddress: QueryEndpoint<string, Node | null> = {
   kind: "query",
   name: "catalog.node-by-address",
@@ -147,7 +147,7 @@ export const catalogNodeByAddress: QueryEndpoint<string, Node | null> = {
   key: (address) => `catalog.node-by-address:${address}`,
 };
 
-/** The first service instance that has this address of its own, or null. */
+/** The first service instance whose service address matches, or null. */
 export const catalogServiceByAddress: QueryEndpoint<string, NodeService | null> = {
   kind: "query",
   name: "catalog.service-by-address",
@@ -177,7 +177,7 @@ export const catalogNodeServices: QueryEndpoint<NodeServicesArgs, NodeServices |
 const prefixed = (name: string, narrowing: string | null): string | null =>
   narrowing === null ? null : `${name}:${narrowing}`;
 
-/** Tags by service name as the API shows them: a map with the user's keys. */
+/** Converts tags by service name to the API's format, a `UserMap`. */
 export function tagsByService(services: ReadonlyMap<string, readonly string[]>): Record<string, readonly string[]> {
   const map = userMap<readonly string[]>();
   for (const [name, tags] of services) map[name] = tags;

@@ -31,10 +31,10 @@ export function requireKind(kind: string): ConfigEntryKind {
   return kind;
 }
 
-/** Keys that what was read from here carries, and that mean nothing when it is sent back. */
+/** Keys that appear in replies and are ignored when a client writes the entry back. */
 const READ_ONLY: ReadonlySet<string> = new Set(["createindex", "modifyindex", "hash"]);
 
-/** An entry as users write it, as it is kept. @throws Error that says what is wrong with its form, in Consul's words. */
+/** Converts a user's entry to its stored form. @throws Error with Consul's message if it is malformed. */
 export function readConfigEntry(value: unknown): ConfigEntryInput {
   if (typeof value !== "object" || value === null || Array.isArray(value))
     throw new Error(
@@ -64,14 +64,14 @@ export const configEntrySet: CommandEndpoint<{ entry: ConfigEntryInput; cas: Uin
   },
 };
 
-/** @throws OperationalError `not-primary` when a move of the primary came first: whoever sent it on asks the new one. */
+/** @throws OperationalError `not-primary` if the primary moved first. The forwarder then retries at the new one. */
 function applied(result: CommandResult): boolean {
   if (result.ok) return result.value as boolean;
   const { code, message } = result.error;
   throw code === "not-primary" ? new OperationalError(code, message) : refused(message);
 }
 
-/** The entry with what is filled in, checked by itself and beside the others. @throws OperationalError */
+/** Fills in defaults, then validates the entry alone and against the stored entries. @throws OperationalError */
 function completed(state: StateStore, given: ConfigEntryInput): ConfigEntryInput {
   const entry = judgedConfigEntry(given);
   try {
@@ -83,7 +83,7 @@ function completed(state: StateStore, given: ConfigEntryInput): ConfigEntryInput
   return entry;
 }
 
-/** The entry with what is filled in, checked by itself. @throws OperationalError that says all that is wrong with it. */
+/** Fills in defaults and validates the entry alone. @throws OperationalError listing every problem. */
 export function judgedConfigEntry(given: ConfigEntryInput): ConfigEntryInput {
   const kind = requireKind(given.Kind);
   if (kind === "bound-api-gateway")
@@ -98,14 +98,14 @@ export function judgedConfigEntry(given: ConfigEntryInput): ConfigEntryInput {
   return entry;
 }
 
-/** Services take plain text only where the whole mesh is told so. @throws Error */
+/** A service may accept plaintext only if the mesh entry allows it. @throws Error */
 function checkMutualTls(state: StateStore, entry: ConfigEntryInput): void {
   if (entry["MutualTLSMode"] !== "permissive") return;
   if (state.configEntry("mesh", "mesh").value?.["AllowEnablingPermissiveMutualTLS"] === true) return;
   throw new Error("MutualTLSMode can only be permissive while the mesh entry has AllowEnablingPermissiveMutualTLS");
 }
 
-/** Plain data, a level of which nobody else holds. */
+/** Deep-copies plain data. */
 function structuredCopy<T>(value: T): T {
   if (typeof value !== "object" || value === null) return value;
   if (Array.isArray(value)) return value.map(structuredCopy) as T;
@@ -119,7 +119,7 @@ export interface ConfigEntryName {
   name: string;
 }
 
-/** Deletes an entry; with `cas` false when there is none, or its ModifyIndex is another. */
+/** Deletes an entry. With `cas`, returns false if the entry is missing or its ModifyIndex differs. */
 export const configEntryDelete: CommandEndpoint<ConfigEntryName & { cas: Uint64 | null } & ForPrimary, boolean> = {
   kind: "command",
   name: "config-entry.delete",
@@ -153,7 +153,7 @@ export interface ConfigEntriesArgs {
   filter: string;
 }
 
-/** The entries of a kind, by name. */
+/** The entries of a kind, sorted by name. */
 export const configEntryList: QueryEndpoint<ConfigEntriesArgs, readonly ConfigEntry[]> = {
   kind: "query",
   name: "config-entry.list",
@@ -169,7 +169,7 @@ export const configEntryList: QueryEndpoint<ConfigEntriesArgs, readonly ConfigEn
 
 const hashes = new WeakMap<ConfigEntry, Uint64>();
 
-/** An entry as the API shows it: with the hash of what it says, which moves when that moves. */
+/** An entry in the API's format, which includes a hash of its content. */
 export function configEntryShape(entry: ConfigEntry): Record<string, unknown> {
   const { CreateIndex, ModifyIndex, ...fields } = entry;
   let Hash = hashes.get(entry);

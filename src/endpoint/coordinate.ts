@@ -5,7 +5,7 @@ import type { CommandEndpoint, Prepared, QueryEndpoint } from "./endpoint.ts";
 
 const DIMENSIONS = 8;
 
-/** All coordinates, by node. */
+/** All coordinates, sorted by node. */
 export const coordinateNodes: QueryEndpoint<string, readonly NodeCoordinate[]> = {
   kind: "query",
   name: "coordinate.nodes",

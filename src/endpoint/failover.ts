@@ -1,23 +1,23 @@
-// What a server lends to the endpoint of a prepared query that found nothing: its way to other datacenters.
+// The interface through which a prepared query with no local results reaches other datacenters. Servers provide it.
 import type { InstanceHealth } from "../state/read.ts";
 import type { PreparedQuery } from "../types/records.ts";
 
-/** A query that found nothing where it was asked. */
+/** A query that found no instances in its own datacenter. */
 export interface FailoverArgs {
-  /** As it was asked, its template rendered: other datacenters need not know it. */
+  /** The full query with its template rendered, so other datacenters need not store it. */
   readonly query: PreparedQuery;
   readonly connect: boolean;
-  /** Answers from any server will do, there too. */
+  /** Allows stale reads in the other datacenters too. */
   readonly stale: boolean;
 }
 
 export interface FailoverResult {
-  /** The datacenter whose instances these are; when there are none, the one where it was asked. */
+  /** The datacenter that supplied the instances, or the original one if none were found. */
   readonly datacenter: string;
   /** How many other datacenters were asked. */
   readonly failovers: number;
   readonly nodes: readonly InstanceHealth[];
 }
 
-/** Asks other datacenters. Never rejects: a lost link is as good as no instance. */
+/** Queries other datacenters. Never rejects: an unreachable datacenter counts as having no instances. */
 export type Failover = (args: FailoverArgs) => Promise<FailoverResult>;

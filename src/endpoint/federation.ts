@@ -1,27 +1,27 @@
-// What a datacenter says of itself to others, and what is asked of it as the primary or as a secondary: the record of
-// `primary_datacenter` (https://developer.hashicorp.com/consul/docs/reference/agent/configuration-file/general#primary_datacenter),
-// its replication, and the moves of the primary, which Consul has not.
+// Federation endpoints: the stored `primary_datacenter` record, replication status, and moving the primary (which
+// Consul does not support). See
+// https://developer.hashicorp.com/consul/docs/reference/agent/configuration-file/general#primary_datacenter
 import { OperationalError } from "../types/error.ts";
 import type { Federation, Primary } from "../types/records.ts";
 import type { CommandEndpoint, Prepared, QueryEndpoint } from "./endpoint.ts";
 
 const refused = (message: string): OperationalError => new OperationalError("refused", message);
 
-/** How one thing is taken over from another datacenter. Times are epoch milliseconds, null for never. */
+/** The status of one replication link from another datacenter. Times are epoch milliseconds, or null for never. */
 export interface LinkStatus {
   kind: "config-entries" | "primary" | "kv";
   source: string;
-  /** Of keys. */
+  /** KV links only. */
   prefix: string;
   toPrefix: string;
   mode: string;
-  /** What it does now: `comparing` and `following` of what works, `failing` of what does not. */
+  /** A healthy link is either `comparing` or `following`. */
   state: "comparing" | "following" | "failing";
-  /** How long it may have missed something, in milliseconds; null when it never had everything. */
+  /** How far behind the copy may be, in milliseconds. Null if it has never caught up. */
   lagMs: number | null;
   index: number;
   batches: number;
-  /** Of keys, since the rule began. */
+  /** Keys written since the rule took effect. */
   written: number;
   deleted: number;
   conflicts: number;
@@ -32,21 +32,21 @@ export interface LinkStatus {
   nextAttemptMs: number | null;
 }
 
-/** What a datacenter's leader knows of its place among the others. */
+/** The federation as this datacenter's leader sees it. */
 export interface FederationStatus {
   datacenter: string;
   primary: Primary;
-  /** What `primary_datacenter` of this leader's files says. */
+  /** The value of `primary_datacenter` in this leader's configuration. */
   configured: string;
-  /** The other datacenters that are known. */
+  /** The other known datacenters. */
   known: string[];
   links: LinkStatus[];
 }
 
-/** A write for the primary that a secondary sends on. */
+/** The origin of a write that a secondary forwards to the primary. */
 export interface Forwarded {
   from: string;
-  /** The epoch of the primary that the sender knows. */
+  /** The primary's epoch, as known to the sender. */
   epoch: number;
 }
 
@@ -55,15 +55,15 @@ export interface ForPrimary {
   forwarded?: Forwarded;
 }
 
-/** What the leader lends to endpoints. */
+/** The federation state that the leader exposes to endpoints. */
 export interface FederationView {
   readonly primary: Primary;
   readonly status: FederationStatus;
-  /** The status, for somebody who wants to know: what may be out of date is looked at anew. */
+  /** Returns the status and wakes resting links, whose status may be out of date. */
   wanted(): FederationStatus;
 }
 
-/** What the datacenter is among others, as stored; null while nobody has said so. */
+/** The stored federation record, or null if none has been written. */
 export const federationGet: QueryEndpoint<null, Federation | null> = {
   kind: "query",
   name: "federation.get",
@@ -71,14 +71,14 @@ export const federationGet: QueryEndpoint<null, Federation | null> = {
   key: () => "federation.get",
 };
 
-/** How its replication stands. */
+/** The datacenter's replication status. */
 export const federationStatus: CommandEndpoint<null, FederationStatus> = {
   kind: "command",
   name: "federation.status",
   prepare: ({ federation }) => ({ answer: federation.wanted() }),
 };
 
-/** The name of the store's history, made when it is asked for the first time. */
+/** Returns the ID of the store's history, creating it on first use. */
 export const federationIdentify: CommandEndpoint<null, string> = {
   kind: "command",
   name: "federation.identify",
@@ -94,13 +94,13 @@ export const federationIdentify: CommandEndpoint<null, string> = {
   },
 };
 
-/** What a move of the primary is asked with: who is to be it, and the epoch that counted when the plan was made. */
+/** Arguments for moving the primary: the new primary, and the epoch at which the move was planned. */
 export interface MoveArgs {
   to: string;
   epoch: number;
 }
 
-/** The primary steps down in favour of another datacenter: from then on it takes no more of the primary's writes. */
+/** Hands the primary role to another datacenter. This one then stops accepting primary-only writes. */
 export const primaryStepDown: CommandEndpoint<MoveArgs, Primary> = {
   kind: "command",
   name: "federation.step-down",
@@ -111,12 +111,12 @@ export const primaryStepDown: CommandEndpoint<MoveArgs, Primary> = {
   },
 };
 
-/** `above` is the highest epoch that whoever asks has heard of. */
+/** `above` is the highest epoch that the caller has seen. */
 export interface SeizeArgs extends MoveArgs {
   above: number;
 }
 
-/** A secondary makes itself the primary without asking the one that was: for when that is gone. */
+/** Promotes a secondary without the old primary's consent. Used when the old primary is lost. */
 export const primarySeize: CommandEndpoint<SeizeArgs, Primary> = {
   kind: "command",
   name: "federation.seize",
@@ -130,11 +130,11 @@ export const primarySeize: CommandEndpoint<SeizeArgs, Primary> = {
 
 function moved(known: Primary, datacenter: string, to: string, epoch: number, above = 0): Prepared<Primary> {
   if (known.Epoch !== epoch)
-    throw new OperationalError("conflict", `the primary was moved meanwhile: ${known.Datacenter} is it now`);
+    throw new OperationalError("conflict", `the primary has already moved to ${known.Datacenter}`);
   const primary: Primary = {
     Datacenter: to,
     Epoch: Math.max(known.Epoch, above) + 1,
-    // A datacenter that makes itself the primary takes over from nobody.
+    // A forced promotion has no handover, so `From` is empty.
     From: to === datacenter ? "" : datacenter,
     Family: known.Family,
   };

@@ -1,4 +1,4 @@
-// Which services are reached through which gateways, as the gateways' configuration entries say:
+// Maps gateways to their services, based on the gateways' configuration entries:
 // https://developer.hashicorp.com/consul/api-docs/catalog#list-services-for-gateway.
 import type { InstanceHealth, Read } from "../state/read.ts";
 import type { StateStore } from "../state/store.ts";
@@ -7,18 +7,18 @@ import { healthService, type HealthServiceArgs } from "./health.ts";
 import { byDistance } from "./narrowing.ts";
 import { joined } from "./ui-summary.ts";
 
-/** A service that a gateway's configuration entry names, itself or by `*`. */
+/** A service that a gateway's configuration entry lists, by name or through `*`. */
 export interface GatewayLink {
   gateway: string;
   kind: "ingress-gateway" | "terminating-gateway";
   service: string;
-  /** Of an ingress gateway. */
+  /** Ingress gateways only. */
   hosts: readonly string[];
   protocol: string;
   /** The listener's port; 0 for a terminating gateway. */
   port: number;
   isFromWildcard: boolean;
-  /** How a terminating gateway proves itself to the service: files, and the name it asks for. */
+  /** The TLS files and server name that a terminating gateway uses to connect to the service. */
   tls: Partial<Record<"CAFile" | "CertFile" | "KeyFile" | "SNI", string>>;
 }
 
@@ -36,7 +36,7 @@ interface Listener {
   Services: NamedService[] | null;
 }
 
-/** Every service of every gateway. What an entry names itself is not named by its `*` again. */
+/** Lists the services of all gateways. A `*` excludes services that are also listed by name. */
 export function gatewayLinks(state: StateStore): Read<GatewayLink[]> {
   const [ingress, terminating] = [state.configEntries("ingress-gateway"), state.configEntries("terminating-gateway")];
   let everything: Read<string[]> | null = null;
@@ -61,14 +61,14 @@ export function gatewayLinks(state: StateStore): Read<GatewayLink[]> {
   return joined(links, ingress, terminating, ...(everything === null ? [] : [everything]));
 }
 
-/** What `*` means: every service but the servers' own, proxies and gateways. */
+/** Expands `*` to all services except `consul`, proxies and gateways. */
 function typicalServices(state: StateStore): Read<string[]> {
   const instances = state.serviceInstances();
   const names = instances.value.filter(({ Service }) => Service.Kind === "").map(({ Service }) => Service.Service);
   return { ...instances, value: [...new Set(names)].filter((name) => name !== "consul") };
 }
 
-/** The services of a gateway, by name and port, as the API shows them. */
+/** A gateway's services in the API's format, sorted by name and port. */
 export const catalogGatewayServices: QueryEndpoint<string, readonly object[]> = {
   kind: "query",
   name: "catalog.gateway-services",

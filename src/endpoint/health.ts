@@ -9,7 +9,7 @@ import { type Narrowing, narrowed, narrowingKey } from "./narrowing.ts";
 import { nodeServiceShape } from "./shape.ts";
 
 export interface HealthServiceArgs extends ServiceArgs {
-  /** Only instances all of whose checks pass. */
+  /** Return only instances whose checks all pass. */
   passing: boolean;
 }
 
@@ -35,7 +35,7 @@ export const healthShape = ({ Node: node, Service, Checks }: InstanceHealth): Re
 });
 
 export interface ChecksArgs extends Narrowing {
-  /** A node, a service or a state, as the endpoint says. */
+  /** A node, a service or a state, depending on the endpoint. */
   of: string;
 }
 
@@ -57,7 +57,7 @@ function narrowedChecks(
   };
   const value = narrowed(state, read.value, args, checkFields, nodeOf);
   if (args.nodeMeta.length === 0) return { ...read, value };
-  // Then the answer also depends on what the nodes say of themselves.
+  // With a node-meta filter, the answer also depends on the nodes.
   const all = state.nodes();
   return { value, index: Math.max(read.index, all.index), topics: [...read.topics, ...all.topics] };
 }

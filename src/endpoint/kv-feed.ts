@@ -1,19 +1,19 @@
-// The key-value store as others follow it: another datacenter all keys under a prefix, a part at a time, and what changed since an
-// index; a watch one key or a prefix. For agents: by HTTP there is only the last of them, as the events of /v1/watch/kv.
+// Endpoints for following the key-value store. Replication pages through a prefix, then reads the changes since an
+// index. A watch follows one key or a prefix. Only the watch is exposed over HTTP, as the events of /v1/watch/kv.
 import type { ChangesArgs, Feed, RangeArgs } from "../state/kv-feed.ts";
 import type { KVSince, SinceArgs } from "../state/kv-since.ts";
 import type { QueryEndpoint } from "./endpoint.ts";
 
-/** What changed under a prefix, deletions among it. Waits for changes like any read. */
+/** The changes under a prefix, including deletions. Can block like any other read. */
 export const kvChanges: QueryEndpoint<ChangesArgs, Feed> = {
   kind: "query",
   name: "kv.changes",
   run: (state, args) => state.kvChanges(args),
-  // Whoever follows is alone at his place.
+  // Not cached: each reader is at a different position.
   key: () => null,
 };
 
-/** The keys under a prefix after another one. */
+/** One page of the keys under a prefix, starting after a given key. */
 export const kvRange: QueryEndpoint<RangeArgs, Feed> = {
   kind: "query",
   name: "kv.range",
@@ -21,11 +21,11 @@ export const kvRange: QueryEndpoint<RangeArgs, Feed> = {
   key: () => null,
 };
 
-/** A key or a prefix as a watch follows it. */
+/** The changes to a watched key or prefix. */
 export const kvSince: QueryEndpoint<SinceArgs, KVSince> = {
   kind: "query",
   name: "kv.since",
   run: (state, args) => state.kvSince(args),
-  // How far everything has come is part of the answer: one that is kept would not say it.
+  // Not cached: the answer includes the store's overall progress, which would go stale.
   key: () => null,
 };

@@ -20,7 +20,7 @@ export const kvGet: QueryEndpoint<string, KVEntry | null> = {
   key: (key) => `kv.get:${key}`,
 };
 
-/** All entries below a prefix, by key. */
+/** All entries under a prefix, sorted by key. */
 export const kvList: QueryEndpoint<string, readonly KVEntry[]> = {
   kind: "query",
   name: "kv.list",
@@ -40,22 +40,22 @@ export interface KvPutArgs {
   key: string;
   value: Uint8Array;
   flags: Uint64;
-  /** Write only if the entry's ModifyIndex is this; 0 only if there is none. */
+  /** Write only if the entry's ModifyIndex matches. With 0, write only if the key does not exist. */
   cas?: Uint64;
   /** Lock the key for a session. */
   acquire?: string;
-  /** Unlock the key, which the session holds. */
+  /** Release this session's lock on the key. */
   release?: string;
 }
 
-/** True when written; false when the compare, the lock or the unlock did not hold. */
+/** Writes a key. Returns false if the CAS, lock or unlock failed. */
 export const kvPut: CommandEndpoint<KvPutArgs, boolean> = {
   kind: "command",
   name: "kv.put",
   prepare(context, { key, value, flags, cas, acquire, release }): Prepared<boolean> {
     refuseCopy(context.state, key, false);
     if (acquire !== undefined) {
-      // The delay is the leader's own, by its clock, and never enters the log (Consul: session lock-delay).
+      // The leader tracks Consul's lock delay on its own clock. The delay never enters the log.
       if (context.lockDelayed(key)) return { answer: false };
       const seen = lockSeen(context.state, key, acquire);
       return { command: { type: "kv.lock", key, value, flags, session: acquire, seen }, reply: applied };
@@ -68,7 +68,7 @@ export const kvPut: CommandEndpoint<KvPutArgs, boolean> = {
   },
 };
 
-/** How a lock stands that `session` asks for. */
+/** The current state of the lock that `session` wants to acquire. */
 export function lockSeen(state: StateStore, key: string, session: string): LockSeen {
   const { LockIndex: lockIndex, Session: holder } = state.kvGet(key).value ?? { LockIndex: 0 };
   if (holder === undefined || fold(holder) === fold(session)) return { lockIndex };
@@ -78,14 +78,14 @@ export function lockSeen(state: StateStore, key: string, session: string): LockS
 export interface KvDeleteArgs {
   key: string;
   recurse: boolean;
-  /** Delete only if the entry's ModifyIndex is this; 0 never deletes. */
+  /** Delete only if the entry's ModifyIndex matches. 0 never deletes. */
   cas?: Uint64;
 }
 
-/** So many keys are deleted in less than a tenth of a second, in which no server answers anybody. */
+/** Batch size for recursive deletes. A batch blocks every server, but for less than 100 ms. */
 const DELETED_AT_ONCE = 16_384;
 
-/** False when the compare did not hold; of a tree, when there may be more: it is to be asked again. */
+/** Returns false if the CAS failed, or if a recursive delete may have left keys and must be repeated. */
 export const kvDelete: CommandEndpoint<KvDeleteArgs, boolean> = {
   kind: "command",
   name: "kv.delete",
@@ -101,8 +101,8 @@ export const kvDelete: CommandEndpoint<KvDeleteArgs, boolean> = {
 };
 
 /**
- * Why a key is not written here: it is a copy of another datacenter's (`kv_replication`); null when it is not.
- * @param isTree the key stands for all that begin with it.
+ * Returns an error message if the key is a read-only copy from another datacenter (`kv_replication`), or else null.
+ * @param isTree treats the key as a prefix.
  */
 export function copyProblem(state: StateStore, key: string, isTree: boolean): string | null {
   const rule = state.copyOf(key, isTree);
@@ -111,22 +111,22 @@ export function copyProblem(state: StateStore, key: string, isTree: boolean): st
   return `${JSON.stringify(ToPrefix)} is a copy of ${JSON.stringify(Prefix)} in datacenter ${From}: write it there (kv_replication)`;
 }
 
-/** @throws OperationalError `permission-denied` for what is a copy. */
+/** @throws OperationalError `permission-denied` if the key is a read-only copy. */
 function refuseCopy(state: StateStore, key: string, isTree: boolean): void {
   const problem = copyProblem(state, key, isTree);
   if (problem !== null) throw new OperationalError("permission-denied", problem);
 }
 
-/** An index past 2^53 fits no entry: any number that none has will do. */
+/** An index above 2^53 matches no entry, so any unused number can replace it. */
 const exactIndex = (index: Uint64): number => (typeof index === "bigint" ? Number.MAX_SAFE_INTEGER : index);
 
-/** @throws OperationalError as Consul words a command that the store refused. */
+/** @throws OperationalError with Consul's message if the store refused the command. */
 function applied(result: CommandResult): boolean {
   if (!result.ok) throw new OperationalError("refused", `raft apply failed: ${result.error.message}`);
   return result.value !== false;
 }
 
-/** Consul's rules for keys (1.22), each with Consul's words; null when the key is good. */
+/** Validates a key by the rules of Consul 1.22. Returns Consul's error message, or null if the key is valid. */
 export function kvKeyProblem(key: string): string | null {
   if (key.startsWith("/")) return "invalid key name, must not begin with '/'";
   if (key.startsWith(" ") || key.endsWith(" ")) return "invalid key name, leading/trailing spaces are not allowed";

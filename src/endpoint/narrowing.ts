@@ -1,4 +1,4 @@
-// What narrows and orders lists of the catalog and of health, alike in all of them: node meta, filter expressions, nearness.
+// Filtering and sorting shared by catalog and health lists: node meta, filter expressions and distance.
 import type { FieldSet } from "../filter/field.ts";
 import { compileFilter } from "../filter/filter.ts";
 import type { StateStore } from "../state/store.ts";
@@ -7,22 +7,22 @@ import { distance } from "../util/vivaldi.ts";
 
 /** The parameters that most lists take. */
 export interface Narrowing {
-  /** Pairs the node's meta must have, all of them. */
+  /** The node's meta must contain all of these pairs. */
   nodeMeta: readonly (readonly [string, string])[];
   /** A filter expression, "" for none. */
   filter: string;
-  /** Order by distance from this node, "" for the list's own order. */
+  /** Sort by distance from this node. "" keeps the default order. */
   near: string;
 }
 
-/** Part of a key that tells narrowings apart; null when there is one whose answer nobody should keep. */
+/** The cache key fragment for these parameters, or null if the answer must not be cached. */
 export const narrowingKey = ({ nodeMeta, filter, near }: Narrowing): string | null =>
   near === "" ? (nodeMeta.length === 0 && filter === "" ? "" : JSON.stringify([nodeMeta, filter])) : null;
 
 export const hasMeta = (meta: UserMap | null, wanted: Narrowing["nodeMeta"]): boolean =>
   wanted.every(([key, value]) => meta !== null && meta[key] === value);
 
-/** Rows that pass node meta and filter, nearest first if asked. @throws OperationalError for a bad filter. */
+/** Applies node meta, the filter and the distance sort. @throws OperationalError for an invalid filter. */
 export function narrowed<T extends object>(
   state: StateStore,
   rows: readonly T[],
@@ -40,7 +40,7 @@ export function narrowed<T extends object>(
   return near === "" ? list : byDistance(state, list, near, (row) => nodeOf(row)?.Node ?? "");
 }
 
-/** Nearest first by the nodes' coordinates; what has none comes last; equal ones keep their order. */
+/** Sorts rows by network distance, nearest first. Nodes without coordinates come last. The sort is stable. */
 export function byDistance<T>(
   state: StateStore,
   rows: readonly T[],

@@ -1,5 +1,5 @@
-// What operators ask of the servers: https://developer.hashicorp.com/consul/api-docs/operator. The Raft group and the
-// health of its servers are the leader's knowledge rather than the store's, so they are answered where commands run.
+// Operator endpoints: https://developer.hashicorp.com/consul/api-docs/operator. The Raft configuration and server
+// health are not in the store. They are read through command endpoints, because those run on the leader.
 import type { Usage } from "../state/read.ts";
 import type { Unindexed } from "../state/command.ts";
 import { OperationalError } from "../types/error.ts";
@@ -12,7 +12,7 @@ import type { GroupHealth, ServerHealth } from "./server-group.ts";
 
 const refused = (message: string): OperationalError => new OperationalError("refused", message);
 
-/** `id` of a server, or its `address`; exactly one of them is not null. */
+/** Identifies a server by `id` or `address`. Exactly one is set. */
 export interface RaftPeer {
   id: string | null;
   address: string | null;
@@ -25,7 +25,7 @@ export interface RaftServer {
   Leader: boolean;
   ProtocolVersion: string;
   Voter: boolean;
-  /** As of the last look at the server's health. */
+  /** As of the server's last health check. */
   LastIndex: number;
 }
 
@@ -62,7 +62,7 @@ export const raftRemovePeer: CommandEndpoint<RaftPeer, true> = {
   },
 };
 
-/** Hands leadership to the server with this id, or for null to the best one. */
+/** Transfers leadership to the server with this ID, or to the best candidate if the ID is null. */
 export const raftTransferLeader: CommandEndpoint<string | null, true> = {
   kind: "command",
   name: "operator.raft-transfer-leader",
@@ -105,7 +105,7 @@ export const autopilotSet: CommandEndpoint<{ config: AutopilotSettings; cas: Uin
   },
 };
 
-/** The configuration as the API shows it: durations as texts, and the fields of Consul Enterprise, which are never set. */
+/** The configuration in the API's format. Durations are strings, and Consul Enterprise fields are empty. */
 export const autopilotShape = (config: AutopilotConfig): Record<string, unknown> => ({
   CleanupDeadServers: config.CleanupDeadServers,
   LastContactThreshold: formatDuration(config.LastContactThreshold),
@@ -119,7 +119,7 @@ export const autopilotShape = (config: AutopilotConfig): Record<string, unknown>
   ModifyIndex: config.ModifyIndex,
 });
 
-/** How the servers are. */
+/** The health of the servers. */
 export const autopilotHealth: CommandEndpoint<null, GroupHealth> = {
   kind: "command",
   name: "operator.autopilot-health",
@@ -175,11 +175,11 @@ const serverShape = (server: ServerHealth): Record<string, unknown> => ({
   NodeType: server.witness ? "witness" : "voter",
 });
 
-/** Only said of a server whose state is wrong, which nothing else of its row shows; not in Consul. */
+/** Explains that a server's state has diverged, which no other field shows. Consul does not have this field. */
 const reason = ({ diverged }: ServerHealth): { Reason?: string } =>
   diverged ? { Reason: "its state differs from that of the group" } : {};
 
-/** A server that was never heard of shows the longest time there is, as Go writes it. */
+/** A server that has never responded reports Go's maximum duration. */
 const lastContact = ({ lastContactMs }: ServerHealth): string =>
   lastContactMs === Number.POSITIVE_INFINITY ? "2562047h47m16.854775807s" : formatDuration(lastContactMs * nsPerMs);
 
@@ -189,7 +189,7 @@ const second = (epochMs: number): string =>
 
 // ----------------------------------------------------------------------------------------------------------- usage
 
-/** Counts of what is stored. */
+/** Counts of the stored records. */
 export const operatorUsage: QueryEndpoint<null, Usage> = {
   kind: "query",
   name: "operator.usage",
@@ -197,7 +197,7 @@ export const operatorUsage: QueryEndpoint<null, Usage> = {
   key: () => "operator.usage",
 };
 
-/** The kinds that are counted even when there are none. */
+/** The kinds that are listed even when their count is zero. */
 const CONNECT_KINDS: readonly string[] = [
   "api-gateway",
   "connect-native",

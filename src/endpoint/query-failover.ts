@@ -1,20 +1,21 @@
-// Where a prepared query looks when its own datacenter has no instance that fits:
-// https://developer.hashicorp.com/consul/docs/manage-traffic/failover/prepared-query. A server walks the datacenters that the
-// query names, and each answers for itself; who walks, and how long he waits, is the agent's (`agent/serving/prepared-queries.ts`).
+// Failover for a prepared query that has no matching instance in its own datacenter:
+// https://developer.hashicorp.com/consul/docs/manage-traffic/failover/prepared-query. A server tries the query's
+// datacenters in turn, and each returns only its own instances. The loop and its timeouts are in
+// `agent/serving/prepared-queries.ts`.
 import type { InstanceHealth } from "../state/read.ts";
 import type { PreparedQuery } from "../types/records.ts";
 import type { CommandEndpoint, Prepared, QueryEndpoint } from "./endpoint.ts";
 import type { FailoverArgs, FailoverResult } from "./failover.ts";
 import { instancesFor } from "./query.ts";
 
-/** Looks in other datacenters. */
+/** Runs a query in its failover datacenters. */
 export const queryFailover: CommandEndpoint<FailoverArgs, FailoverResult> = {
   kind: "command",
   name: "query.failover",
   prepare: ({ failover }, args): Prepared<FailoverResult> => ({ answer: failover(args) }),
 };
 
-/** What this datacenter has for a query of another one. Nobody has shuffled it, and no distance counts. */
+/** The local instances that match another datacenter's query. They are neither shuffled nor sorted by distance. */
 export const queryExecuteElsewhere: QueryEndpoint<Omit<FailoverArgs, "stale">, readonly InstanceHealth[]> = {
   kind: "query",
   name: "query.execute-elsewhere",
@@ -24,14 +25,14 @@ export const queryExecuteElsewhere: QueryEndpoint<Omit<FailoverArgs, "stale">, r
 
 type FailoverRule = PreparedQuery["Service"]["Failover"];
 
-/** True when a query has anywhere else to look. */
+/** True if the query has failover targets. */
 export const hasFailover = ({ NearestN, Datacenters, Targets }: FailoverRule): boolean =>
   NearestN > 0 || (Datacenters?.length ?? 0) > 0 || (Targets?.length ?? 0) > 0;
 
 /**
- * The datacenters to ask, in order: the nearest ones, then the named ones, each once. Unknown names are left out, as Consul
- * does; so are peers, of which there are none.
- * @param own where the query is asked.
+ * The datacenters to try, without duplicates: first the nearest, then the named ones. Skips unknown names, as Consul
+ * does, and peers, which are not supported.
+ * @param own the datacenter that received the query.
  * @param known all known datacenters, nearest first.
  */
 export function failoverOrder(

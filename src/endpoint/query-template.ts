@@ -1,5 +1,5 @@
-// Templates of prepared queries (https://developer.hashicorp.com/consul/api-docs/query#prepared-query-templates): a query
-// whose name is a prefix, rendered with the name that was asked for.
+// Prepared query templates: https://developer.hashicorp.com/consul/api-docs/query#prepared-query-templates. A template
+// matches names by prefix and is rendered with the requested name.
 import { RE2JS } from "re2js";
 import { compilePattern } from "../filter/pattern.ts";
 import { OperationalError } from "../types/error.ts";
@@ -8,7 +8,7 @@ import { toUserMap } from "../util/user-map.ts";
 
 const TEMPLATE_TYPE = "name_prefix_match";
 
-/** The query with every `${…}` of its service part put in. @throws OperationalError for an interpolation it does not know. */
+/** Expands every `${…}` in the query's `Service`. @throws OperationalError for an unknown variable. */
 export function renderTemplate(query: PreparedQuery, name: string): PreparedQuery {
   const groups = groupsOf(query.Template.Regexp, name);
   const put = (text: string): string => interpolate(text, name, query.Name, groups);
@@ -49,7 +49,7 @@ function compile(expression: string): RE2JS {
   }
 }
 
-/** What the expression caught: the whole match first; nothing when there is no expression or no match. */
+/** The capture groups, starting with the whole match. Empty if there is no expression or no match. */
 function groupsOf(expression: string, name: string): string[] {
   if (expression === "") return [];
   const matcher = compile(expression).matcher(name);

@@ -15,7 +15,7 @@ export type QueryDraft = Omit<PreparedQuery, "CreateIndex" | "ModifyIndex">;
 
 const refused = (message: string): OperationalError => new OperationalError("refused", message);
 
-/** Creates a query and gives its ID. */
+/** Creates a query and returns its ID. */
 export const queryCreate: CommandEndpoint<QueryDraft, string> = {
   kind: "command",
   name: "query.create",
@@ -26,7 +26,7 @@ export const queryCreate: CommandEndpoint<QueryDraft, string> = {
   },
 };
 
-/** Replaces a query that is there. */
+/** Replaces an existing query. */
 export const queryUpdate: CommandEndpoint<QueryDraft, string> = {
   kind: "command",
   name: "query.update",
@@ -107,7 +107,7 @@ export const queryGet: QueryEndpoint<string, readonly PreparedQuery[]> = {
   key: (id) => `query.get:${id}`,
 };
 
-/** The query that a name means, rendered. @throws OperationalError `not-found`. */
+/** Resolves an ID or name to a query and renders its template. @throws OperationalError `not-found`. */
 export const queryExplain: QueryEndpoint<string, PreparedQuery> = {
   kind: "query",
   name: "query.explain",
@@ -122,18 +122,18 @@ export const queryExplain: QueryEndpoint<string, PreparedQuery> = {
 
 export interface QueryExecution {
   query: PreparedQuery;
-  /** Healthy instances that fit, in the catalog's order, or nearest first when `sorted`. Nobody has shuffled them. */
+  /** The matching healthy instances, not yet shuffled: in catalog order, or nearest first if `sorted`. */
   nodes: readonly InstanceHealth[];
   sorted: boolean;
-  /** Set once other datacenters were asked, since this one had nothing; then the instances are of that one. */
+  /** Set after a failover. Names the datacenter that supplied the instances. */
   elsewhere: Pick<FailoverResult, "datacenter" | "failovers"> | null;
 }
 
 export interface ExecuteArgs {
   idOrName: string;
-  /** Order by distance from this node; "" for what the query says. */
+  /** Sort by distance from this node. "" uses the query's own setting. */
   near: string;
-  /** The node that asks, for a query that says `_agent`. */
+  /** The requesting node, which `_agent` refers to. */
   agent: string;
   connect: boolean;
 }
@@ -150,11 +150,11 @@ export const queryExecute: QueryEndpoint<ExecuteArgs, QueryExecution> = {
     const topics = [...resolved.topics, ...read.topics];
     let from = near === "" ? query.Service.Near : near;
     if (from === "_agent") from = agent;
-    // Nobody knows here who asks: `agent/serving/prepared-queries.ts` looks for his node, and asks again.
+    // The client's address is not known here. `agent/serving/prepared-queries.ts` finds its node and queries again.
     if (from === "_ip") from = "";
     if (from !== "") {
       nodes = byDistance(state, nodes, from, (row) => row.Node.Node);
-      // A kept answer has its order only as long as the distances are the same.
+      // The order of a cached answer is valid only until the coordinates change.
       topics.push(COORDINATES_TOPIC);
     }
     return {
@@ -167,14 +167,14 @@ export const queryExecute: QueryEndpoint<ExecuteArgs, QueryExecution> = {
     near === "" ? JSON.stringify(["query.execute", idOrName, agent, connect]) : null,
 };
 
-/** The healthy instances that a query wants, in the catalog's order. */
+/** The healthy instances that match a query, in catalog order. */
 export function instancesFor(
   state: StateStore,
   { Service: wanted }: PreparedQuery,
   connect: boolean,
 ): Read<readonly InstanceHealth[]> {
   const read = state.healthService(wanted.Service, { connect: connect || wanted.Connect });
-  // A query that was stored with a peer wants its instances, and there are none: no local one is as good.
+  // Peering is not supported, and a query for a peer's instances must not return local ones.
   return { ...read, value: wanted.Peer === "" ? read.value.filter((row) => fits(row, wanted)) : [] };
 }
 

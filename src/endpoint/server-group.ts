@@ -1,53 +1,53 @@
-// What the leader lends to the operator's endpoints: the Raft group as it is configured, how its servers are, and the
-// changes that an operator may ask for.
+// The interface that the leader provides to operator endpoints: the Raft configuration, server health, membership
+// changes and leadership transfer.
 import type { ConfigurationChange, Server } from "../raft/types.ts";
 import type { UserMap } from "../types/records.ts";
 
-/** What is known of a server of the group, as of the last look. */
+/** A server's status at the last health check. */
 export interface ServerHealth {
   readonly id: string;
-  /** Its node's name, "" while no member has its id; "witness" for one. */
+  /** The node name. "witness" for a witness, and "" if no member has this ID. */
   readonly name: string;
   readonly address: string;
-  /** As the LAN pool has it; "none" while no member has its id. */
+  /** The status in the LAN pool, or "none" if no member has this ID. */
   readonly memberStatus: "alive" | "leaving" | "left" | "failed" | "none";
   readonly version: string;
   readonly meta: UserMap;
   readonly voter: boolean;
-  /** It has a vote and the log, and no state: no member is it. */
+  /** A witness votes and has the log, but has no store and is not a pool member. */
   readonly witness: boolean;
   readonly leader: boolean;
-  /** Milliseconds since the leader heard of it; Infinity when it never did. */
+  /** Milliseconds since the leader last heard from it, or Infinity if it never has. */
   readonly lastContactMs: number;
   readonly lastTerm: number;
   readonly lastIndex: number;
   readonly healthy: boolean;
-  /** Its state was found to be other than the group's. */
+  /** Its state was found to differ from the group's. */
   readonly diverged: boolean;
-  /** Since when `healthy` is what it is, epoch milliseconds. */
+  /** When `healthy` last changed, in epoch milliseconds. */
   readonly stableSinceMs: number;
-  /** For how many milliseconds that was so at the last look, by the monotonic clock. */
+  /** How long `healthy` had been unchanged at the last check, on the monotonic clock. */
   readonly stableMs: number;
 }
 
 export interface GroupHealth {
   readonly servers: readonly ServerHealth[];
-  /** All of them are healthy, and there are some. */
+  /** True if there is at least one server and all are healthy. */
   readonly healthy: boolean;
-  /** How many healthy voters may be lost with a quorum left. */
+  /** How many healthy voters can fail without losing quorum. */
   readonly failureTolerance: number;
 }
 
 export interface ServerGroup {
-  /** As configured now. */
+  /** The servers in the current configuration. */
   readonly servers: readonly Server[];
   /** The leader's id, null when none is known. */
   readonly leader: string | null;
   readonly health: GroupHealth;
   /** The name of a server's node, "" when no member has its id. */
   nameOf(id: string): string;
-  /** Resolves once the change is committed. @throws OperationalError when it is refused, or its outcome is unknown. */
+  /** Resolves once the change is committed. @throws OperationalError if it is refused or the outcome is unknown. */
   change(change: ConfigurationChange): Promise<void>;
-  /** Hands leadership to a server, or to the best one for null. @throws OperationalError when it cannot be. */
+  /** Transfers leadership to a server, or to the best candidate if null. @throws OperationalError on failure. */
   transfer(to: string | null): Promise<void>;
 }

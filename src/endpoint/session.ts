@@ -8,10 +8,10 @@ const LOCK_DELAY_MAX_NS = 60e9;
 const TTL_MAX_NS = 24 * 3600e9;
 const NANOSECONDS_PER_MS = 1e6;
 
-/** What a client may say of a session; the node and its serfHealth check are filled in where the request came in. */
+/** The session fields that a client may set. The receiving agent fills in the node and its serfHealth check. */
 export type SessionDraft = Omit<Session, "ID" | "CreateIndex" | "ModifyIndex" | "Behavior"> & { Behavior: string };
 
-/** Creates a session and gives its ID. */
+/** Creates a session and returns its ID. */
 export const sessionCreate: CommandEndpoint<SessionDraft, string> = {
   kind: "command",
   name: "session.create",
@@ -31,7 +31,7 @@ export const sessionCreate: CommandEndpoint<SessionDraft, string> = {
       command: { type: "session.create", session },
       reply(result) {
         if (!result.ok) throw new OperationalError("refused", `apply failed: ${result.error.message}`);
-        // Of a write that came before, it is the ID that was made then.
+        // For a repeated write, this is the ID from the first attempt.
         return result.value as string;
       },
     };
@@ -50,7 +50,7 @@ function checkTtl(ttl: string, minNs: number): void {
     throw new OperationalError("refused", `Invalid Session TTL '${ns}', must be between [${minNs / 1e9}s=24h0m0s]`);
 }
 
-/** Ends a session; one that is not there is no error. */
+/** Destroys a session. Succeeds even if it does not exist. */
 export const sessionDestroy: CommandEndpoint<string, true> = {
   kind: "command",
   name: "session.destroy",
@@ -59,7 +59,7 @@ export const sessionDestroy: CommandEndpoint<string, true> = {
   },
 };
 
-/** Starts a session's TTL anew on the leader; null when there is no such session. Writes nothing. */
+/** Resets a session's TTL on the leader, without a log entry. Returns null if the session does not exist. */
 export const sessionRenew: CommandEndpoint<string, Session | null> = {
   kind: "command",
   name: "session.renew",

@@ -1,5 +1,5 @@
-// Records as the API shows them, where that is not how they are stored: Consul flattens an instance and its node into one
-// row, and shows a service under its node without fields that are empty.
+// Converts stored records to the API's format where the two differ. Consul flattens an instance and its node into one
+// row, and omits empty fields from a service that is nested under its node.
 import type { ServiceInstance } from "../state/read.ts";
 import type { NodeService, UserMap } from "../types/records.ts";
 import { userMap } from "../util/user-map.ts";
@@ -7,7 +7,7 @@ import { userMap } from "../util/user-map.ts";
 const EMPTY: UserMap = Object.freeze(userMap<string>()) as UserMap;
 const NO_PROXY: UserMap<unknown> = Object.freeze({ Mode: "", MeshGateway: EMPTY, Expose: EMPTY });
 
-/** What a service without a proxy shows as one, too. */
+/** Adds the default proxy fields, which appear even for a service without a proxy. */
 const proxyShape = (proxy: UserMap<unknown>): UserMap<unknown> =>
   Object.keys(proxy).length === 0 ? NO_PROXY : { ...NO_PROXY, ...proxy };
 

@@ -1,4 +1,4 @@
-// Transactions: https://developer.hashicorp.com/consul/api-docs/txn. All operations happen, or none.
+// Atomic transactions: https://developer.hashicorp.com/consul/api-docs/txn.
 import type { TxnError, TxnOperation, TxnOutcome, TxnResult } from "../state/command.ts";
 import { OperationalError } from "../types/error.ts";
 import { checkNode, checkService } from "./catalog.ts";
@@ -17,13 +17,13 @@ const KV_READS: ReadonlySet<string> = new Set([
 
 const KV_WRITES: ReadonlySet<string> = new Set(["set", "cas", "lock", "unlock", "delete", "delete-cas", "delete-tree"]);
 
-/** True when nothing in it can write: it is then answered like any read. */
+/** True if no operation can write. Such a transaction is served like any other read. */
 export const txnIsRead = (operations: readonly TxnOperation[]): boolean =>
   operations.every((operation) =>
     operation.kind === "kv" ? !KV_WRITES.has(operation.verb) : operation.verb === "get",
   );
 
-/** What is wrong with the operations before anybody looks at the store; empty when nothing is. */
+/** Validates the operations without reading the store. Returns the errors, if any. */
 export function txnFaults(operations: readonly TxnOperation[]): TxnError[] {
   const faults: TxnError[] = [];
   for (const [at, operation] of operations.entries()) {
@@ -34,7 +34,7 @@ export function txnFaults(operations: readonly TxnOperation[]): TxnError[] {
 }
 
 function faultOf(operation: TxnOperation): string | null {
-  // What is only read may be named by its ID alone.
+  // A read may identify its target by ID alone.
   if (operation.verb === "get") return null;
   try {
     if (operation.kind === "node") checkNode(operation.node.Node, operation.node.ID);
@@ -50,7 +50,7 @@ function faultOf(operation: TxnOperation): string | null {
   }
 }
 
-/** A transaction that may write. Its outcome says what happened, or why nothing did. */
+/** A transaction that may write. The outcome holds either the results or the errors that aborted it. */
 export const txnApply: CommandEndpoint<TxnOperation[], TxnOutcome> = {
   kind: "command",
   name: "txn.apply",
@@ -66,7 +66,7 @@ export const txnApply: CommandEndpoint<TxnOperation[], TxnOutcome> = {
         faults.push({ OpIndex: at, What: `failed to lock key ${JSON.stringify(operation.key)} due to lock delay` });
     if (faults.length > 0) return { answer: { Results: null, Errors: faults } };
     return {
-      command: { type: "txn", operations: looked(context, operations) },
+      command: { type: "txn", operations: loggedOperations(context, operations) },
       reply: (result) =>
         result.ok
           ? (result.value as TxnOutcome)
@@ -75,35 +75,36 @@ export const txnApply: CommandEndpoint<TxnOperation[], TxnOutcome> = {
   },
 };
 
-/** The operations as they go into the log, with what the leader sees of the locks that they take. */
-function looked({ state, datacenter }: PrepareContext, operations: readonly TxnOperation[]): TxnOperation[] {
+/** Prepares the operations for the log, adding the leader's view of each lock that they acquire. */
+function loggedOperations({ state, datacenter }: PrepareContext, operations: readonly TxnOperation[]): TxnOperation[] {
   const taken = new Set<string>();
   return operations.map((operation) => {
-    // A second one in the same transaction finds what the first has done.
+    // A second lock on the same key sees the effect of the first, so the leader's view does not apply to it.
     if (operation.kind !== "kv" || operation.verb !== "lock" || taken.has(operation.key))
-      return placed(operation, datacenter);
+      return withDatacenter(operation, datacenter);
     taken.add(operation.key);
     return { ...operation, seen: lockSeen(state, operation.key, operation.session) };
   });
 }
 
-/** Nodes are of the datacenter that stores them, whatever was sent. */
-const placed = (operation: TxnOperation, datacenter: string): TxnOperation =>
+/** A node belongs to the datacenter that stores it, regardless of the request. */
+const withDatacenter = (operation: TxnOperation, datacenter: string): TxnOperation =>
   operation.kind === "node" ? { ...operation, node: { ...operation.node, Datacenter: datacenter } } : operation;
 
-/** A transaction of reads and checks only, outside the log. */
+/** A transaction with only reads and checks. It bypasses the log. */
 export const txnRead: QueryEndpoint<TxnOperation[], TxnOutcome> = {
   kind: "query",
   name: "txn.read",
   run(state, operations) {
-    // Another agent may send anything, and what were written here would be on no other server.
-    if (!txnIsRead(operations)) throw new OperationalError("invalid-request", "a transaction that writes is no query");
+    // Do not trust the forwarding agent: a write made here would not be replicated.
+    if (!txnIsRead(operations))
+      throw new OperationalError("invalid-request", "a read-only transaction cannot contain writes");
     return { value: state.txnRead(operations), index: 1, topics: [] };
   },
   key: () => null,
 };
 
-/** A result as the API shows it: what was never given is null rather than empty. */
+/** A result in the API's format, where empty tags and values are null. */
 export function txnResultShape(result: TxnResult): Record<string, unknown> {
   if ("Service" in result)
     return { Service: { ...nodeServiceShape(result.Service), Tags: listed(result.Service.Tags) } };

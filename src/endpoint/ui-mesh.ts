@@ -1,5 +1,5 @@
-// What web pages ask about gateways and about who may reach whom. This build runs no mesh; the answers are what the
-// catalog and the configuration entries say.
+// Web UI endpoints for gateways, intentions and topology. Proconsul runs no mesh, so the answers come from the catalog
+// and the configuration entries.
 import type { Read } from "../state/read.ts";
 import type { StateStore } from "../state/store.ts";
 import type { NodeService, UserMap } from "../types/records.ts";
@@ -74,7 +74,7 @@ function intentions(state: StateStore): Read<IntentionRow[]> {
   return joined(rows, entries);
 }
 
-/** The intentions whose destination is a service of the gateway, or any. */
+/** The intentions whose destination is `*` or one of the gateway's services. */
 export const uiGatewayIntentions: QueryEndpoint<string, readonly IntentionRow[]> = {
   kind: "query",
   name: "ui.gateway-intentions",
@@ -108,7 +108,7 @@ export interface ServiceTopology {
   FilteredByACLs: boolean;
 }
 
-/** What a service's proxies are registered to reach, and which services' proxies are registered to reach it. */
+/** A service's upstreams and downstreams, according to proxy registrations. */
 export const uiServiceTopology: QueryEndpoint<string, ServiceTopology> = {
   kind: "query",
   name: "ui.service-topology",
@@ -152,7 +152,7 @@ function upstreamNames({ Proxy: proxy }: NodeService): string[] {
   return list.map(({ DestinationName }) => DestinationName ?? "").filter((name) => name !== "");
 }
 
-/** What the most telling intention says; without any, connections are allowed, as ACLs are off. */
+/** Applies the matching intention with the highest precedence. The default is to allow, because ACLs are off. */
 function decision(rules: readonly IntentionRow[], source: string, destination: string): TopologyService["Intention"] {
   const rule = rules.find(
     ({ SourceName, DestinationName }) =>

@@ -1,9 +1,9 @@
-// Services as a web page lists them: instances gathered by service, their checks counted.
+// Service summaries for the web UI: instances grouped by service, with check counts.
 import type { InstanceHealth, Read } from "../state/read.ts";
 import type { StateStore } from "../state/store.ts";
 import type { HealthCheck, NodeService } from "../types/records.ts";
 
-/** One read made of several: it is as new as the newest of them. */
+/** Combines several reads into one, with their highest index and all of their topics. */
 export function joined<T>(value: T, ...reads: readonly Read<unknown>[]): Read<T> {
   return {
     value,
@@ -29,7 +29,7 @@ export interface ServiceSummary {
   ConnectNative: boolean;
 }
 
-/** Consul leaves out a kind that is none, and has null for lists that nobody filled. */
+/** Consul omits an empty kind and returns null for empty lists. */
 export const summaryShape = ({
   Kind,
   Tags,
@@ -44,10 +44,10 @@ export const summaryShape = ({
   ...rest,
 });
 
-/** The mark by which whoever registers services for another system names that system. */
+/** The meta key that names the external system a service was registered from. */
 const EXTERNAL_SOURCE = "external-source";
 
-/** Gathers instances into services. */
+/** Groups instances by service. */
 export class Summaries {
   readonly #summaries = new Map<string, ServiceSummary>();
   readonly #checks = new Map<string, Map<string, HealthCheck>>();
@@ -58,7 +58,7 @@ export class Summaries {
     summary.Kind = service.Kind;
     summary.Datacenter = node.Datacenter;
     summary.InstanceCount += 1;
-    // Each is kept once, at the end: to look for it here would take a second for some thousand instances.
+    // `finish` removes duplicates. Searching for them here would take a second for a few thousand instances.
     summary.Nodes.push(node.Node);
     for (const tag of service.Tags) summary.Tags.push(tag);
     const source = service.Meta?.[EXTERNAL_SOURCE] ?? "";
@@ -67,7 +67,7 @@ export class Summaries {
     this.#note(service.Service, Checks);
     const target = proxied(service);
     if (target === "") return;
-    // A proxy's checks count for its service too, and all proxies must be transparent for the service to be.
+    // A proxy's checks also count for its service. A service is transparent only if all of its proxies are.
     this.of(target).TransparentProxy = service.Proxy["Mode"] === "transparent" && this.#proxies.get(target) !== false;
     this.#proxies.set(target, this.of(target).TransparentProxy);
     this.#note(target, Checks);
@@ -100,7 +100,7 @@ export class Summaries {
     return this.#proxies.has(name);
   }
 
-  /** All of them, by name, counted up. */
+  /** Counts the checks and returns the summaries, sorted by name. */
   finish(): ServiceSummary[] {
     const list = [...this.#summaries.values()].sort((a, b) => (a.Name < b.Name ? -1 : 1));
     for (const summary of list) {
@@ -125,7 +125,7 @@ export class Summaries {
 
 const distinct = (list: readonly string[]): string[] => [...new Set(list)];
 
-/** The service that an instance is a proxy of, or "". */
+/** The destination service of a proxy instance, or "" if it is not a proxy. */
 export function proxied({ Kind, Proxy: proxy }: NodeService): string {
   const target = proxy["DestinationServiceName"];
   return Kind === "connect-proxy" && typeof target === "string" ? target : "";

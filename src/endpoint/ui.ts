@@ -1,5 +1,5 @@
-// What web pages ask, in one request each: /v1/internal/ui. The contract is Consul's own page's, which no document
-// describes; https://developer.hashicorp.com/consul/docs/fundamentals/interface/ui shows what is made of it.
+// The endpoints behind /v1/internal/ui, each of which serves one view. They follow the undocumented API of Consul's web
+// UI: https://developer.hashicorp.com/consul/docs/fundamentals/interface/ui.
 import { checkServiceNodeFields, nodeInfoFields } from "../filter/fields.ts";
 import { compileFilter } from "../filter/filter.ts";
 import type { HealthCheck, Node, NodeService } from "../types/records.ts";
@@ -9,14 +9,14 @@ import { nodeServiceShape } from "./shape.ts";
 import { gatewayLinks } from "./gateways.ts";
 import { allInstances, joined, type ServiceSummary, Summaries } from "./ui-summary.ts";
 
-/** A node with all that is on it. */
+/** A node with its services and checks. */
 export interface NodeInfo {
   Node: Node;
   Services: readonly NodeService[];
   Checks: readonly HealthCheck[];
 }
 
-/** A node as the page takes it. */
+/** A node in the format that the UI expects. */
 export const nodeInfoShape = ({ Node: node, Services, Checks }: NodeInfo): Record<string, unknown> => ({
   ID: node.ID,
   Node: node.Node,
@@ -37,7 +37,7 @@ function byNode<T extends { Node: string }>(records: readonly T[]): Map<string, 
   return groups;
 }
 
-/** All nodes, by name. @param filter an expression, "" for none. */
+/** All nodes, sorted by name. @param filter an expression, "" for none. */
 export const uiNodes: QueryEndpoint<string, readonly NodeInfo[]> = {
   kind: "query",
   name: "ui.nodes",
@@ -79,7 +79,7 @@ export interface ListedService extends ServiceSummary {
   ConnectedWithGateway: boolean;
 }
 
-/** All services, by name. @param filter an expression about instances, "" for none. */
+/** All services, sorted by name. @param filter an expression over instances, "" for none. */
 export const uiServices: QueryEndpoint<string, readonly ListedService[]> = {
   kind: "query",
   name: "ui.services",
@@ -121,7 +121,7 @@ export interface CatalogOverview {
   Checks: HealthSummary[];
 }
 
-/** How many nodes, instances and checks there are, and how they are. */
+/** Counts nodes, instances and checks by health status. */
 export const uiCatalogOverview: QueryEndpoint<null, CatalogOverview> = {
   kind: "query",
   name: "ui.catalog-overview",
@@ -159,7 +159,7 @@ function addTally(summary: HealthSummary, status: HealthCheck["Status"]): void {
   else summary.Critical += 1;
 }
 
-/** The worst of the checks; passing when there are none. */
+/** The worst status among the checks, or passing if there are none. */
 function worst(checks: readonly HealthCheck[]): HealthCheck["Status"] {
   let status: HealthCheck["Status"] = "passing";
   for (const { Status } of checks) {

@@ -398,7 +398,7 @@ const badValues: readonly (readonly [given: object, said: RegExp])[] = [
   [upstream({ MeshGateway: { Mode: "odd" } }), /UpstreamConfig\.Defaults\.MeshGateway\.Mode must be one of/],
   [defaults({ TransparentProxy: { OutboundListenerPort: -1 } }), /OutboundListenerPort must be between 0 and 65535/],
   [proxies({ TransparentProxy: { OutboundListenerPort: 65_536 } }), /OutboundListenerPort must be between 0 and 65535/],
-  [defaults({ Expose: { Paths: [{ Path: "x" }] } }), /Expose\.Paths\[0\]\.Path must begin with '\/', not be "x"/],
+  [defaults({ Expose: { Paths: [{ Path: "x" }] } }), /Expose\.Paths\[0\]\.Path must begin with '\/', got "x"/],
   [
     defaults({ Expose: { Paths: [{ Path: "/", Protocol: "tcp" }] } }),
     /Paths\[0\]\.Protocol must be one of http, http2/,
@@ -460,7 +460,7 @@ const badValues: readonly (readonly [given: object, said: RegExp])[] = [
   [hashing({ Field: "header", FieldValue: "a", CookieConfig: {} }), /CookieConfig needs Field cookie/],
   [
     hashing({ Field: "cookie", FieldValue: "a", CookieConfig: { Session: true, TTL: "1s" } }),
-    /a session cookie has no TTL/,
+    /a session cookie cannot have a TTL/,
   ],
   [hashing({ Field: "cookie", FieldValue: "a", CookieConfig: { TTL: "-1s" } }), /Bad .*CookieConfig\.TTL '-1s'/],
   [ingress({ TLS: { TLSMinVersion: "1.2" } }), /TLS\.TLSMinVersion must be one of TLS_AUTO, TLSv1_0/],

@@ -1,12 +1,12 @@
-// What entries that route a service's traffic say together: https://developer.hashicorp.com/consul/docs/manage-traffic/discovery-chain.
-// An entry is refused when with it a chain of router, splitter and resolver would need another protocol than its services
-// have, would name a subset that is not there, or would lead in a circle.
+// Validates discovery chains, which consist of routers, splitters and resolvers:
+// https://developer.hashicorp.com/consul/docs/manage-traffic/discovery-chain.
+// An entry is refused if it would cause a protocol mismatch, a reference to a missing subset, or a cycle.
 import type { ConfigEntryInput } from "../../state/command.ts";
 import type { StateStore } from "../../state/store.ts";
 import type { UserMap } from "../../types/records.ts";
 import { quote } from "../../util/quote.ts";
 
-/** The kinds that decide about chains. */
+/** The kinds that affect chains. */
 const CHAIN_KINDS: ReadonlySet<string> = new Set([
   "proxy-defaults",
   "service-defaults",
@@ -14,15 +14,15 @@ const CHAIN_KINDS: ReadonlySet<string> = new Set([
   "service-splitter",
   "service-resolver",
 ]);
-/** The kinds that make a chain more than one service. */
+/** The kinds that extend a chain beyond one service. */
 const ROUTING_KINDS = ["service-router", "service-splitter", "service-resolver"] as const;
-/** Protocols with requests to route by. */
+/** Protocols that allow routing by request. */
 const LAYER_7: ReadonlySet<string> = new Set(["http", "http2", "grpc"]);
 
 /**
- * Checks the chains that a change has a part in.
- * @param after the entry as it will be, or null when it goes.
- * @throws Error in Consul's words.
+ * Validates the chains that a change affects.
+ * @param after the new entry, or null for a deletion.
+ * @throws Error with Consul's message.
  */
 export function checkChains(state: StateStore, kind: string, name: string, after: ConfigEntryInput | null): void {
   if (!CHAIN_KINDS.has(kind)) return;
@@ -37,13 +37,13 @@ export function checkChains(state: StateStore, kind: string, name: string, after
     if (new Chain(view, root, walked).fault() === null) continue;
     const chain = new Chain(view, root);
     const fault = chain.fault();
-    // A chain that this change is no part of was judged when it was made.
+    // Chains that this change does not affect were validated when they were written.
     if (fault !== null && (kind === "proxy-defaults" || chain.services.has(name))) throw new Error(fault);
   }
 }
 
 type View = (kind: string, name: string) => ConfigEntryInput | null;
-/** By protocol the steps that lead to no fault, whichever chain they are part of. */
+/** The steps known to be valid, by protocol. Shared between chains. */
 type Walked = Map<string, Set<string>>;
 
 interface Target {
@@ -61,14 +61,14 @@ class Chain {
   readonly #view: View;
   readonly #root: string;
   readonly #protocol: string;
-  /** The services that the chain has to do with. */
+  /** The services that the chain refers to. */
   readonly services: Set<string> = new Set();
-  /** The steps from the root to where the walk is, in order. */
+  /** The path from the root to the current step. */
   readonly #open = new Set<string>();
-  /** The steps that were walked to their end. */
+  /** The steps that have been fully explored. */
   readonly #done: Set<string>;
 
-  /** @param walked what other chains have walked is not walked again, and its services are not known then. */
+  /** @param walked steps that other chains explored. They are skipped, so `services` will be incomplete. */
   constructor(view: View, root: string, walked: Walked = new Map()) {
     this.#view = view;
     this.#root = root;
@@ -77,7 +77,7 @@ class Chain {
     walked.set(this.#protocol, this.#done);
   }
 
-  /** Why the chain cannot be, or null. */
+  /** Returns the reason why the chain is invalid, or null. */
   fault(): string | null {
     try {
       this.#walk();
@@ -142,7 +142,7 @@ class Chain {
     }
   }
 
-  /** Walks on from a step, once: the ways through services that split to the same ones are too many to go them all. */
+  /** Explores each step only once: splitters with shared targets can form exponentially many paths. */
   #step(step: string, walk: () => void): void {
     if (this.#done.has(step)) return;
     if (this.#open.has(step))

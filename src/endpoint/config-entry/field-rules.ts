@@ -1,10 +1,10 @@
-// What single values of configuration entries must be, beyond their type: one of several words, a port, a percentage. The
-// words are those of https://developer.hashicorp.com/consul/docs/reference/config-entry and, for what Consul hands on to
-// Envoy, of Envoy's documentation.
+// Constraints on single values in configuration entries, such as enumerations, ports and percentages. The allowed
+// values come from https://developer.hashicorp.com/consul/docs/reference/config-entry and, for settings that Consul
+// passes to Envoy, from Envoy's documentation.
 import { quote } from "../../util/quote.ts";
 import { count, decimal, type Field, lowerText, text, whole } from "./field-types.ts";
 
-/** A field with one more rule: `fault` gives what is wrong, or null. Never asked for an absent value. */
+/** Adds a rule to a field. `fault` returns the problem, or null. An absent value is checked as its zero value. */
 const ruled = <T>(field: Field, fault: (value: T) => string | null): Field => ({
   ...field,
   check(value, path, faults) {
@@ -14,7 +14,7 @@ const ruled = <T>(field: Field, fault: (value: T) => string | null): Field => ({
   },
 });
 
-/** One of these words, or none. */
+/** One of these words, or empty. */
 export const oneOf = (field: Field, ...words: readonly string[]): Field =>
   ruled<string>(field, (value) =>
     value === "" || words.includes(value) ? null : `must be one of ${words.join(", ")}, not ${quote(value)}`,
@@ -25,35 +25,35 @@ const between = (field: Field, min: number, max: number): Field =>
     value >= min && value <= max ? null : `must be between ${min} and ${max}, not ${value}`,
   );
 
-/** A text that must be there. */
+/** A non-empty string. */
 export const required: Field = ruled<string>(text, (value) => (value === "" ? "is required" : null));
 
-/** A whole number that cannot be negative, but is signed in Consul: too large ones are no error there either. */
+/** A non-negative integer. Its type is signed in Consul, so the uint32 limit does not apply. */
 export const natural: Field = ruled<number>(whole, (value) => (value < 0 ? `cannot be negative: ${value}` : null));
 
 /** A TCP port, 0 for none. */
 export const port: Field = between(whole, 0, 65_535);
 
-/** How many of a hundred. */
+/** An integer percentage. */
 export const percentage: Field = between(count, 0, 100);
 
-/** The same with a fraction. */
+/** A percentage that may have a fraction. */
 export const share: Field = between(decimal, 0, 100);
 
-/** A path of a URL. */
+/** A URL path. */
 export const urlPath: Field = ruled<string>(text, (value) =>
-  value.startsWith("/") ? null : `must begin with '/', not be ${quote(value)}`,
+  value.startsWith("/") ? null : `must begin with '/', got ${quote(value)}`,
 );
 
-/** What services speak. */
+/** The protocols that a service can use. */
 export const PROTOCOLS: readonly string[] = ["tcp", "http", "http2", "grpc"];
-/** One of them, in lower case. */
+/** One of `PROTOCOLS`, converted to lower case. */
 export const protocol: Field = oneOf(lowerText, ...PROTOCOLS);
 
-/** By which gateways a service of another datacenter is reached. */
+/** Selects the gateways used to reach a service in another datacenter. */
 export const meshGatewayMode: Field = oneOf(text, "none", "local", "remote");
 
-/** Versions of TLS as Consul writes them, in order; the first is no version of its own. */
+/** Consul's names for TLS versions, oldest first. `TLS_AUTO` means no particular version. */
 export const TLS_VERSIONS: readonly string[] = ["TLS_AUTO", "TLSv1_0", "TLSv1_1", "TLSv1_2", "TLSv1_3"];
-/** One of them. */
+/** One of `TLS_VERSIONS`. */
 export const tlsVersion: Field = oneOf(text, ...TLS_VERSIONS);

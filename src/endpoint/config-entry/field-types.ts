@@ -1,6 +1,6 @@
-// What the fields of configuration entries may hold, and how they are read and shown. Users write them in JSON or HCL, in
-// CamelCase or snake_case, numbers as texts, one object where a list is meant; what is kept is one form: Consul's names,
-// without the fields that Consul leaves out when they are zero.
+// Field types for configuration entries. Input is lenient: JSON or HCL, CamelCase or snake_case, strings for numbers, a
+// single object for a list. The stored form is canonical: it uses Consul's names and omits the zero values that Consul
+// omits.
 //
 //   struct({ Mode: text, Paths: list(struct({ Path: text, ListenerPort: whole })), Meta: map(text) })
 import { parseBool } from "../../config/flags.ts";
@@ -9,29 +9,29 @@ import { formatDuration, parseDuration } from "../../util/duration.ts";
 import { quote } from "../../util/quote.ts";
 import { userMap } from "../../util/user-map.ts";
 
-/** A kind of value. */
+/** The type of a field. */
 export interface Field {
   /**
-   * The value as it is kept; `path` is dotted, and unknown keys below it are added to `unknown`.
-   * @throws Error that names the path, when the value is of another type.
+   * Returns the stored form of a value. `path` is dotted. Unknown keys below it are added to `unknown`.
+   * @throws Error naming the path if the value has the wrong type.
    */
   read(value: unknown, path: string, unknown: string[]): unknown;
-  /** What stands for an absent field, when it is shown at all. */
+  /** The value of an absent field. */
   zero(): unknown;
-  /** True for what Go leaves out under `omitempty`. */
+  /** True for values that Go omits under `omitempty`. */
   isZero(value: unknown): boolean;
-  /** True: shown even when it is zero. */
+  /** Whether the field is included even when it is zero. */
   readonly shown: boolean;
-  /** Other names that users know it by. */
+  /** Alternative names accepted in input. */
   readonly aliases: readonly string[];
-  /** Adds to `faults` what a value of the right type must not say. `field-rules.ts` has the rules. */
+  /** Validates a decoded value and adds any problems to `faults`. The rules are in `field-rules.ts`. */
   check(value: unknown, path: string, faults: string[]): void;
 }
 
-/** The fields of an object, by Consul's names, in the order in which they are shown. */
+/** An object's fields under Consul's names, in output order. */
 export type Fields = Readonly<Record<string, Field>>;
 
-/** For fields that may say anything. */
+/** A check that accepts every value. */
 const anything = (): void => {};
 
 const isAbsent = (value: unknown): value is null | undefined => value === undefined || value === null;
@@ -66,16 +66,16 @@ function isEmptyMap(value: unknown): boolean {
   return value === null || (isObject(value) && Object.keys(value).length === 0);
 }
 
-/** In HCL what is written once may come as a list of one. */
+/** Unwraps a one-item list, which HCL may produce for a single value. */
 const soleItem = (value: unknown): unknown =>
   Array.isArray(value) && value.length === 1 ? (value[0] as unknown) : value;
 
-/** Any text. */
+/** Any string. */
 export const text: Field = scalar("", "string", (value) =>
   typeof value === "boolean" ? (value ? "1" : "0") : String(value),
 );
 
-/** The same, in lower case. */
+/** A string, converted to lower case. */
 export const lowerText: Field = scalar("", "string", (value) => String(value).toLowerCase());
 
 /** True or false. */
@@ -91,12 +91,12 @@ function integer(min: number, max: number, expected: string): Field {
     return number >= min && number <= max ? number : null;
   });
 }
-/** A whole number. */
+/** An integer. */
 export const whole: Field = integer(Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER, "int");
-/** A number that cannot be negative. */
+/** An unsigned 32-bit integer. */
 export const count: Field = integer(0, 2 ** 32 - 1, "uint32");
 
-/** A number with a fraction. */
+/** A floating-point number. */
 export const decimal: Field = scalar(0, "float32", (value) => {
   const number = Number(value);
   return Number.isFinite(number) ? number : null;
@@ -116,24 +116,24 @@ function nanoseconds(value: string | number | bigint | boolean): number | null {
   }
 }
 const shownDuration = (ns: number | null): string | null => (ns === null ? null : ns === 0 ? "" : formatDuration(ns));
-const past = (shownAs: string, path: string): string => `Bad ${path} '${shownAs}', must be >= 0`;
+const negativeDuration = (shownAs: string, path: string): string => `Bad ${path} '${shownAs}', must be >= 0`;
 
 /** A duration that is shown as nanoseconds. */
 export const duration: Field = {
   ...scalar(0, "time.Duration", nanoseconds),
   check(value, path, faults) {
-    if ((value as number) < 0) faults.push(past(formatDuration(value as number), path));
+    if ((value as number) < 0) faults.push(negativeDuration(formatDuration(value as number), path));
   },
 };
-/** A duration that is shown as a text such as "5s". */
+/** A duration that is shown as a string such as "5s". */
 export const durationText: Field = {
   ...scalar("", "time.Duration", (value) => shownDuration(nanoseconds(value))),
   check(value, path, faults) {
-    if ((value as string).startsWith("-")) faults.push(past(value as string, path));
+    if ((value as string).startsWith("-")) faults.push(negativeDuration(value as string, path));
   },
 };
 
-/** Whatever the user put there: the same data in maps that inherit nothing. */
+/** Arbitrary user data, copied into objects without a prototype. */
 export const opaque: Field = {
   read: (value) => (isAbsent(value) ? null : plain(value)),
   zero: () => null,
@@ -143,7 +143,7 @@ export const opaque: Field = {
   check: anything,
 };
 
-/** The same, but it must be a map. */
+/** Like `opaque`, but the value must be a map. */
 export const opaqueMap: Field = {
   ...opaque,
   read(value, path) {
@@ -162,13 +162,13 @@ function plain(value: unknown): unknown {
   return copy;
 }
 
-/** Also shown when it is zero. */
+/** Includes the field even when it is zero. */
 export const shown = (field: Field): Field => ({ ...field, shown: true });
 
-/** With other names for it. */
+/** Adds alternative names to a field. */
 export const alias = (field: Field, ...aliases: readonly string[]): Field => ({ ...field, aliases });
 
-/** Null unless it is given, whatever is given. */
+/** Like a Go pointer: null when absent, so an explicit zero value is preserved. */
 export const pointer = (field: Field): Field => ({
   ...field,
   read: (value, path, unknown) => (isAbsent(value) ? null : field.read(value, path, unknown)),
@@ -177,7 +177,7 @@ export const pointer = (field: Field): Field => ({
   check: (value, path, faults) => (value === null ? undefined : field.check(value, path, faults)),
 });
 
-/** Several of one kind; one alone is a list of one. */
+/** A list. A single value is read as a one-item list. */
 export const list = (item: Field): Field => ({
   read(value, path, unknown) {
     if (isAbsent(value)) return null;
@@ -193,10 +193,10 @@ export const list = (item: Field): Field => ({
   },
 });
 
-/** Several texts. */
+/** A list of strings. */
 export const texts: Field = list(text);
 
-/** A map with keys of the user. */
+/** A map with user-defined keys. */
 export const map = (item: Field): Field => ({
   read(value, path, unknown) {
     if (isAbsent(value)) return null;
@@ -215,7 +215,7 @@ export const map = (item: Field): Field => ({
   },
 });
 
-/** An object that is always there, and may be empty. */
+/** An object that is always present, but may be empty. */
 export function struct(fields: Fields): Field {
   const names = namesOf(fields);
   return {
@@ -248,7 +248,7 @@ function isObject(value: unknown): value is Record<string, unknown> {
   return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
-/** A reader of a whole entry's fields; keys that are not fields are added to `unknown`. */
+/** Returns a decoder for a whole entry. It adds unrecognised keys to `unknown`. */
 export function fieldReader(fields: Fields): (object: Record<string, unknown>, unknown: string[]) => UserMap<unknown> {
   const names = namesOf(fields);
   return (object, unknown) => readFields(fields, names, object, "", unknown);
@@ -275,7 +275,7 @@ function readFields(
   return read;
 }
 
-/** Adds to `faults` what the fields of an object, as it is kept, must not say. */
+/** Validates the fields of a decoded object and adds any problems to `faults`. */
 export function checkFields(fields: Fields, object: UserMap<unknown>, path: string, faults: string[]): void {
   for (const [name, field] of Object.entries(fields))
     field.check(Object.hasOwn(object, name) ? object[name] : field.zero(), within(path, name), faults);
@@ -283,13 +283,13 @@ export function checkFields(fields: Fields, object: UserMap<unknown>, path: stri
 
 const within = (path: string, key: string): string => (path === "" ? key : `${path}.${key}`);
 
-/** Several faults in one text, as Go's multierror writes them. */
+/** Joins errors into one message, in the format of Go's multierror. */
 export function listed(faults: readonly string[]): string {
   const head = faults.length === 1 ? "1 error occurred:" : `${faults.length} errors occurred:`;
   return `${head}\n\t${faults.map((fault) => `* ${fault}`).join("\n\t")}\n\n`;
 }
 
-/** The fault of a key that no field has. */
+/** The error message for an unknown key. */
 export function unknownKey(path: string): string {
   const enterprise = path.toLowerCase().endsWith("namespace") ? ", namespaces are a consul enterprise feature" : "";
   return `invalid config key ${quote(path)}${enterprise}`;

@@ -34,12 +34,12 @@ const tls: Fields = {
 
 const reference: Fields = { Kind: shown(text), Name: shown(text), SectionName: shown(text) };
 
-/** Consul's gateway controller writes it; nobody does here, so it says nothing. */
+/** Always empty. In Consul the gateway controller writes it, and Proconsul has no such controller. */
 const status = struct({ Conditions: shown({ ...opaque, read: () => null }) });
 
 const limits: Fields = { MaxConnections: count, MaxPendingRequests: count, MaxConcurrentRequests: count };
 
-/** `ingress-gateway`: what of the mesh is reached from outside, and where. */
+/** `ingress-gateway`: exposes mesh services to outside traffic. */
 export const ingressGateway: Fields = {
   ...named,
   TLS: struct(tls),
@@ -75,7 +75,7 @@ export const ingressGateway: Fields = {
   ...meta,
 };
 
-/** `terminating-gateway`: services outside that the mesh reaches through it. */
+/** `terminating-gateway`: connects the mesh to external services. */
 export const terminatingGateway: Fields = {
   ...named,
   Services: shown(
@@ -140,7 +140,7 @@ const httpResponseFilters = struct({ Headers: httpHeaders });
 const headerMatch = oneOf(text, "exact", "prefix", "suffix", "present", "regex");
 const queryMatch = oneOf(text, "exact", "present", "regex");
 
-/** `http-route`: which requests at an API gateway go to which services. */
+/** `http-route`: routes an API gateway's requests to services. */
 export const httpRoute: Fields = {
   ...named,
   Parents: shown(list(struct(reference))),
@@ -181,7 +181,7 @@ export const httpRoute: Fields = {
   ...meta,
 };
 
-/** `tcp-route`: which service a listener of an API gateway leads to. */
+/** `tcp-route`: connects an API gateway's listener to a service. */
 export const tcpRoute: Fields = {
   ...named,
   Parents: shown(list(struct(reference))),
@@ -190,5 +190,5 @@ export const tcpRoute: Fields = {
   ...meta,
 };
 
-/** `inline-certificate` and `file-system-certificate`: what an API gateway shows. */
+/** `inline-certificate` and `file-system-certificate`: a certificate that an API gateway presents. */
 export const certificate: Fields = { ...named, Certificate: shown(text), PrivateKey: shown(text), ...meta };

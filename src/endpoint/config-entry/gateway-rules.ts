@@ -1,10 +1,10 @@
-// The rules of gateways, of the routes and certificates of API gateways, of what is exported, and of JWT providers.
+// Validation for gateways, API gateway routes and certificates, the mesh entry, exported services and JWT providers.
 import type { UserMap } from "../../types/records.ts";
 import { quote } from "../../util/quote.ts";
 import { PROTOCOLS, TLS_VERSIONS } from "./field-rules.ts";
 import { type EntryFields, items, WILDCARD } from "./rule.ts";
 
-/** Versions from and to which TLS is spoken. */
+/** The range of allowed TLS versions. */
 interface TlsVersions {
   TLSMinVersion?: string;
   TLSMaxVersion?: string;
@@ -12,11 +12,11 @@ interface TlsVersions {
 
 function checkTlsVersions(min: string | undefined, max: string | undefined, where: string, faults: string[]): void {
   const [from, to] = [TLS_VERSIONS.indexOf(min ?? ""), TLS_VERSIONS.indexOf(max ?? "")];
-  // The first one, TLS_AUTO, is no limit.
+  // Index 0 is TLS_AUTO, which sets no limit.
   if (from > 0 && to > 0 && from > to) faults.push(`${where}: TLSMinVersion ${min} is above TLSMaxVersion ${max}`);
 }
 
-/** The rules of `mesh`. */
+/** Validates a `mesh` entry. */
 export function checkMesh(entry: EntryFields, faults: string[]): void {
   for (const [direction, { TLSMinVersion, TLSMaxVersion }] of Object.entries((entry["TLS"] ?? {}) as object))
     checkTlsVersions(TLSMinVersion, TLSMaxVersion, `TLS.${direction}`, faults);
@@ -34,13 +34,13 @@ function checkGatewayTls(entry: EntryFields, faults: string[]): void {
   checkTlsVersions(TLSMinVersion, TLSMaxVersion, "TLS", faults);
 }
 
-/** A listener without a protocol takes tcp. */
+/** A listener's protocol defaults to tcp. */
 export function completeIngress(entry: EntryFields): void {
   for (const listener of items<IngressListener>(entry, "Listeners"))
     if (listener.Protocol === "") listener.Protocol = "tcp";
 }
 
-/** The rules of `ingress-gateway`. */
+/** Validates an `ingress-gateway` entry. */
 export function checkIngress(entry: EntryFields, faults: string[]): void {
   const ports = new Set<number>();
   checkGatewayTls(entry, faults);
@@ -71,7 +71,7 @@ export function checkIngress(entry: EntryFields, faults: string[]): void {
   }
 }
 
-/** The rules of `terminating-gateway`. */
+/** Validates a `terminating-gateway` entry. */
 export function checkTerminating(entry: EntryFields, faults: string[]): void {
   const seen = new Set<string>();
   for (const { Name = "", CAFile, CertFile, KeyFile, SNI } of items<UserMap>(entry, "Services")) {
@@ -86,7 +86,7 @@ export function checkTerminating(entry: EntryFields, faults: string[]): void {
   }
 }
 
-/** The rules of `exported-services`. */
+/** Validates an `exported-services` entry. */
 export function checkExported(entry: EntryFields, faults: string[]): void {
   if (entry.Name !== "default") faults.push(`exported-services Name must be "default"`);
   for (const [at, { Name, Consumers = [] }] of items<{ Name: string; Consumers?: { Peer?: string }[] }>(
@@ -120,13 +120,13 @@ interface ApiListener {
   TLS: { Certificates: Reference[] | null; MinVersion?: string; MaxVersion?: string };
 }
 
-/** References to certificates are to inline ones unless they say otherwise. */
+/** The kind of a certificate reference defaults to `inline-certificate`. */
 export function completeApiGateway(entry: EntryFields): void {
   for (const { TLS } of items<ApiListener>(entry, "Listeners"))
     completeReferences(TLS.Certificates, "inline-certificate");
 }
 
-/** The rules of `api-gateway`. */
+/** Validates an `api-gateway` entry. */
 export function checkApiGateway(entry: EntryFields, faults: string[]): void {
   checkGatewayTls(entry, faults);
   const listeners = items<ApiListener>(entry, "Listeners");
@@ -156,7 +156,7 @@ interface HttpRule {
   Services: { Name: string; Weight: number }[] | null;
 }
 
-/** Parents are API gateways, paths are prefixes and weights 1 unless they say otherwise. */
+/** Fills in defaults: parents are API gateways, paths match by prefix, and weights are 1. */
 export function completeHttpRoute(entry: EntryFields): void {
   completeReferences(entry["Parents"] as Reference[] | null, "api-gateway");
   for (const { Matches, Services } of items<HttpRule>(entry, "Rules")) {
@@ -170,12 +170,12 @@ export function completeHttpRoute(entry: EntryFields): void {
 
 const HTTP_METHODS = ["", "CONNECT", "DELETE", "GET", "HEAD", "OPTIONS", "PATCH", "POST", "PUT", "TRACE"];
 
-/** Parents are API gateways unless they say otherwise. */
+/** A parent's kind defaults to `api-gateway`. */
 export function completeTcpRoute(entry: EntryFields): void {
   completeReferences(entry["Parents"] as Reference[] | null, "api-gateway");
 }
 
-/** The rules of `http-route`. */
+/** Validates an `http-route` entry. */
 export function checkHttpRoute(entry: EntryFields, faults: string[]): void {
   checkParents(entry, faults);
   for (const [at, { Matches, Services }] of items<HttpRule>(entry, "Rules").entries()) {
@@ -192,7 +192,7 @@ export function checkHttpRoute(entry: EntryFields, faults: string[]): void {
   }
 }
 
-/** The rules of `tcp-route`. */
+/** Validates a `tcp-route` entry. */
 export function checkTcpRoute(entry: EntryFields, faults: string[]): void {
   checkParents(entry, faults);
   if (items(entry, "Services").length > 1) faults.push("tcp-route currently only supports one service");
@@ -209,7 +209,7 @@ function checkParents(entry: EntryFields, faults: string[]): void {
   }
 }
 
-/** The rules of `inline-certificate`: both parts are PEM. */
+/** Checks that the key and the certificate of an `inline-certificate` are PEM. */
 export function checkInlineCertificate(entry: EntryFields, faults: string[]): void {
   if (!/-----BEGIN [A-Z ]*PRIVATE KEY-----/.test(entry["PrivateKey"] as string))
     faults.push("failed to parse private key PEM");
@@ -224,12 +224,12 @@ interface JwtKeySet {
 
 const CLOCK_SKEW_SECONDS = 30;
 
-/** Fills in the clock skew. */
+/** Fills in the default clock skew. */
 export function completeJwtProvider(entry: EntryFields): void {
   entry["ClockSkewSeconds"] ??= CLOCK_SKEW_SECONDS;
 }
 
-/** The rules of `jwt-provider`. */
+/** Validates a `jwt-provider` entry. */
 export function checkJwtProvider(entry: EntryFields, faults: string[]): void {
   const keys = entry["JSONWebKeySet"] as JwtKeySet | undefined;
   if (keys === undefined) {

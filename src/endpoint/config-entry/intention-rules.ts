@@ -1,4 +1,4 @@
-// The rules of `service-intentions`: who may reach whom.
+// Validation for `service-intentions`, which controls access between services.
 import { quote } from "../../util/quote.ts";
 import { checkHttpMatch, type EntryFields, type HttpMatch, items, WILDCARD } from "./rule.ts";
 
@@ -11,11 +11,11 @@ interface Source {
   Peer?: string;
 }
 
-/** How much an intention counts: by whether its destination and its source are named or any. */
+/** An intention's precedence depends on whether its destination and source are wildcards. */
 const precedence = (destination: string, source: string): number =>
   destination === WILDCARD ? (source === WILDCARD ? 5 : 6) : source === WILDCARD ? 8 : 9;
 
-/** Fills in type and precedence, and orders the sources by it, as Consul shows them. */
+/** Fills in type and precedence, and sorts the sources by precedence, as Consul does. */
 export function completeIntentions(entry: EntryFields): void {
   const sources = items<Source>(entry, "Sources");
   for (const source of sources) {
@@ -27,7 +27,7 @@ export function completeIntentions(entry: EntryFields): void {
 
 const partlyWild = (name: string): boolean => name !== WILDCARD && name.includes(WILDCARD);
 
-/** Sources named once each, with an action or with permissions. */
+/** Checks that each source appears once and has either an action or permissions. */
 export function checkIntentions(entry: EntryFields, faults: string[]): void {
   if (partlyWild(entry.Name)) faults.push("Name: wildcard character '*' cannot be used with partial values");
   const sources = items<Source>(entry, "Sources");

@@ -25,14 +25,14 @@ export const CONFIG_ENTRY_KINDS = [
   "file-system-certificate",
   "jwt-provider",
 ] as const;
-/** One of them. */
+/** The kind of a configuration entry. */
 export type ConfigEntryKind = (typeof CONFIG_ENTRY_KINDS)[number];
 
 /** True for a kind that can be written or read. */
 export const isConfigEntryKind = (kind: string): kind is ConfigEntryKind =>
   (CONFIG_ENTRY_KINDS as readonly string[]).includes(kind);
 
-/** What an entry of each kind may say. */
+/** The fields of each kind. */
 export const configEntryFields: Readonly<Record<ConfigEntryKind, Fields>> = {
   "service-defaults": services.serviceDefaults,
   "proxy-defaults": services.proxyDefaults,

@@ -1,20 +1,20 @@
-// What the rules of several kinds of configuration entries share.
+// Validation helpers shared by several kinds of configuration entries.
 import type { UserMap } from "../../types/records.ts";
 import { quote } from "../../util/quote.ts";
 
-/** An entry's fields as kinds.ts reads them. */
+/** An entry's decoded fields, as defined in kinds.ts. */
 export type EntryFields = UserMap<unknown> & { Kind: string; Name: string };
 
-/** Checks one kind; what is wrong is added to `faults`. */
+/** Validates an entry of one kind and adds any problems to `faults`. */
 export type EntryCheck = (entry: EntryFields, faults: string[]) => void;
 
-/** Stands for every service. */
+/** Matches every service. */
 export const WILDCARD = "*";
 
-/** The items of a list field; none when it is absent. */
+/** The items of a list field. Empty if the field is absent. */
 export const items = <T>(entry: UserMap<unknown>, name: string): T[] => (entry[name] ?? []) as T[];
 
-/** How a request is told by its path, headers and method. */
+/** Matches a request by its path, headers and method. */
 export interface HttpMatch {
   PathExact?: string;
   PathPrefix?: string;
@@ -25,7 +25,7 @@ export interface HttpMatch {
 
 const HEADER_MATCHES = ["Present", "Exact", "Prefix", "Suffix", "Contains", "Regex"] as const;
 
-/** The rules that router and intentions have in common. */
+/** Validates an HTTP match in a router or an intention. */
 export function checkHttpMatch(
   { PathExact = "", PathPrefix = "", PathRegex = "", Header = [], Methods = [] }: HttpMatch,
   where: string,

@@ -1,6 +1,5 @@
-// What an entry of each kind must say, in Consul's words where they are known, and what is filled in for what is left out:
-// https://developer.hashicorp.com/consul/docs/reference/config-entry. What an entry may say beside others is in
-// chain.ts.
+// Defaults and validation for each kind of entry, with Consul's error messages where they are known:
+// https://developer.hashicorp.com/consul/docs/reference/config-entry. Checks across entries are in chain.ts.
 import type { UserMap } from "../../types/records.ts";
 import { quote } from "../../util/quote.ts";
 import { checkFields, listed } from "./field-types.ts";
@@ -10,7 +9,7 @@ import { configEntryFields, type ConfigEntryKind } from "./kinds.ts";
 import type { EntryCheck, EntryFields } from "./rule.ts";
 import * as services from "./service-rules.ts";
 
-/** Fills in what Consul fills in; may write to the entry, which nobody else holds yet. @throws Error in Consul's words. */
+/** Fills in Consul's defaults in place, so `entry` must not be shared. @throws Error with Consul's message. */
 export function completeEntry(kind: ConfigEntryKind, entry: EntryFields): void {
   const only = ONLY_NAMES[kind];
   if (only !== undefined) {
@@ -21,10 +20,10 @@ export function completeEntry(kind: ConfigEntryKind, entry: EntryFields): void {
   COMPLETE[kind]?.(entry);
 }
 
-/** Kinds of which there is one entry, under this name. */
+/** Kinds that allow only one entry, with the name it must have. */
 const ONLY_NAMES: Partial<Record<ConfigEntryKind, string>> = { "proxy-defaults": "global", mesh: "mesh" };
 
-/** @throws Error that says all that is wrong with the entry by itself. */
+/** Validates the entry alone. @throws Error listing every problem. */
 export function checkEntry(kind: ConfigEntryKind, entry: EntryFields): void {
   if (entry.Name === "") throw new Error("Name is required");
   const faults = metaFaults(entry["Meta"] as UserMap | undefined);

@@ -1,4 +1,4 @@
-// The fields of the kinds that say how services are reached, and by whom.
+// The fields of the entry kinds that configure service routing and access.
 import {
   alias,
   count,
@@ -115,7 +115,7 @@ export const serviceDefaults: Fields = {
   ...meta,
 };
 
-/** `proxy-defaults`: the same for all proxies; there is one, `global`. */
+/** `proxy-defaults`: defaults for all proxies. The only entry is named `global`. */
 export const proxyDefaults: Fields = {
   ...named,
   Config: shown(opaqueMap),
@@ -148,7 +148,7 @@ const headerMatch: Fields = {
   Invert: flag,
 };
 
-/** `service-router`: which requests for a service go where. */
+/** `service-router`: routes a service's requests by their HTTP attributes. */
 export const serviceRouter: Fields = {
   ...named,
   Routes: list(
@@ -182,7 +182,7 @@ export const serviceRouter: Fields = {
   ...meta,
 };
 
-/** `service-splitter`: how much of the traffic goes where. */
+/** `service-splitter`: splits traffic by weight. */
 export const serviceSplitter: Fields = {
   ...named,
   Splits: shown(
@@ -234,7 +234,7 @@ export const serviceResolver: Fields = {
   ...meta,
 };
 
-/** `service-intentions`: who may reach a service. */
+/** `service-intentions`: controls access to a service. */
 export const serviceIntentions: Fields = {
   ...named,
   Sources: shown(
@@ -272,7 +272,7 @@ export const serviceIntentions: Fields = {
 
 const directionalTls = optional({ TLSMinVersion: tlsVersion, TLSMaxVersion: tlsVersion, CipherSuites: texts });
 
-/** `mesh`: what holds for the whole mesh; there is one, `mesh`. */
+/** `mesh`: mesh-wide settings. The only entry is named `mesh`. */
 export const mesh: Fields = {
   ...named,
   TransparentProxy: struct({ MeshDestinationsOnly: shown(flag) }),
@@ -301,14 +301,14 @@ export const mesh: Fields = {
   ...meta,
 };
 
-/** `exported-services`: what peers may use; there is one, `default`. */
+/** `exported-services`: the services that peers may use. The only entry is named `default`. */
 export const exportedServices: Fields = {
   ...named,
   Services: list(struct({ Name: shown(text), Consumers: list(struct({ Peer: alias(text, "PeerName") })) })),
   ...meta,
 };
 
-/** `jwt-provider`: who issues tokens, and how they are checked. */
+/** `jwt-provider`: a token issuer, and how to verify its tokens. */
 export const jwtProvider: Fields = {
   ...named,
   JSONWebKeySet: optional({

@@ -1,4 +1,4 @@
-// The rules of the kinds that say how services are reached.
+// Validation for service and proxy defaults, routers, splitters and resolvers.
 import { checkServiceNodeFields } from "../../filter/fields.ts";
 import { compileFilter } from "../../filter/filter.ts";
 import type { UserMap } from "../../types/records.ts";
@@ -13,7 +13,7 @@ interface Upstream {
   BalanceOutboundConnections?: string;
 }
 
-/** The rules of `service-defaults`. */
+/** Validates a `service-defaults` entry. */
 export function checkServiceDefaults(entry: EntryFields, faults: string[]): void {
   if (entry.Name === WILDCARD) {
     faults.push("service-defaults name must be the name of a service, and not a wildcard");
@@ -66,7 +66,7 @@ function checkDestination(
   if (Port < 1 || Port > 65_535) faults.push(`Invalid Port number ${Port}`);
 }
 
-/** The rules of `proxy-defaults`. */
+/** Validates a `proxy-defaults` entry. */
 export function checkProxyDefaults(entry: EntryFields, faults: string[]): void {
   const { Type = "", Path = "", JSONFormat = "", TextFormat = "" } = entry["AccessLogs"] as UserMap;
   if (!["", "file", "stderr", "stdout"].includes(Type)) faults.push(`invalid access log type: ${Type}`);
@@ -90,7 +90,7 @@ interface Route {
   Destination?: { ServiceSubset?: string; PrefixRewrite?: string };
 }
 
-/** Writes methods in upper case. */
+/** Converts HTTP methods to upper case. */
 export function completeRouter(entry: EntryFields): void {
   for (const { Match } of items<Route>(entry, "Routes")) {
     const methods = Match?.HTTP?.Methods;
@@ -98,7 +98,7 @@ export function completeRouter(entry: EntryFields): void {
   }
 }
 
-/** The rules of `service-router`. */
+/** Validates a `service-router` entry. */
 export function checkRouter(entry: EntryFields, faults: string[]): void {
   for (const [at, { Match, Destination }] of items<Route>(entry, "Routes").entries()) {
     const http = Match?.HTTP;
@@ -119,7 +119,7 @@ interface Split {
   Service?: string;
   ServiceSubset?: string;
 }
-/** Weights count in hundredths of a per cent. */
+/** Weights have a resolution of 0.01 percent. */
 const WEIGHT_STEPS = 100;
 
 /** Rounds weights to hundredths. */
@@ -128,7 +128,7 @@ export function completeSplitter(entry: EntryFields): void {
     split.Weight = Math.round(split.Weight * WEIGHT_STEPS) / WEIGHT_STEPS;
 }
 
-/** The rules of `service-splitter`: the weights make 100. */
+/** Validates a `service-splitter` entry. The weights must add up to 100. */
 export function checkSplitter(entry: EntryFields, faults: string[]): void {
   const splits = items<Split>(entry, "Splits");
   if (splits.length === 0) {
@@ -159,7 +159,7 @@ interface Failover extends Redirect {
   Targets?: Redirect[];
 }
 
-/** The rules of `service-resolver`. */
+/** Validates a `service-resolver` entry. */
 export function checkResolver(entry: EntryFields, faults: string[]): void {
   const subsets = (entry["Subsets"] ?? {}) as UserMap<{ Filter?: string }>;
   const defaultSubset = (entry["DefaultSubset"] ?? "") as string;
@@ -167,7 +167,7 @@ export function checkResolver(entry: EntryFields, faults: string[]): void {
     if (name === "") faults.push("Subset defined with empty name");
     else if (!/^[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?$/.test(name))
       faults.push(
-        `Subset ${quote(name)} is invalid: it is a DNS label of up to 63 lower case letters, digits and '-' in between`,
+        `Subset ${quote(name)} is invalid: it must be a DNS label of up to 63 lower-case letters, digits and inner hyphens`,
       );
     checkFilter(Filter, name, faults);
   }
@@ -195,7 +195,7 @@ export function checkResolver(entry: EntryFields, faults: string[]): void {
   }
 }
 
-/** What can be said of instances of a service, as by `?filter` of /v1/health/service. */
+/** A subset filter uses the same selectors as `?filter` on /v1/health/service. */
 function checkFilter(filter: string, subset: string, faults: string[]): void {
   if (filter === "") return;
   try {
@@ -220,7 +220,7 @@ interface HashPolicy {
 /** Policies that pick an instance by a hash of the request. */
 const BY_HASH: readonly string[] = ["ring_hash", "maglev"];
 
-/** Settings of a policy go with that policy alone: with another one nothing would come of them. */
+/** Refuses settings that belong to a different policy, because they would have no effect. */
 function checkLoadBalancer(
   { Policy = "", RingHashConfig, LeastRequestConfig, HashPolicies = [] }: LoadBalancer,
   faults: string[],
@@ -239,12 +239,12 @@ function checkLoadBalancer(
   for (const [at, { Field, FieldValue, CookieConfig, SourceIP }] of HashPolicies.entries()) {
     const where = `LoadBalancer.HashPolicies[${at}]`;
     if (SourceIP === true && (Field ?? FieldValue) !== undefined)
-      faults.push(`${where}: a policy has either SourceIP, or Field and FieldValue`);
+      faults.push(`${where}: set either SourceIP, or Field and FieldValue, but not both`);
     if (SourceIP !== true && (Field === undefined || FieldValue === undefined))
       faults.push(`${where}: a policy needs SourceIP, or Field and FieldValue`);
     if (CookieConfig === undefined) continue;
     if (Field !== "cookie") faults.push(`${where}: CookieConfig needs Field cookie`);
     if (CookieConfig.Session === true && CookieConfig.TTL !== undefined)
-      faults.push(`${where}: a session cookie has no TTL`);
+      faults.push(`${where}: a session cookie cannot have a TTL`);
   }
 }

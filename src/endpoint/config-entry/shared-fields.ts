@@ -1,4 +1,4 @@
-// The fields that configuration entries of several kinds have.
+// Fields shared by several kinds of configuration entries.
 import {
   type Field,
   count,
@@ -15,15 +15,15 @@ import {
 } from "./field-types.ts";
 import { natural, percentage } from "./field-rules.ts";
 
-/** What every entry begins with. */
+/** The first fields of every entry. */
 export const named: Fields = { Kind: shown(text), Name: shown(text) };
-/** What every entry ends with. */
+/** The last field of every entry. */
 export const meta: Fields = { Meta: map(text) };
 
 /** Changes to the headers of requests or responses. */
 export const headerModifiers: Field = optional({ Add: map(text), Set: map(text), Remove: texts });
 
-/** When an instance that answers badly is left out for a while (outlier detection of Envoy). */
+/** Envoy's outlier detection, which temporarily ejects failing instances. */
 export const passiveHealthCheck: Field = optional({
   Interval: duration,
   MaxFailures: count,
@@ -35,7 +35,7 @@ export const passiveHealthCheck: Field = optional({
   BaseEjectionTime: pointer(duration),
 });
 
-/** How much may be under way to a service. */
+/** Limits on concurrent connections and requests to a service. */
 export const upstreamLimits: Field = optional({
   MaxConnections: pointer(natural),
   MaxPendingRequests: pointer(natural),
@@ -43,7 +43,7 @@ export const upstreamLimits: Field = optional({
   PassiveHealthCheck: passiveHealthCheck,
 });
 
-/** Which tokens are asked for, and what they must claim. */
+/** The required JWT providers and claims. */
 export const jwt: Fields = {
   Providers: list(struct({ Name: text, VerifyClaims: list(struct({ Path: texts, Value: text })) })),
 };
