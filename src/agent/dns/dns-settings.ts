@@ -1,11 +1,11 @@
-// The settings of `dns_config`, as the DNS interface and its reads take them.
+// Converts `dns_config` into settings for the DNS interface and options for its queries.
 import type { AgentConfig } from "../../config/config-types.ts";
 import { type DnsConfig, recursorAddress } from "../../dns/config.ts";
 import { ANY_AGE, type QueryOptions } from "../../rpc/authority.ts";
 
 const MS_PER_SECOND = 1000;
 
-/** The settings of `dns_config` as the DNS interface takes them. */
+/** Returns the settings for the DNS interface. */
 export function dnsConfig({ dns, recursors, translateWanAddrs }: AgentConfig): DnsConfig {
   const seconds = (ms: number): number => Math.floor(ms / MS_PER_SECOND);
   return {
@@ -31,8 +31,8 @@ export function dnsConfig({ dns, recursors, translateWanAddrs }: AgentConfig): D
 }
 
 /**
- * DNS reads are stale reads where the operator allows them, which is the default (Consul: dns_config.allow_stale), and take kept
- * answers where he says so: older ones than `cache_max_age` when the servers give none, as RFC 8767 has it.
+ * DNS uses stale reads if `dns_config.allow_stale` is set (the default), and cached answers if `use_cache` is set. If
+ * the servers do not reply, it also serves answers older than `cache_max_age` (RFC 8767).
  */
 export function dnsQueryOptions({ dns }: AgentConfig): QueryOptions {
   const { allowStale, maxStaleMs, useCache, cacheMaxAgeMs } = dns;

@@ -1,4 +1,4 @@
-// What DNS asks of the agent, answered through the one door of requests, with the agent's own settings for DNS.
+// Implements the DNS interface's lookups as queries through `Route`, using the agent's DNS settings.
 import type { DnsSource, InstancesResult, PreparedQueryResult } from "../../dns/source.ts";
 import { catalogNode, catalogNodeByAddress, catalogServiceByAddress } from "../../endpoint/catalog.ts";
 import type { QueryEndpoint } from "../../endpoint/endpoint.ts";
@@ -13,13 +13,13 @@ import { nsPerMs, parseDuration } from "../../util/duration.ts";
 import { executeQuery } from "../serving/prepared-queries.ts";
 
 const MS_PER_SECOND = 1000;
-/** Resolvers give up after 5 s (resolv.conf(5)). Who hears of a failure before can ask another server. */
-const PATIENCE_MS = 4500;
+/** Resolvers give up after 5 s (resolv.conf(5)). Failing earlier lets them try another server. */
+const LOOKUP_TIMEOUT_MS = 4500;
 const NO_INSTANCES: InstancesResult = { instances: [] };
 
 /**
- * @param nodeName the node that asks, for prepared queries that sort by distance from it.
- * @param options how to read, as it is configured now.
+ * @param nodeName the local node, for prepared queries that sort by distance from it.
+ * @param options returns the currently configured query options.
  */
 export function dnsSource(
   route: Route,
@@ -30,11 +30,11 @@ export function dnsSource(
 ): DnsSource {
   const inTime = <T>(answer: Promise<T>): Promise<T> =>
     new Promise((resolve, reject) => {
-      const late = (): void => reject(new OperationalError("timeout", "no answer before the resolver gives up"));
-      const timer = timers.after(PATIENCE_MS, late);
+      const late = (): void => reject(new OperationalError("timeout", "DNS lookup timed out"));
+      const timer = timers.after(LOOKUP_TIMEOUT_MS, late);
       answer.then(resolve, reject).finally(() => timers.cancel(timer));
     });
-  /** What a query gives, and whether it still would. */
+  /** Runs a query. `make` receives its result and a function that reports whether the result is still current. */
   const ask = <A, R, T>(
     endpoint: QueryEndpoint<A, R>,
     args: A,
@@ -48,7 +48,7 @@ export function dnsSource(
   const { dns } = platform;
   return {
     serviceInstances({ kind, service, tag, datacenter, peer }) {
-      // Nothing comes from peers, and no gateway fronts a service, in this build.
+      // Cluster peering and ingress gateways are not implemented.
       if (peer !== "" || kind === "ingress") return NO_INSTANCES;
       const args = {
         service,
@@ -64,7 +64,7 @@ export function dnsSource(
     node(name, { datacenter, peer }) {
       if (peer !== "") return { node: null };
       return ask(catalogNode, name, datacenter, (node, isFresh) => ({
-        // A node's ID finds it in the API, not here.
+        // Unlike the HTTP API, DNS does not find a node by its ID.
         node: node !== null && node.Node.toLowerCase() === name.toLowerCase() ? node : null,
         isFresh,
       }));

@@ -1,11 +1,11 @@
-// Times of DNS queries, by Consul's two names. Names that go on to a recursor are another server's and count in neither.
+// Records DNS query latency under Consul's two metric names. Queries forwarded to a recursor are not counted.
 import type { DnsService } from "../../dns/service.ts";
 import type { Meter, Sample } from "../../util/instrument.ts";
 
 const HEADER_BYTES = 12;
 const TYPE_PTR = 12;
 
-/** Times what a DNS service does. */
+/** Measures the latency of a DNS service. */
 export class DnsTiming {
   readonly #domain: Sample;
   readonly #pointer: Sample;
@@ -17,7 +17,7 @@ export class DnsTiming {
     this.#now = now;
   }
 
-  /** Answers by `dns`, and notes how long that took. */
+  /** Passes a packet to `dns` and records how long the answer took. */
   handle(
     dns: DnsService,
     packet: Uint8Array,
@@ -39,7 +39,7 @@ export class DnsTiming {
   }
 }
 
-/** True when the first question is one for a name by an address. */
+/** Reports whether the first question is a reverse (PTR) lookup. */
 function isPointerQuestion(packet: Uint8Array): boolean {
   let at = HEADER_BYTES;
   for (let length = packet[at]; length !== undefined && length > 0; length = packet[at]) at += length + 1;
