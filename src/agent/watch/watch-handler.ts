@@ -1,5 +1,5 @@
-// What is called when a watch has something new: a program, which gets it on its standard input, or a URL, to which it is
-// sent. https://developer.hashicorp.com/consul/docs/automate/watch#handlers
+// Watch handlers. A new value is either written to a program's standard input or sent to a URL.
+// https://developer.hashicorp.com/consul/docs/automate/watch#handlers
 import { capturedOutput } from "../../check/output.ts";
 import type { WatchHandler } from "../../config/definitions/watch-definition.ts";
 import type { Timers } from "../../host/timers.ts";
@@ -9,19 +9,19 @@ import { text, utf8 } from "../../util/bytes.ts";
 import { TIMER_MS_MAX } from "../../util/duration.ts";
 import { exchange } from "../local/http-exchange.ts";
 
-/** How much of a handler's output is kept: its last bytes. */
+/** Limit on captured output: the last bytes of a program's output, or the first bytes of an HTTP reply. */
 const OUTPUT_BYTES = 4096;
 
-/** What handlers are called with. */
+/** Dependencies of `callHandler`. */
 export interface HandlerMeans {
   platform: Pick<Platform, "fetch" | "http" | "exec">;
   timers: Timers;
 }
 
 /**
- * Calls a handler and gives its output.
- * @param body the JSON of the value, and the index it has.
- * @throws Error that says why it failed; OperationalError when this runtime cannot call it.
+ * Calls a handler and returns its output.
+ * @param body the watched value at `index`, as JSON.
+ * @throws Error if the handler fails; OperationalError if this runtime cannot call it.
  */
 export function callHandler(
   handler: WatchHandler,
@@ -49,15 +49,16 @@ async function runProgram(
   if (platform.exec === undefined)
     throw new OperationalError("unsupported", "this runtime does not run programs: use a handler of type http");
   const { exitCode, output, outputTotal } = await platform.exec.run(args, {
-    // A program may run as long as it likes.
+    // Handler programs have no time limit.
     timeoutMs: TIMER_MS_MAX,
     outputBytes: OUTPUT_BYTES,
     stdin: utf8(`${body}\n`),
     env: { CONSUL_INDEX: index },
   });
-  const said = capturedOutput(output, outputTotal);
-  if (exitCode !== 0) throw new Error(exitCode === null ? `killed: ${said}` : `exit status ${exitCode}: ${said}`);
-  return said;
+  const captured = capturedOutput(output, outputTotal);
+  if (exitCode !== 0)
+    throw new Error(exitCode === null ? `killed: ${captured}` : `exit status ${exitCode}: ${captured}`);
+  return captured;
 }
 
 async function sendTo(
@@ -74,7 +75,7 @@ async function sendTo(
   headers.push(["X-Consul-Index", index]);
   const asked = { url, method, headers, body: `${body}\n`, followRedirects: true, tlsServerName: "", tlsSkipVerify };
   const answer = await exchange(asked, { timeoutMs, bodyBytesMax: OUTPUT_BYTES }, means, signal);
-  const said = text(answer.body);
-  if (answer.status < 200 || answer.status > 299) throw new Error(`status ${answer.status}: ${said}`);
-  return said;
+  const captured = text(answer.body);
+  if (answer.status < 200 || answer.status > 299) throw new Error(`status ${answer.status}: ${captured}`);
+  return captured;
 }

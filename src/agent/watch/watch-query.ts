@@ -1,5 +1,5 @@
-// What a watch of the configuration reads, type by type: blocking queries through the one door of requests, the agent's
-// own events and services. The values are those that `watch` of the command line shows.
+// The read behind each type of configured watch: a blocking query, or the agent's own events or services. Values have
+// the same shape as in the `watch` command.
 // https://developer.hashicorp.com/consul/docs/automate/watch
 import type { Read } from "../../client/transport.ts";
 import type { Watched } from "../../client/watch.ts";
@@ -16,7 +16,7 @@ import type { LocalState } from "../local/local-state.ts";
 import { hashedAgentService } from "../local/local-view.ts";
 import { unlessAborted } from "../../host/unless-aborted.ts";
 
-/** What watches read. */
+/** The data sources for watches. */
 export interface WatchSource {
   route: Route;
   events: Events;
@@ -25,7 +25,7 @@ export interface WatchSource {
   waitMs: number;
 }
 
-/** Here no headers say anything of an answer. */
+/** Placeholder metadata, since these reads have no HTTP headers. */
 const NO_META: Omit<Read<unknown>, "value" | "index"> = {
   knownLeader: true,
   lastContactMs: 0,
@@ -35,7 +35,7 @@ const NO_META: Omit<Read<unknown>, "value" | "index"> = {
   filteredByAcls: false,
 };
 
-/** A read that takes the index of the one before and waits for something newer; an abort ends it. */
+/** Returns a read that blocks until there is a result newer than the given index, or until it is aborted. */
 export function watchedRead(watch: WatchDefinition, source: WatchSource): Watched<unknown> {
   const narrowing = { nodeMeta: [], filter: watch.filter, near: "" };
   const { service, state } = watch;
@@ -61,7 +61,7 @@ export function watchedRead(watch: WatchDefinition, source: WatchSource): Watche
     case "agent_service":
       return agentService(source, watch.serviceId);
     default:
-      // The configuration refuses the types of the mesh before.
+      // Config validation has already rejected the service mesh types.
       throw new OperationalError("invalid-request", `Watch type ${watch.type} is not allowed in agent config`);
   }
 }
@@ -86,14 +86,14 @@ function query<A, R>(
   };
 }
 
-/** The events that came since the read before, the first time all; it waits until there are some. */
+/** The first read returns all events. Later reads block until there are new events and return only those. */
 function newEvents(events: Events, name: string): Watched<unknown> {
   let lastId: string | null = null;
   return async ({ signal }) => {
     const isFirst = lastId === null;
     const fresh = (): ReturnType<Events["list"]> => {
       const list = events.list(name);
-      // One that is not there any more is older than all that are.
+      // If the last seen event was evicted, all remaining events are newer.
       return list.slice(list.findIndex(({ ID }) => ID === lastId) + 1);
     };
     if (!isFirst && fresh().length === 0)
@@ -114,7 +114,7 @@ function newEvents(events: Events, name: string): Watched<unknown> {
   };
 }
 
-/** The agent's own service, once its content has another hash than the one before. */
+/** Reads a local service, blocking until its content hash differs from the given one. */
 function agentService({ local, route }: WatchSource, id: string): Watched<unknown> {
   const now = (): ReturnType<typeof hashedAgentService> => {
     const record = local.services.get(id);
@@ -145,7 +145,7 @@ function listen(signal: AbortSignal | undefined, gone: () => void): () => void {
   return () => signal?.removeEventListener("abort", gone);
 }
 
-/** An entry in the form that watches have always had: fields in this order, `Session` always there. */
+/** Formats a KV entry as Consul's watches do: fields in this order, and `Session` always present. */
 function entryShape({ Key, CreateIndex, ModifyIndex, LockIndex, Flags, Value, Session = "" }: KVEntry): unknown {
   return { Key, CreateIndex, ModifyIndex, LockIndex, Flags, Value: Value.length === 0 ? null : Value, Session };
 }

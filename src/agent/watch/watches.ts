@@ -1,6 +1,5 @@
-// The watches of the configuration: each repeats its read whenever its answer changes and calls its handler, one call
-// after the other, the first time at once. What is shared with the command line's `watch`, the loop with its pauses after
-// failures, is client/watch.ts.
+// Runs the configured watches. Each calls its handler once at the start and then on every change, one call at a time.
+// The retry loop is in client/watch.ts, shared with the `watch` command.
 import { watch as changesOf } from "../../client/watch.ts";
 import { hidePasswords } from "../../config/definitions/definition-display.ts";
 import type { WatchDefinition, WatchHandler } from "../../config/definitions/watch-definition.ts";
@@ -14,7 +13,7 @@ import { watchedRead, type WatchSource } from "./watch-query.ts";
 
 const MS_PER_SECOND = 1000;
 
-/** What watches work with. */
+/** Dependencies of `ConfiguredWatches`. */
 export interface WatchesOptions extends HandlerMeans {
   source: WatchSource;
   logger: Logger;
@@ -29,14 +28,14 @@ export class ConfiguredWatches {
     this.#options = options;
   }
 
-  /** Ends the watches there are and begins these; every handler is called anew, as Consul's are at a reload. */
+  /** Replaces all watches. Every handler is called again, as in a Consul reload. */
   set(watches: readonly WatchDefinition[]): void {
     this.stop();
     this.#stop = new AbortController();
     for (const watch of watches) void this.#follow(watch, this.#stop.signal);
   }
 
-  /** Ends every watch. A program that runs goes on, a request ends. */
+  /** Stops all watches. HTTP requests are aborted, but running programs are left to finish. */
   stop(): void {
     this.#stop.abort();
   }
