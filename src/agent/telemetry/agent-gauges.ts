@@ -1,4 +1,4 @@
-// The gauges of an agent, read from what it knows when somebody looks.
+// The agent's gauges, computed on demand.
 // https://developer.hashicorp.com/consul/docs/monitor/telemetry/agent
 import type { AgentMember } from "../../client/types.ts";
 import type { AgentConfig } from "../../config/config-types.ts";
@@ -8,10 +8,10 @@ import type { Labels } from "../../util/instrument.ts";
 import { CONSUL_VERSION } from "../../version.ts";
 import type { GaugeSource } from "./metrics.ts";
 
-/** What the gauges of an agent are read from. */
+/** The parts of an agent that the gauges read. */
 export interface GaugedAgent {
   readonly config: Pick<AgentConfig, "datacenter" | "server">;
-  /** Only a server agent has one. */
+  /** Available only on servers. */
   readonly server: Server;
   readonly platform: { readonly host?: HostFacts };
   members(wan: boolean): readonly AgentMember[];
@@ -19,7 +19,7 @@ export interface GaugedAgent {
 
 const ALIVE = 1;
 
-/** The gauges of an agent, and of its server if it is one. */
+/** Returns an agent's gauges, including the server gauges on a server. */
 export function agentGauges(agent: GaugedAgent): GaugeSource {
   const { config, platform } = agent;
   const datacenter: Labels = [["datacenter", config.datacenter]];
@@ -30,7 +30,7 @@ export function agentGauges(agent: GaugedAgent): GaugeSource {
     ]);
     const memory = platform.host?.memory();
     if (memory !== undefined) {
-      gauge("runtime.alloc_bytes", memory.heapUsed, "Current number of bytes that are used of the heap");
+      gauge("runtime.alloc_bytes", memory.heapUsed, "Heap memory in use in bytes");
       gauge("runtime.heap_total_bytes", memory.heapTotal, "Current size of the heap in bytes");
       gauge("runtime.sys_bytes", memory.rss, "Resident memory of the process in bytes");
     }
@@ -42,15 +42,15 @@ export function agentGauges(agent: GaugedAgent): GaugeSource {
   };
 }
 
-/** How replication stands, of a leader: Consul's names where it has them, `leader.replication.config-entries.status` and `.index`. */
+/** The leader's replication gauges. `leader.replication.config-entries.status` and `.index` are Consul's names. */
 function replicationGauges(server: Server, gauge: Parameters<GaugeSource>[0]): void {
   for (const { name, isFailing, index, behindMs, status } of server.federation.links) {
     const { kind, source, prefix } = name;
     const labels: Labels = [["source", source], ...(kind === "kv" ? ([["prefix", prefix]] as const) : [])];
     const metric = `leader.replication.${kind}`;
     gauge(`${metric}.status`, isFailing ? 0 : 1, "Tracks if replication from another datacenter works", labels);
-    gauge(`${metric}.index`, index, "Tracks the source's index that is here", labels);
-    gauge(`${metric}.lag_ms`, behindMs, "Tracks for how many milliseconds something may be missing here", labels);
+    gauge(`${metric}.index`, index, "Tracks the last source index that was replicated", labels);
+    gauge(`${metric}.lag_ms`, behindMs, "Tracks the maximum replication lag in milliseconds", labels);
     if (kind === "kv")
       gauge(`${metric}.conflicts`, status.conflicts, "Tracks how many keys were written on both sides at once", labels);
   }
@@ -69,7 +69,7 @@ function serverGauges(server: Server, datacenter: Labels, gauge: Parameters<Gaug
   );
   gauge("rpc.queries_blocking", server.blocked, "Shows the current number of in-flight blocking queries");
   gauge("session_ttl.active", server.sessionTimers, "Tracks the active number of sessions being tracked");
-  // Only a leader knows how the others are.
+  // Only the leader knows the health of the other servers.
   const health = leading ? server.group.health : null;
   gauge(
     "autopilot.healthy",
@@ -84,7 +84,7 @@ function serverGauges(server: Server, datacenter: Labels, gauge: Parameters<Gaug
   gauge(
     "raft.state_diverged",
     health === null ? Number.NaN : health.servers.filter(({ diverged }) => diverged).length,
-    "Tracks how many servers hold a state other than the leader's at the same index",
+    "Tracks how many servers have diverged from the leader's state at the same index",
   );
   replicationGauges(server, gauge);
   const usage = server.state.usage().value;

@@ -1,18 +1,18 @@
-// What an agent, server or not, measures of itself.
+// Timing metrics that every agent has.
 import type { Meter, Sample } from "../../util/instrument.ts";
 
-/** The samples that an agent feeds. */
+/** The samples that an agent records. */
 export interface AgentInstruments {
-  /** How late the one timer goes off: the time that the event loop was kept from it. */
+  /** Event loop delay, measured by how late the agent's timer fires. */
   readonly loopDelay: Sample;
-  /** The leader's comparison of members and catalog. */
+  /** Time the leader spends reconciling members with the catalog. */
   readonly reconcile: Sample;
 }
 
-/** Makes them. */
+/** Registers the samples with `meter`. */
 export function agentInstruments(meter: Meter): AgentInstruments {
   return {
-    loopDelay: meter.sample("runtime.event_loop_delay", "Time by which timers go off late"),
+    loopDelay: meter.sample("runtime.event_loop_delay", "Event loop delay, measured by how late timers fire"),
     reconcile: meter.sample("leader.reconcile", "Time spent updating the catalog from the members"),
   };
 }

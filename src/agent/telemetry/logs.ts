@@ -1,5 +1,5 @@
-// The agent's log: one line per event in hclog's form, which Consul's users and their tools read, handed to the platform
-// and to whoever follows the log by `/v1/agent/monitor`.
+// The agent's log: one line per event, in the hclog format that Consul's tools expect. Events go to the platform and to
+// clients of `/v1/agent/monitor`.
 import type { LogEvent, LogLevel, Platform } from "../../platform.ts";
 
 const LEVELS: readonly LogLevel[] = ["trace", "debug", "info", "warn", "error"];
@@ -11,7 +11,7 @@ const TAGS: Record<LogLevel, string> = {
   error: "[ERROR]",
 };
 
-/** True when an event of `level` is to be shown at threshold `least`. */
+/** Reports whether `level` meets the threshold `least`. */
 export const atLeast = (level: LogLevel, least: LogLevel): boolean => LEVELS.indexOf(level) >= LEVELS.indexOf(least);
 
 /** `2026-01-02T15:04:05.000Z [INFO]  agent.server: message: key=value`. */
@@ -22,7 +22,7 @@ export function formatText(event: LogEvent, wallMs: number): string {
     const fields = Object.entries(event.fields).map(([key, value]) => `${key}=${quoted(value)}`);
     if (fields.length > 0) line += `: ${fields.join(" ")}`;
   }
-  // One event is one line, and says nothing to the terminal that shows it, whatever a user put into a name.
+  // Escape control characters, so that user input cannot inject log lines or terminal sequences.
   return line.replaceAll(/[^\P{Cc}\t]/gu, escaped);
 }
 
@@ -32,7 +32,7 @@ function escaped(control: string): string {
   return String.raw`\x` + control.charCodeAt(0).toString(16).padStart(2, "0");
 }
 
-/** One JSON object a line, with hclog's keys. */
+/** Formats an event as one line of JSON, with hclog's keys. */
 export function formatJson(event: LogEvent, wallMs: number): string {
   return JSON.stringify({
     "@level": event.level,
@@ -53,7 +53,7 @@ interface Follower {
   readonly take: (event: LogEvent, wallMs: number) => void;
 }
 
-/** Where every part of an agent logs to. */
+/** The log shared by all parts of an agent. */
 export class Logs {
   readonly #platform: Pick<Platform, "report" | "wall">;
   readonly #followers = new Set<Follower>();
@@ -83,7 +83,7 @@ export class Logs {
     };
   }
 
-  /** Hands every event of level `least` and above to `take` until the returned function is called. */
+  /** Calls `take` for every event at level `least` or above. Returns a function that unsubscribes. */
   follow(least: LogLevel, take: (event: LogEvent, wallMs: number) => void): () => void {
     const follower: Follower = { least, take };
     this.#followers.add(follower);

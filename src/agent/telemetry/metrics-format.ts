@@ -1,25 +1,25 @@
-// Metrics as they are shown: Consul's JSON of one interval, and the text format of Prometheus with the totals since the
-// start (https://prometheus.io/docs/instrumenting/exposition_formats/).
+// Formats metrics as Consul's JSON (one interval) or as Prometheus text (totals since startup).
+// https://prometheus.io/docs/instrumenting/exposition_formats/
 import { assert } from "../../util/assert.ts";
 import type { Figures, Labels, Sample } from "../../util/instrument.ts";
 import { toUserMap } from "../../util/user-map.ts";
 import type { UserMap } from "../../types/records.ts";
 import type { GaugeReading, Interval, Metrics, Series } from "./metrics.ts";
 
-/** Seconds of an interval: what rates are divided by. */
+/** The interval length, used to compute rates. */
 const INTERVAL_SECONDS = 10;
 const QUANTILES = [0.5, 0.9, 0.99] as const;
 
 /** The media type of the text format. */
 export const PROMETHEUS_TYPE = "text/plain; version=0.0.4; charset=utf-8";
 
-/** A gauge as JSON shows it. */
+/** A gauge in the JSON format. */
 export interface GaugeSummary {
   Name: string;
   Value: number;
   Labels: UserMap;
 }
-/** A counter or a sample as JSON shows it. */
+/** A counter or a sample in the JSON format. */
 export interface SampleSummary {
   Name: string;
   Count: number;
@@ -41,7 +41,7 @@ export interface MetricsSummary {
   Samples: SampleSummary[];
 }
 
-/** One interval as /v1/agent/metrics shows it, sorted by name. */
+/** Summarises one interval for /v1/agent/metrics, sorted by name. */
 export function metricsSummary(metrics: Metrics, interval: Interval): MetricsSummary {
   const { telemetry, hostname } = metrics;
   const prefix = telemetry.metricsPrefix === "" ? "" : `${telemetry.metricsPrefix}.`;
@@ -54,7 +54,7 @@ export function metricsSummary(metrics: Metrics, interval: Interval): MetricsSum
   return {
     Timestamp: timestamp(interval.startMs),
     Gauges: interval.gauges
-      // JSON has no way to say that there is no value.
+      // JSON cannot represent NaN.
       .filter(({ value }) => !Number.isNaN(value))
       .map(({ name, value, labels }) => ({ Name: gaugePrefix + name, Value: value, Labels: toUserMap(labels) }))
       .sort(byName),
@@ -90,7 +90,7 @@ function timestamp(ms: number): string {
   return `${date} ${time.slice(0, 8)} +0000 UTC`;
 }
 
-/** Everything as a scrape of Prometheus takes it. No name has the host's: who scrapes knows whom he asked. */
+/** Formats all metrics for Prometheus. Names omit the hostname, since the scraper knows its target. */
 export function prometheusText(metrics: Metrics): string {
   const families = new Map<string, Family>();
   const prefix = metrics.telemetry.metricsPrefix;
@@ -104,7 +104,7 @@ export function prometheusText(metrics: Metrics): string {
   for (const gauge of metrics.readGauges()) add(gauge.name, gauge.help, "gauge", (name) => gaugeLines(name, gauge));
   for (const series of metrics.series) {
     const { kind, instrument, labels } = series;
-    // What is told apart by labels appears with its first value.
+    // A labelled series appears only after its first value.
     if ((labels.length > 0 && instrument.totalCount === 0) || metrics.isExpired(series)) continue;
     if (kind === "counter")
       add(series.name, series.help, "counter", (name) => [`${name}${labelled(labels)} ${number(instrument.totalSum)}`]);
@@ -142,7 +142,7 @@ function labelled(labels: Labels): string {
   return `{${labels.map(([name, value]) => `${sanitised(name)}="${escapedValue(value)}"`).join(",")}}`;
 }
 
-/** Names as Consul's Prometheus sink makes them. */
+/** Sanitises a name like Consul's Prometheus sink. */
 const sanitised = (name: string): string => name.replace(/[^a-zA-Z0-9_:]/g, "_").replace(/^(?=\d)/, "_");
 const escapedHelp = (help: string): string => help.replaceAll("\\", "\\\\").replaceAll("\n", String.raw`\n`);
 const escapedValue = (value: string): string => escapedHelp(value).replaceAll('"', String.raw`\"`);

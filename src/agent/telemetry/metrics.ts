@@ -1,26 +1,27 @@
-// The agent's metrics, aggregated in memory as Consul's are: intervals of ten seconds, of which the last that has ended is
-// shown, and the totals that Prometheus asks for. Counters and samples are held by whoever feeds them; gauges are read
-// when somebody looks or an interval ends. https://developer.hashicorp.com/consul/docs/monitor/telemetry/agent
+// The agent's metrics, aggregated in memory as in Consul: the last complete ten-second interval, plus running totals
+// for Prometheus. Callers hold and update their counters and samples. Gauges are read on demand and at the end of each
+// interval.
+// https://developer.hashicorp.com/consul/docs/monitor/telemetry/agent
 import type { TelemetryConfig } from "../../config/config-types.ts";
 import type { Timer, Timers } from "../../host/timers.ts";
 import type { Platform } from "../../platform.ts";
 import { Counter, type Figures, type Labels, type Meter, Sample } from "../../util/instrument.ts";
 
-/** Milliseconds of an interval. */
+/** The length of an aggregation interval. */
 const INTERVAL_MS = 10_000;
 
-/** What is shown of one instrument: its name without the prefix, and what it is. */
+/** An instrument and its metadata. `name` excludes the prefix. */
 export interface Series {
   readonly kind: "counter" | "sample";
   readonly name: string;
   readonly help: string;
   readonly labels: Labels;
   readonly instrument: Counter | Sample;
-  /** When, in monotonic milliseconds, the last interval ended that had something in it. */
+  /** The end of the last non-empty interval, in monotonic milliseconds. */
   activeAtMs: number;
 }
 
-/** A gauge as it stands; NaN when there is no value now. */
+/** A gauge's current value, or NaN if it has none. */
 export interface GaugeReading {
   readonly name: string;
   readonly help: string;
@@ -28,30 +29,30 @@ export interface GaugeReading {
   readonly labels: Labels;
 }
 
-/** A series and what one interval of it came to. */
+/** A series with its aggregates for one interval. */
 export interface SeriesFigures {
   readonly series: Series;
   readonly figures: Figures;
 }
 
-/** All that one interval came to. */
+/** All metrics of one interval. */
 export interface Interval {
-  /** When it began, in milliseconds since the epoch: a whole number of intervals. */
+  /** Milliseconds since the epoch, rounded down to a multiple of the interval length. */
   readonly startMs: number;
   readonly gauges: readonly GaugeReading[];
-  /** What had nothing in it is left out. */
+  /** Series with no values in the interval are omitted. */
   readonly series: readonly SeriesFigures[];
 }
 
-/** Gives the gauges of one part of the agent, as they stand. */
+/** Reports the current gauges of one part of the agent. */
 export type GaugeSource = (gauge: (name: string, value: number, help: string, labels?: Labels) => void) => void;
 
-/** What metrics are made with. */
+/** Dependencies of `Metrics`. */
 export interface MetricsOptions {
   platform: Pick<Platform, "now" | "wall">;
   timers: Timers;
   telemetry: TelemetryConfig;
-  /** Part of the names of gauges, unless `disable_hostname`; "" when it is not known. */
+  /** Included in gauge names unless `disable_hostname` is set; "" if unknown. */
   hostname: string;
 }
 
@@ -82,7 +83,7 @@ export class Metrics implements Meter {
     return this.#options.hostname;
   }
 
-  /** Begins to divide time. */
+  /** Starts the interval timer. */
   start(): void {
     this.#startMs = this.#intervalStart();
     this.#wait();
@@ -94,7 +95,7 @@ export class Metrics implements Meter {
     this.#followers.clear();
   }
 
-  /** A reload may change the filter of names. */
+  /** Applies a reloaded name filter. */
   reload({ filterDefault, allowedPrefixes, blockedPrefixes }: TelemetryConfig): void {
     this.#telemetry = { ...this.#telemetry, filterDefault, allowedPrefixes, blockedPrefixes };
   }
@@ -107,17 +108,17 @@ export class Metrics implements Meter {
     return this.#instrument("sample", name, help, labels) as Sample;
   }
 
-  /** Asks `source` for gauges whenever they are wanted. */
+  /** Registers a source of gauges. */
   gauges(source: GaugeSource): void {
     this.#sources.push(source);
   }
 
-  /** Every counter and sample there is that the filter lets through. */
+  /** All counters and samples that pass the filter. */
   get series(): Series[] {
     return [...this.#series.values()].filter(({ name }) => this.#isAllowed(name));
   }
 
-  /** Every gauge as it stands that the filter lets through. */
+  /** Reads all gauges that pass the filter. */
   readGauges(): GaugeReading[] {
     const readings: GaugeReading[] = [];
     for (const source of this.#sources)
@@ -127,20 +128,20 @@ export class Metrics implements Meter {
     return readings;
   }
 
-  /** The last interval that has ended; the one under way until there is one. */
+  /** The last complete interval, or the current one if none has completed. */
   get interval(): Interval {
     return this.#last ?? this.#interval((instrument) => instrument.figures);
   }
 
-  /** True when nothing was added to `series` for so long that Prometheus is told of it no more. */
+  /** Reports whether `series` has been idle for longer than the Prometheus retention time. */
   isExpired({ labels, instrument, activeAtMs }: Series): boolean {
     const { prometheusRetentionMs } = this.#telemetry;
-    // What has no labels is there for good, as the definitions of Consul's metrics are.
+    // Unlabelled series never expire, like Consul's predefined metrics.
     if (prometheusRetentionMs <= 0 || labels.length === 0 || instrument.figures.count > 0) return false;
     return this.#options.platform.now() - activeAtMs > prometheusRetentionMs;
   }
 
-  /** Hands every interval to `take` as it ends, until the returned function is called. */
+  /** Calls `take` at the end of each interval. Returns a function that unsubscribes. */
   follow(take: (interval: Interval) => void): () => void {
     this.#followers.add(take);
     return () => this.#followers.delete(take);
@@ -168,7 +169,7 @@ export class Metrics implements Meter {
     const nowMs = this.#options.platform.now();
     for (const series of this.#series.values()) if (series.instrument.figures.count > 0) series.activeAtMs = nowMs;
     this.#last = this.#interval((instrument) => instrument.end());
-    // A late wake-up (a lid that was closed) makes one long interval, named after its beginning.
+    // A late timer (after a suspend, for example) produces one long interval, labelled with its start time.
     this.#startMs = this.#intervalStart();
     this.#wait();
     for (const take of this.#followers) take(this.#last);
@@ -183,7 +184,7 @@ export class Metrics implements Meter {
     return { startMs: this.#startMs, gauges: this.readGauges(), series };
   }
 
-  /** `prefix_filter`: the longest prefix that matches says it. */
+  /** Applies `prefix_filter`. The longest matching prefix wins. */
   #isAllowed(name: string): boolean {
     const { metricsPrefix, filterDefault, allowedPrefixes, blockedPrefixes } = this.#telemetry;
     const full = metricsPrefix === "" ? name : `${metricsPrefix}.${name}`;

@@ -1,4 +1,4 @@
-// What the agent says of itself: /v1/agent/self with the statistics of `proconsul info`.
+// Builds the reply of /v1/agent/self, including the statistics for `proconsul info`.
 import type { AgentMember } from "../../client/types.ts";
 import type { AgentConfig } from "../../config/agent-config.ts";
 import { sanitise } from "../../config/sanitise.ts";
@@ -45,7 +45,7 @@ export function describeAgent(
   };
 }
 
-/** What `info` prints, section by section; `server` is null at a client. */
+/** Returns the sections that `info` prints. `server` is null on a client agent. */
 export function statistics(config: AgentConfig, server: Server | null, counts: AgentCounts): UserMap<UserMap> {
   const { pool } = counts;
   return toUserMap<UserMap>([
@@ -126,17 +126,17 @@ function raftSection({ raft, leading, appliedIndex }: Server, now: number): User
   ]);
 }
 
-/** What is counted elsewhere for the statistics. */
+/** Figures that the caller collects for `statistics`. */
 export interface AgentCounts {
   now: number;
   services: number;
   checks: number;
   ttls: number;
-  /** The section of the LAN pool. */
+  /** The LAN pool's section. */
   pool: UserMap;
-  /** The section of the WAN pool; null of who is in none. */
+  /** The WAN pool's section; null without a WAN pool. */
   wanPool: UserMap | null;
-  /** Of a client: the servers that it can use. */
+  /** The number of servers that a client agent can use. */
   knownServers: number;
   datacenters: number;
   heapUsed: number;
