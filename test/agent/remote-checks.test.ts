@@ -198,7 +198,7 @@ test("two regions disagree: who is there is asked at once, then each minute; who
     world.shown.get("a") ?? "",
     /^critical weur: critical: o\nenam: passing \(silent since, does not count\): o$/,
   );
-  assert.ok(world.log.lines.some((line) => line.startsWith("warn a checker does not answer")));
+  assert.ok(world.log.lines.some((line) => line.startsWith("warn checker is not responding")));
   await world.sleep();
   assert.match(world.shown.get("a") ?? "", /^critical/);
   world.checker("enam").isReachable = true;

@@ -1,6 +1,6 @@
-// Anti-entropy: the agent's own services, checks and node information go to the catalog, and what the catalog has of this
-// node that the agent does not know goes away. `sync-schedule.ts` says when, `catalog-diff.ts` says what; this asks and
-// sends, one request after the other.
+// Anti-entropy syncs the agent's services, checks and node information to the catalog, and removes this node's catalog
+// entries that the agent does not have. sync-schedule.ts decides when to sync and catalog-diff.ts what to send. This
+// file sends the requests, one at a time.
 import { MachineHost } from "../../host/machine-host.ts";
 import type { Timers } from "../../host/timers.ts";
 import type { Platform } from "../../platform.ts";
@@ -22,22 +22,22 @@ import type { LocalState } from "./local-state.ts";
 import type { Logger } from "../telemetry/logs.ts";
 import { type SyncEffect, type SyncInput, SyncSchedule } from "./sync-schedule.ts";
 
-/** The catalog, asked of the servers. Every method may throw an OperationalError; each must end, by a timeout at the latest. */
+/** Access to the servers' catalog. Every method may throw an OperationalError, and must finish or time out. */
 export interface CatalogClient {
-  /** What the catalog has of the node; null when it does not know it. */
+  /** Returns the node and its services, or null if the node is not in the catalog. */
   nodeServices(node: string): Promise<CatalogNode | null>;
   nodeChecks(node: string): Promise<HealthCheck[]>;
-  /** @param token the ACL token to do it with; "" is anonymous. */
+  /** @param token the ACL token to use; "" is anonymous. */
   register(request: CatalogRegister, token: string): Promise<void>;
   deregister(request: CatalogDeregister, token: string): Promise<void>;
 }
 
-/** What it works with. */
+/** Dependencies of `AntiEntropy`. */
 export interface AntiEntropyOptions {
   local: LocalState;
-  /** What the agent says of its node, read at each use. */
+  /** Returns the current node information. */
   identity(): NodeIdentity;
-  /** How many members the datacenter has now. */
+  /** Returns the current number of members in the datacenter. */
   clusterSize(): number;
   catalog: CatalogClient;
   tokens: SyncTokens;
@@ -45,27 +45,27 @@ export interface AntiEntropyOptions {
   timers: Timers;
   random: Random;
   logger: Logger;
-  /** Between two full synchronisations, before the stagger. */
+  /** Interval between full syncs, excluding the stagger. */
   intervalMs?: number;
-  /** The schedule broke: a bug. */
+  /** Called on an unexpected error, which indicates a bug. */
   failed(error: unknown): void;
 }
 
-/** What came of a request: done, refused by a server that would refuse it again, or nothing, since no server did it. */
+/** The outcome of a request. "refused": a retry would be refused too. "failed": no server carried it out. */
 type Sent = "ok" | "refused" | "failed";
 
-/** A server that does not answer is not waited for longer by an agent that leaves. */
-const LAST_MS_MAX = 1000;
+/** How long a leaving agent waits for the sync in progress. */
+const LEAVE_WAIT_MS = 1000;
 
-/** Keeps the catalog in step with the local state, from `start` to `stop`. */
+/** Keeps the catalog in sync with the local state, from `start` to `stop`. */
 export class AntiEntropy {
   readonly #options: AntiEntropyOptions;
   readonly #host: MachineHost<SyncInput, SyncEffect>;
   readonly #unsubscribe: () => void;
-  /** The synchronisation that is under way, or was last. */
+  /** The current or most recent sync. */
   #current: Promise<void> = Promise.resolve();
   #nodeInSync = false;
-  /** Another number after each change of the node's information. */
+  /** Incremented whenever the node information changes. */
   #nodeVersion = 0;
 
   constructor(options: AntiEntropyOptions) {
@@ -83,7 +83,7 @@ export class AntiEntropy {
     });
   }
 
-  /** Begins with a full synchronisation. */
+  /** Starts with a full sync. */
   start(): void {
     this.#measure();
     this.#host.dispatch({ type: "start" });
@@ -94,14 +94,14 @@ export class AntiEntropy {
     this.#host.stop();
   }
 
-  /** Stops, and waits a moment for what is under way to be over. */
+  /** Stops, and waits briefly for the sync in progress to finish. */
   async leave(): Promise<void> {
     this.stop();
-    const over = new Promise<void>((resolve) => void this.#options.timers.after(LAST_MS_MAX, resolve));
+    const over = new Promise<void>((resolve) => void this.#options.timers.after(LEAVE_WAIT_MS, resolve));
     await Promise.race([this.#current, over]);
   }
 
-  /** Address or metadata of the node have changed. */
+  /** Called when the node's address or metadata has changed. */
   nodeChanged(): void {
     this.#nodeInSync = false;
     this.#nodeVersion += 1;
@@ -113,12 +113,12 @@ export class AntiEntropy {
     this.#host.dispatch({ type: "server-up" });
   }
 
-  /** The larger the cluster, the more its agents spread what they ask. */
+  /** Updates the cluster size. Agents in larger clusters spread their syncs over more time. */
   #measure(): void {
     this.#host.dispatch({ type: "cluster-size", nodes: this.#options.clusterSize() });
   }
 
-  /** Holds synchronisations back while `change` runs, as a reload wants it. */
+  /** Pauses syncing while `change` runs. Used for reloads. */
   paused<T>(change: () => T): T {
     this.#host.dispatch({ type: "pause" });
     try {
@@ -129,7 +129,7 @@ export class AntiEntropy {
   }
 
   async #sync(full: boolean): Promise<void> {
-    // What makes several changes at once has made them all before the first of them is sent.
+    // Yield, so that a caller making several changes finishes before the first one is sent.
     await Promise.resolve();
     let sent: Sent = "failed";
     try {
@@ -137,7 +137,7 @@ export class AntiEntropy {
       sent = await this.#send();
     } catch (error) {
       if (!(error instanceof OperationalError)) {
-        // A bug in here or in the client: said, and the rest of the agent goes on.
+        // A bug here or in the catalog client. Report it instead of throwing.
         this.#options.failed(error);
       }
       this.#options.logger.error("failed to sync remote state", { error });
@@ -146,12 +146,12 @@ export class AntiEntropy {
     this.#host.dispatch({ type: "done", ok: sent === "ok", refused: sent === "refused" });
   }
 
-  /** Asks the catalog, and marks what is in sync and what is to go. */
+  /** Reads the catalog and marks which entries are in sync and which must be removed. */
   async #compare(): Promise<void> {
     const { local, catalog, identity } = this.#options;
     const remote = await catalog.nodeServices(local.nodeName);
     const remoteChecks = await catalog.nodeChecks(local.nodeName);
-    // Held against what is here now: what changed while we asked differs from the answers, and is sent.
+    // Compare with the current state, so that changes made during the reads are sent too.
     const found = compare(local, identity(), remote, remoteChecks);
     this.#nodeInSync = found.nodeInSync;
     for (const [id, record] of local.services) record.inSync = found.services.has(id);
@@ -164,7 +164,7 @@ export class AntiEntropy {
     for (const id of found.extraChecks) local.removedChecks.add(id);
   }
 
-  /** Sends all that is not in sync, and gives the worst that came of it. After a failure the rest is sent all the same. */
+  /** Sends everything that is out of sync, continuing after failures. Returns the worst outcome. */
   async #send(): Promise<Sent> {
     const { local, identity, tokens } = this.#options;
     let worst: Sent = "ok";
@@ -175,7 +175,7 @@ export class AntiEntropy {
       const sent = await this.#sendOne(key, request);
       if (sent === "ok") continue;
       if (worst !== "failed") worst = sent;
-      // Nothing of a node can be registered when the node cannot.
+      // Services and checks cannot be registered without their node.
       if (key.kind === "node") return worst;
     }
     return worst;
@@ -202,7 +202,7 @@ export class AntiEntropy {
       const which = key.kind === "node" ? "update" : isRemoval ? "deregistration" : "registration";
       logger.warn(`${what} ${which} blocked by ACLs`, fields);
     }
-    // What an ACL forbids is not tried again before the next comparison finds it.
+    // A request denied by ACLs is not retried until the next full sync.
     if (isRemoval) {
       const removals = key.kind === "service" ? local.removedServices : local.removedChecks;
       removals.delete(request.serviceId || request.checkId);
@@ -218,7 +218,7 @@ export class AntiEntropy {
   }
 }
 
-/** In sync is what was sent and has not changed since. */
+/** Marks the sent records as in sync, unless they have changed since. */
 function settle(records: ReadonlyMap<string, { version: number; inSync: boolean }>, sent: Map<string, number>): void {
   for (const [id, version] of sent) {
     const record = records.get(id);

@@ -1,6 +1,6 @@
-// What anti-entropy has to say: the local state held against the catalog, and the requests that make the catalog agree. Pure.
-// The agent is the authority for its services, checks and node information. Not its own: the `consul` service and the
-// `serfHealth` check, which the servers keep, and the tags of a service with EnableTagOverride.
+// Compares the local state with the catalog and builds the requests that bring the catalog up to date. Pure.
+// The agent is authoritative for its services, checks and node information. The servers own the exceptions: the
+// `consul` service, the `serfHealth` check, and the tags of a service with EnableTagOverride.
 // https://developer.hashicorp.com/consul/docs/concept/consistency (anti-entropy)
 import type { CatalogDeregister, CatalogRegister } from "../../state/command.ts";
 import type { HealthCheck, Node, NodeService, ServiceAddress } from "../../types/records.ts";
@@ -10,50 +10,50 @@ import type { LocalCheck, LocalService, LocalState } from "./local-state.ts";
 
 const serverServiceId = "consul";
 const serfHealthId = "serfHealth";
-/** Tagged addresses with this prefix are made by servers. */
+/** Tagged addresses with this prefix are assigned by servers. */
 const reservedPrefix = "consul-";
 
-/** What the catalog has of a node. */
+/** A node and its services in the catalog. */
 export interface CatalogNode {
   node: Node;
   services: NodeService[];
 }
 
-/** What the agent says of its node. */
+/** The node information that the agent registers. */
 export type NodeIdentity = Omit<Node, "CreateIndex" | "ModifyIndex">;
 
-/** One thing of this node that the catalog is to be told. */
+/** Identifies one item to sync. */
 export type SyncKey = { kind: "node" } | { kind: "service"; id: string } | { kind: "check"; id: string };
 
-/** One request, and what is in sync once it is done. */
+/** A catalog request and the records that it syncs. */
 export interface SyncRequest {
   request: CatalogRegister | CatalogDeregister;
   token: string;
-  /** Versions of what it carries, by id. */
+  /** Versions of the records in the request, by id. */
   services: Map<string, number>;
   checks: Map<string, number>;
 }
 
-/** Tokens for what has none of its own, read at each use. */
+/** Fallback tokens for records that have none. Read on each use. */
 export interface SyncTokens {
   /** For the node itself, and for all removals. */
   readonly agent: string;
   /** For services and checks. */
   readonly user: string;
-  /** For services and checks of configuration files, before `user`; "" when there is none. */
+  /** For services and checks from config files. Takes precedence over `user` unless it is "". */
   readonly configFile: string;
 }
 
-/** What a comparison found. */
+/** The result of `compare`. */
 export interface Comparison {
   nodeInSync: boolean;
-  /** Ids of what the catalog has as it is here. */
+  /** Ids of the records that match the catalog. */
   services: Set<string>;
   checks: Set<string>;
-  /** What the catalog has and the agent has not. */
+  /** Ids that exist only in the catalog. */
   extraServices: string[];
   extraChecks: string[];
-  /** What the agent takes over from the catalog, by service id. */
+  /** Fields to copy from the catalog into the local state, by service id. */
   adopted: Map<string, Partial<Pick<NodeService, "Tags" | "TaggedAddresses">>>;
 }
 
@@ -62,7 +62,7 @@ type LocalView = Pick<
   "nodeName" | "services" | "checks" | "checksOf" | "removedServices" | "removedChecks"
 >;
 
-/** Holds the local state against the catalog's. Pure. */
+/** Compares the local state with the catalog. */
 export function compare(
   local: LocalView,
   identity: NodeIdentity,
@@ -91,7 +91,7 @@ export function compare(
   for (const remote of catalogChecks) {
     const record = local.checks.get(remote.CheckID);
     if (record === undefined) {
-      // Checks of a service that goes now go with it.
+      // Deregistering a service also removes its checks.
       if (remote.CheckID !== serfHealthId && !extra.has(remote.ServiceID)) found.extraChecks.push(remote.CheckID);
       continue;
     }
@@ -101,7 +101,7 @@ export function compare(
   return found;
 }
 
-/** What an agent takes over from the catalog's copy of its service; null for nothing. */
+/** Returns the fields to adopt from the catalog's copy of a service, or null if there are none. */
 function adoption(
   service: NodeService,
   remote: NodeService,
@@ -150,8 +150,8 @@ function isSameService(a: NodeService, b: NodeService): boolean {
 }
 
 /**
- * Type, interval and timeout do not count, as in Consul: they cannot change without a new registration, which is sent anyway.
- * @param tagsOverridden the service's tags are the catalog's affair, and so are those its checks carry.
+ * Ignores type, interval and timeout, as Consul does. They change only with a new registration, which is always sent.
+ * @param tagsOverridden the catalog owns the service's tags, including the copies in its checks.
  */
 function isSameCheck(record: LocalCheck, remote: HealthCheck, tagsOverridden: boolean): boolean {
   const { check } = record;
@@ -159,7 +159,7 @@ function isSameCheck(record: LocalCheck, remote: HealthCheck, tagsOverridden: bo
     check.Name === remote.Name &&
     check.Status === remote.Status &&
     check.Notes === remote.Notes &&
-    // An output that waits for its time is not sent because of it.
+    // A deferred output change does not trigger a sync.
     (record.deferred || check.Output === remote.Output) &&
     check.ServiceID === remote.ServiceID &&
     check.ServiceName === remote.ServiceName &&
@@ -169,8 +169,8 @@ function isSameCheck(record: LocalCheck, remote: HealthCheck, tagsOverridden: bo
 }
 
 /**
- * Equality of plain data as Go's zero values have it: an absent field is the same as an empty one, and maps have no order.
- * The exception is what stands in `Config`, which is the user's own: there, what is written counts.
+ * Deep equality with Go's zero values: an absent field equals an empty one, and maps are unordered. The contents of
+ * `Config` are user-defined and compared exactly.
  */
 function isSameValue(a: unknown, b: unknown): boolean {
   if (a === b || (isZero(a) && isZero(b))) return true;
@@ -183,7 +183,7 @@ function isSameValue(a: unknown, b: unknown): boolean {
   return true;
 }
 
-/** Equality of maps that users fill: no map is as good as an empty one, and what is in it counts as written. */
+/** Compares user-defined maps exactly, except that a missing map equals an empty one. */
 function isSameMap(a: unknown, b: unknown): boolean {
   return isSameExactly(a ?? {}, b ?? {});
 }
@@ -211,7 +211,7 @@ function isZero(value: unknown): boolean {
   return Object.entries(value).every(([key, field]) => (key === "Config" ? isSameMap(field, null) : isZero(field)));
 }
 
-/** Keys of all that is not in sync, in the order to send it. Pure. */
+/** Returns the keys of all out-of-sync items, in sending order. */
 export function pendingKeys(local: LocalView, nodeInSync: boolean): SyncKey[] {
   const keys: SyncKey[] = nodeInSync ? [] : [{ kind: "node" }];
   for (const id of local.removedServices.keys()) keys.push({ kind: "service", id });
@@ -221,7 +221,7 @@ export function pendingKeys(local: LocalView, nodeInSync: boolean): SyncKey[] {
   return keys;
 }
 
-/** The request that brings one thing into sync; null when it is by now, say because it went with another. Pure. */
+/** Returns the request that syncs one item, or null if it is already in sync (for example, sent with another item). */
 export function requestFor(
   key: SyncKey,
   local: LocalView,
@@ -237,7 +237,7 @@ export function requestFor(
       const record = local.services.get(key.id);
       if (record === undefined || record.inSync) return null;
       const token = tokenFor(record, tokens);
-      // Checks ride with their service, so that it is never seen without them; not under another's token, though.
+      // Send checks with their service, so that it never appears without them. This requires the same token.
       const checks: LocalCheck[] = [];
       for (const check of local.checksOf(key.id)) {
         if (!check.inSync && tokenFor(check, tokens) === token) checks.push(check);
@@ -256,7 +256,7 @@ export function requestFor(
   }
 }
 
-/** Every request that full synchronisation would send now, one after the other. Pure, and for looking at: it sends nothing. */
+/** Lists, in order, the requests that a full sync would send now. For inspection only. */
 export function pendingRequests(
   local: LocalView,
   identity: NodeIdentity,
@@ -294,7 +294,7 @@ function registration(
       type: "catalog.register",
       node: identity,
       service: service === null ? null : unindexed(service.service),
-      // Copies: what a check shows can change while the request is under way.
+      // Copy the checks, since their status can change while the request is in flight.
       checks: checks.map(({ check }) => unindexed(check)),
       skipNodeUpdate,
     },

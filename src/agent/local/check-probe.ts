@@ -1,5 +1,5 @@
-// One run of one check: a request, a connection, a program. Whatever happens it ends, within the check's timeout,
-// with a state and a sentence; it never throws.
+// Runs a check once: a request, a connection or a program. A probe always returns a status and an output within the
+// check's timeout. Failures are returned, not thrown.
 // https://developer.hashicorp.com/consul/docs/register/health-check/vm
 import type { CheckOutcome } from "../../check/alias.ts";
 import { HEALTH_METHOD, healthOutcome, healthRequest } from "../../check/grpc-health.ts";
@@ -21,13 +21,13 @@ import { reasonOf } from "../../util/reason-of.ts";
 import { exchange } from "./http-exchange.ts";
 import { inTime, unlessAborted } from "../../host/unless-aborted.ts";
 
-/** What came of one run. */
+/** The result of one probe. */
 export interface ProbeOutcome extends CheckOutcome {
-  /** The check did not run as it should have: thresholds do not count. */
+  /** The check could not run properly, so the result bypasses the thresholds. */
   bypass: boolean;
 }
 
-/** What a run is done with. */
+/** Dependencies of `probe`. */
 export interface ProbeMeans {
   platform: Pick<Platform, "fetch" | "http" | "http2" | "tcp" | "exec">;
   timers: Timers;
@@ -36,7 +36,7 @@ export interface ProbeMeans {
 type HttpSpec = CheckSpec & { kind: "http" };
 type Http2Spec = CheckSpec & { kind: "grpc" | "h2ping" };
 
-/** Runs a check once. An abort of `signal` ends it early; what it says then does not matter. */
+/** Runs a check once. Aborting `signal` ends it early, and the result is then meaningless. */
 export async function probe(spec: CheckSpec, means: ProbeMeans, signal: AbortSignal): Promise<ProbeOutcome> {
   switch (spec.kind) {
     case "http":
@@ -50,7 +50,7 @@ export async function probe(spec: CheckSpec, means: ProbeMeans, signal: AbortSig
       return probeScript(spec, means, signal);
     case "ttl":
     case "alias":
-      throw new Error(`nobody runs ${spec.kind} checks`);
+      throw new Error(`${spec.kind} checks cannot be probed`);
     default:
       return unreachable(spec);
   }
@@ -76,7 +76,7 @@ async function probeHttp(spec: HttpSpec, means: ProbeMeans, signal: AbortSignal)
   }
 }
 
-/** The check's own headers, and Consul's where it has none. */
+/** Returns the check's headers, with Consul's defaults filled in. */
 function probeHeaders(spec: HttpSpec): [string, string][] {
   const headers: [string, string][] = [];
   const names = new Set<string>();
@@ -86,7 +86,7 @@ function probeHeaders(spec: HttpSpec): [string, string][] {
   }
   if (!names.has("user-agent")) headers.push(["User-Agent", "Consul Health Check"]);
   if (!names.has("accept")) headers.push(["Accept", "text/plain, text/*, */*"]);
-  // A connection kept from the last run may be dead by now, which says nothing about the service.
+  // A reused connection may be dead even though the service is healthy.
   if (!names.has("connection")) headers.push(["Connection", "close"]);
   return headers;
 }
@@ -119,7 +119,7 @@ async function probeHttp2(
   const target = kind === "grpc" && spec.service !== "" ? `${address}/${spec.service}` : address;
   const failed = (why: string): CheckOutcome => ({ status: "critical", output: `${kind} check ${target}: ${why}` });
   const { http2 } = platform;
-  if (http2 === undefined) return failed("this runtime has no HTTP/2 of its own");
+  if (http2 === undefined) return failed("this runtime has no HTTP/2 client");
   const place = splitAddress(address);
   if (typeof place === "string") return failed(place);
   try {

@@ -1,6 +1,5 @@
-// Runs the agent's checks on a platform: carries out what the scheduler (check/scheduler.ts) asks for and tells the local
-// state what came of it. What a check looks at outside is in check-probe.ts; aliases are looked after here, since their
-// targets are in the local state or in the catalog.
+// Runs the agent's checks: performs the effects of check/scheduler.ts and writes the results to the local state.
+// External probes are in check-probe.ts. Alias checks are handled here, since they read the local state or the catalog.
 import { type AliasedCheck, type AliasTarget, concernsAlias } from "../../check/alias.ts";
 import type { CheckerReceipt, CheckerReport } from "../../check/checker-orders.ts";
 import { type CheckEffect, type CheckInput, CheckScheduler, type CheckTimes } from "../../check/scheduler.ts";
@@ -20,9 +19,9 @@ import type { Logger } from "../telemetry/logs.ts";
 import { quoted } from "./registration.ts";
 import { RemoteChecks, type RemoteChecksOptions } from "./remote-checks.ts";
 
-/** What alias checks of other nodes ask of the catalog. Both may throw an OperationalError. */
+/** Catalog queries for alias checks that target other nodes. Both methods may throw an OperationalError. */
 export interface AliasQuery {
-  /** All checks of a node, as soon as they are newer than `index` (0: at once), and in any case after about a minute. */
+  /** Returns a node's checks. Blocks for up to about a minute until they are newer than `index`; 0 does not block. */
   nodeChecks(
     node: string,
     index: number,
@@ -31,7 +30,7 @@ export interface AliasQuery {
   hasService(node: string, serviceId: string): Promise<boolean>;
 }
 
-/** What the runner works with. */
+/** Dependencies of `CheckRunner`. */
 export interface CheckRunnerOptions {
   local: LocalState;
   platform: Pick<Platform, "now" | "wall" | "tables" | "fetch" | "http" | "http2" | "tcp" | "exec" | "checkers">;
@@ -40,15 +39,15 @@ export interface CheckRunnerOptions {
   logger: Logger;
   /** Consul's `check_update_interval`. */
   updateIntervalMs: number;
-  /** Missing where there is no catalog to ask: aliases of other nodes are then critical, and say so. */
+  /** Absent if there is no catalog. Aliases of other nodes are then critical, with the reason as output. */
   aliases?: AliasQuery;
-  /** A TTL check was renewed: persistence remembers it for `ttlMs`. */
+  /** Called when a TTL check is renewed, so that its state can be persisted for `ttlMs`. */
   renewed?: (id: string, status: CheckStatus, output: string, ttlMs: number) => void;
-  /** The scheduler broke: a bug. */
+  /** Called if the scheduler throws, which indicates a bug. */
   failed(error: unknown): void;
 }
 
-/** The pauses between attempts to ask for an alias's node: doubled each time up to a minute. */
+/** Backoff for failed queries of an alias's node. Doubles each time, up to a minute. */
 const aliasRetryMs = 1000;
 const aliasRetryMaxMs = 60_000;
 
@@ -56,18 +55,18 @@ const aliasRetryMaxMs = 60_000;
 export class CheckRunner {
   readonly #options: CheckRunnerOptions;
   readonly #host: MachineHost<CheckInput, CheckEffect>;
-  /** Stops the run under way, by the check's id. */
+  /** Abort controllers of the running probes, by check id. */
   readonly #running = new Map<string, AbortController>();
-  /** Targets of the aliases of this node's services, by the alias's id. */
+  /** Targets of the alias checks that point at this node, by check id. */
   readonly #localAliases = new Map<string, AliasTarget>();
   readonly #unsubscribe: () => void;
-  /** What others run; null where this agent runs all of them. */
+  /** Checks delegated to remote checkers. Null if this agent runs all checks itself. */
   readonly #remote: RemoteChecks | null;
-  /** Where a sleep finds the times of checks again; null where there is none. */
+  /** Check times, stored to survive hibernation. Null on platforms that do not hibernate. */
   readonly #due: StoredTimes | null;
   readonly #critical: StoredTimes | null;
 
-  /** Starts with the checks that the local state has, and follows it from there until `stop`. */
+  /** Starts the checks in the local state and tracks changes to it until `stop`. */
   constructor(options: CheckRunnerOptions) {
     this.#options = options;
     const { local, platform, timers, random, logger, updateIntervalMs } = options;
@@ -95,7 +94,7 @@ export class CheckRunner {
   }
 
   /**
-   * The application says how a check is: it is renewed.
+   * Renews a TTL check with the status that the application reports.
    * @throws OperationalError `not-found` for an unknown check, `refused` for one that has no TTL.
    */
   updateTtl(id: string, status: CheckStatus, output: string): void {
@@ -106,12 +105,12 @@ export class CheckRunner {
     this.#host.dispatch({ type: "ttl-update", id, status, output });
   }
 
-  /** Who runs checks in this agent's stead says what is new; what is answered is written down. */
+  /** Accepts status changes from a remote checker. They are stored before the receipt is returned. */
   report(region: string, reports: readonly CheckerReport[]): CheckerReceipt {
     return this.#remote?.report(region, reports) ?? { gone: reports.map(({ id }) => id) };
   }
 
-  /** Ends every run; nothing is updated from now on. */
+  /** Aborts all probes and stops updating checks. */
   stop(): void {
     this.#unsubscribe();
     this.#remote?.stop();
@@ -121,10 +120,10 @@ export class CheckRunner {
     this.#localAliases.clear();
   }
 
-  /** @param isRestored it was there before this agent started. */
+  /** @param isRestored the check existed before this agent started. */
   #add({ check, spec }: LocalCheck, isRestored = false): void {
     const { CheckID: id, ServiceID: serviceId, Status: status, Output: output } = check;
-    // A maintenance mode is a check that nothing runs.
+    // Maintenance checks are never run.
     if (spec === null) return;
     const times = isRestored
       ? { dueAt: this.#due?.get(id) ?? null, criticalSince: this.#critical?.get(id) ?? null }
@@ -149,7 +148,7 @@ export class CheckRunner {
         this.#aliasesOf(change.serviceId);
         break;
       case "check-status":
-        // Only a new state: outputs of aliases that look at each other would quote one another for ever.
+        // Ignore output-only changes. Otherwise two aliases of each other would quote each other's output forever.
         if (change.statusChanged) this.#aliasesOf(change.record.check.ServiceID);
         break;
       case "service-set":
@@ -217,7 +216,7 @@ export class CheckRunner {
     if (spec.kind === "alias") {
       if (spec.node === "") {
         this.#localAliases.set(id, spec);
-        this.#lookAt(id, spec);
+        this.#evaluateAlias(id, spec);
       } else void this.#follow(id, spec, controller.signal);
       return;
     }
@@ -228,21 +227,21 @@ export class CheckRunner {
     });
   }
 
-  /** Looks again at the targets of the aliases that depend on a service's checks, or on the node's (""). */
+  /** Re-evaluates the aliases that depend on a service's checks, or on the node's checks if `serviceId` is "". */
   #aliasesOf(serviceId: string): void {
     for (const [id, target] of this.#localAliases) {
-      if (concernsAlias(target, { ServiceID: serviceId })) this.#lookAt(id, target);
+      if (concernsAlias(target, { ServiceID: serviceId })) this.#evaluateAlias(id, target);
     }
   }
 
-  #lookAt(id: string, target: AliasTarget): void {
+  #evaluateAlias(id: string, target: AliasTarget): void {
     const { local } = this.#options;
     const records = target.serviceId === "" ? [] : local.checksOf(target.serviceId);
     const checks = [...records, ...local.checksOf("")].map(({ check }) => check);
     this.#host.dispatch({ type: "alias-target", id, checks, serviceExists: local.services.has(target.serviceId) });
   }
 
-  /** Follows the checks of another node, or of this one as the catalog has them, until the signal. */
+  /** Watches the target node's checks in the catalog until `signal` aborts. The target may be this node. */
   async #follow(id: string, target: AliasTarget, signal: AbortSignal): Promise<void> {
     const { aliases } = this.#options;
     if (aliases === undefined) {
@@ -254,17 +253,17 @@ export class CheckRunner {
       try {
         const answer = await aliases.nodeChecks(target.node, index, signal);
         const hasChecks = answer.checks.some(({ ServiceID }) => ServiceID === target.serviceId);
-        // When that cannot be told, the service is taken to be there: its checks say no worse.
+        // If the lookup fails, assume that the service exists.
         const serviceExists = hasChecks || (await aliases.hasService(target.node, target.serviceId).catch(() => true));
         if (signal.aborted) return;
         this.#host.dispatch({ type: "alias-target", id, checks: answer.checks, serviceExists });
-        // An index that goes back means that the catalog was restored: ask anew, and never without waiting afterwards.
+        // A lower index means the catalog was restored, so start over. Otherwise use at least 1, so the query blocks.
         index = answer.index < index ? 0 : Math.max(1, answer.index);
         failures = 0;
       } catch (error) {
         if (signal.aborted) return;
         failures += 1;
-        // One failure may be a change of leader.
+        // A single failure may just be a leader change.
         if (failures > 1) this.#host.dispatch({ type: "alias-failed", id, why: reasonOf(error) });
         await this.#pause(Math.min(aliasRetryMaxMs, aliasRetryMs * 2 ** Math.min(failures - 1, 16)), signal);
       }

@@ -1,14 +1,14 @@
-// One HTTP request to the outside and the head of its answer, within a time limit: what HTTP checks and the handlers of
-// watches need. It goes by the platform's own means where there are some, else by `fetch`.
+// Sends one outbound HTTP request with a timeout and reads the start of the reply, for HTTP checks and watch handlers.
+// Uses the platform's HTTP client if it has one, and `fetch` otherwise.
 import type { Timers } from "../../host/timers.ts";
 import type { HttpProbeAnswer, HttpProbeRequest, Platform } from "../../platform.ts";
 import { concat } from "../../util/bytes.ts";
 import { inTime, unlessAborted } from "../../host/unless-aborted.ts";
 
-/** What is asked, but for how it is ended. */
+/** An HTTP request without its abort signal. */
 export type Asked = Omit<HttpProbeRequest, "signal">;
 
-/** The head of an answer. */
+/** The start of a reply. */
 export interface Exchange {
   status: number;
   reason: string;
@@ -16,15 +16,15 @@ export interface Exchange {
   body: Uint8Array;
 }
 
-/** What it is done with. */
+/** Dependencies of `exchange`. */
 export interface ExchangeMeans {
   platform: Pick<Platform, "fetch" | "http">;
   timers: Timers;
 }
 
 /**
- * Sends a request and reads at most `bodyBytesMax` of the answer. Ends within `timeoutMs`, or when `signal` aborts.
- * @throws Error whose innermost message says why there is no answer.
+ * Sends a request and reads at most `bodyBytesMax` of the reply. Ends within `timeoutMs`, or when `signal` aborts.
+ * @throws Error if there is no reply. The innermost cause gives the reason.
  */
 export async function exchange(
   asked: Asked,
@@ -51,13 +51,13 @@ function send(asked: HttpProbeRequest, platform: ExchangeMeans["platform"]): Pro
     signal,
   });
   return unlessAborted(platform.fetch(request), signal).then((response) => {
-    // Browsers hide a redirect that they were told not to follow.
+    // With `redirect: "manual"`, browsers hide the redirect's status.
     if (response.type === "opaqueredirect") throw new Error("redirected, and redirects are disabled");
     return { status: response.status, reason: response.statusText, body: response.body };
   });
 }
 
-/** What is asked for that `fetch` would drop or refuse: said rather than dropped. Null when there is nothing. */
+/** Describes a request option that `fetch` would ignore or reject, for an error message. Null if there is none. */
 function beyondFetch({ url, method, headers, body, tlsSkipVerify, tlsServerName }: Asked): string | null {
   if (headers.some(([name]) => name.toLowerCase() === "host")) return "set the Host header";
   if (body !== "" && /^(get|head)$/i.test(method)) return `send a body with ${method}`;
@@ -66,7 +66,7 @@ function beyondFetch({ url, method, headers, body, tlsSkipVerify, tlsServerName 
   return tlsServerName === "" ? null : "set the name for TLS (tls_server_name)";
 }
 
-/** The first bytes of a body, at most `maxBytes`; the rest is not read. A body that breaks off counts as far as it went. */
+/** Reads at most `maxBytes` of a body. If the body is cut off, returns the bytes received so far. */
 async function readHead(
   body: ReadableStream<Uint8Array> | null,
   maxBytes: number,
@@ -84,9 +84,9 @@ async function readHead(
       length += value.length;
     }
   } catch {
-    // The head came: its status stands.
+    // The headers arrived, so the status is still valid.
   }
-  // Nobody waits for a connection to be given up.
+  // Do not wait for the connection to close.
   void reader.cancel().catch(() => {});
   return concat(chunks).subarray(0, maxBytes);
 }

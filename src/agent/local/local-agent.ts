@@ -1,5 +1,5 @@
-// The agent's own services and checks with all that works for them: what runs the checks, what remembers them over a
-// restart, what carries them to the catalog. One object, so that the rest of the agent has one thing to start and to stop.
+// Bundles the agent's services and checks with the check runner, persistence and anti-entropy, so that the rest of the
+// agent has one object to start and stop.
 import { nodeMaintenanceId, serviceMaintenanceId } from "../../check/status.ts";
 import type { AgentConfig } from "../../config/agent-config.ts";
 import type { CheckDefinition, ServiceDefinition } from "../../config/definitions/service-definition.ts";
@@ -28,7 +28,7 @@ import {
 } from "./registration.ts";
 import { sidecarDefinition, SidecarPorts } from "./sidecar.ts";
 
-/** What it works with. */
+/** Dependencies of `LocalAgent`. */
 export interface LocalAgentOptions {
   config: AgentConfig;
   platform: Platform;
@@ -36,13 +36,13 @@ export interface LocalAgentOptions {
   random: Random;
   route: Route;
   logs: Logs;
-  /** How many members the datacenter has now. */
+  /** Returns the current number of members in the datacenter. */
   clusterSize(): number;
-  /** A part of it broke: a bug. */
+  /** Called on an unexpected error, which indicates a bug. */
   failed(error: unknown): void;
 }
 
-/** The services and checks of one agent, at work. */
+/** Manages the services and checks of one agent. */
 export class LocalAgent {
   readonly state: LocalState;
   readonly #options: LocalAgentOptions;
@@ -69,7 +69,7 @@ export class LocalAgent {
     this.#persistence = config.dataDir === "" ? null : new LocalPersistence({ platform, logger });
   }
 
-  /** Restores what was remembered, registers what the configuration defines, and sets everything going. */
+  /** Restores persisted state, registers the configured services and checks, and starts checking and syncing. */
   async start(): Promise<void> {
     const { platform, timers, random, route, logs, clusterSize, failed } = this.#options;
     if (this.#persistence === null) this.#configure(this.#config);
@@ -104,12 +104,12 @@ export class LocalAgent {
     this.#antiEntropy.start();
   }
 
-  /** @throws as the check runner's: `not-found`, or `refused` for a check that has no TTL. */
+  /** The check runner. `updateTtl` throws `not-found`, or `refused` for a check that has no TTL. */
   get checks(): Pick<CheckRunner, "updateTtl" | "report"> {
     return this.#runner as CheckRunner;
   }
 
-  /** What the agent says of its node. Of this a reload changes the metadata alone: under another name it would be another node. */
+  /** The node information. A reload changes only the metadata, since a new name would make it a different node. */
   get identity(): NodeIdentity {
     const { nodeId, nodeName, advertiseAddress, datacenter, taggedAddresses } = this.#options.config;
     return {
@@ -126,12 +126,15 @@ export class LocalAgent {
     };
   }
 
-  /** A server can be reached (again): what it does not know is told soon. */
+  /** Called when a server becomes reachable. Schedules a full sync soon. */
   serverUp(): void {
     this.#antiEntropy?.serverUp();
   }
 
-  /** Takes over a reloaded configuration. @throws OperationalError for a definition that cannot be; nothing has changed then. */
+  /**
+   * Applies a reloaded configuration.
+   * @throws OperationalError for an invalid definition, without changing anything.
+   */
   reload(config: AgentConfig): void {
     const apply = (): void => this.#configure(config);
     if (this.#antiEntropy === null) apply();
@@ -142,8 +145,8 @@ export class LocalAgent {
   }
 
   /**
-   * Registers a service as the API asks for it. Resolves once it outlives a power cut.
-   * @throws OperationalError; nothing is left of it then, also when it could not be written down.
+   * Registers a service from the API. Resolves once the registration is durable.
+   * @throws OperationalError if it is invalid or cannot be persisted. The registration then has no effect.
    */
   registerService(definition: ServiceDefinition, replaceExistingChecks: boolean): Promise<void> {
     const registrations = this.#registrations([definition], "remote", replaceExistingChecks);
@@ -157,7 +160,7 @@ export class LocalAgent {
     });
   }
 
-  /** Each service and, after it, the sidecar that it asks for. */
+  /** Returns a registration for each service, followed by one for its sidecar, if any. */
   #registrations(
     definitions: readonly ServiceDefinition[],
     source: Source,
@@ -173,7 +176,7 @@ export class LocalAgent {
     });
   }
 
-  /** Registers a check as the API asks for it; as `registerService`. */
+  /** Registers a check from the API, with the same guarantees as `registerService`. */
   registerCheck(definition: CheckDefinition): Promise<void> {
     const registration = checkRegistration(definition);
     const subject = { serviceIds: [], checkIds: [registration.id] };
@@ -183,7 +186,7 @@ export class LocalAgent {
     });
   }
 
-  /** Puts the node into maintenance mode, or a service; as `registerService`. */
+  /** Puts a service, or the node (""), into maintenance mode, with the same guarantees as `registerService`. */
   async enableMaintenance(serviceId: string, reason: string): Promise<void> {
     const { state } = this;
     const enable = (): void =>
@@ -204,12 +207,12 @@ export class LocalAgent {
     }
   }
 
-  /** Waits until what was registered so far outlives a power cut. @throws OperationalError when it does not. */
+  /** Waits until all registrations so far are durable. @throws OperationalError if a write fails. */
   async settled(): Promise<void> {
     await this.#persistence?.settled();
   }
 
-  /** Tells the catalog nothing more: the servers are about to take this node out of it, and it would be back. */
+  /** Stops syncing. The servers are about to remove this node from the catalog, and a sync would add it back. */
   async leave(): Promise<void> {
     await this.#antiEntropy?.leave();
   }
@@ -229,7 +232,7 @@ export class LocalAgent {
   }
 
   /**
-   * Only what comes in now is asked: a check that an earlier version took stays, and shows what it showed.
+   * Validates new registrations only. A check that an earlier version accepted stays and keeps its status.
    * @throws OperationalError `invalid-request` for a check that this platform can never run.
    */
   #allow(checks: readonly Pick<CheckRegistration, "name" | "spec">[]): void {

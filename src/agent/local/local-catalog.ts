@@ -1,4 +1,4 @@
-// The catalog as the agent's own parts ask it: through the one door of requests, like everybody else.
+// Catalog access for anti-entropy and alias checks. Their requests go through `Route` like any others.
 import { catalogDeregister, catalogNodeServices, catalogRegister } from "../../endpoint/catalog.ts";
 import { healthNode } from "../../endpoint/health.ts";
 import type { QueryOptions } from "../../rpc/authority.ts";

@@ -1,6 +1,6 @@
-// The agent's own services and checks: what it wants the catalog to say of its node. The agent is the authority for them;
-// anti-entropy (anti-entropy.ts) carries them to the servers. One stream of changes tells everybody else: the runner of
-// checks, persistence, anti-entropy, hash-blocking queries, alias checks.
+// The agent's own services and checks. The agent is authoritative for them, and anti-entropy.ts syncs them to the
+// catalog. One stream of changes feeds the check runner, persistence, anti-entropy, hash-based blocking queries and
+// alias checks.
 // https://developer.hashicorp.com/consul/api-docs/agent/service and /check
 import type { CheckOutcome } from "../../check/alias.ts";
 import { type CheckSpec, boundedSpec } from "../../check/spec.ts";
@@ -28,51 +28,51 @@ export interface LocalService {
   /** The ACL token it is registered with; "" means the agent's. */
   readonly token: string;
   readonly source: Source;
-  /** It was registered by another service, as its sidecar, and goes with that. */
+  /** Registered as another service's sidecar, and removed with that service. */
   readonly isSidecar: boolean;
-  /** False while the catalog may say something else. */
+  /** False while the catalog may differ. */
   inSync: boolean;
-  /** Another number after each change: tells whether what was sent is still what is meant. */
+  /** Increases with each change, so that a sync can detect that the record it sent is outdated. */
   version: number;
 }
 
 /** A check of this agent. */
 export interface LocalCheck {
   readonly check: HealthCheck;
-  /** How it is run: as it was asked for, within the agent's limits. Null for the check of a maintenance mode. */
+  /** The effective spec: `declared`, clamped to the agent's limits. Null for a maintenance check. */
   readonly spec: CheckSpec | null;
-  /** As it was asked for. */
+  /** The spec as it was registered. */
   readonly declared: CheckSpec | null;
   readonly token: string;
   readonly source: Source;
   inSync: boolean;
-  /** True while a change of output waits for `check_update_interval` before the catalog is told. */
+  /** True while an output change waits for `check_update_interval` before it is synced. */
   deferred: boolean;
   version: number;
 }
 
 /**
- * One change, told after it is made. `persist` is true when it came from the API and is to outlive a restart. `record` is
- * the live one.
+ * A change, emitted after it is applied. `persist` is true if it came from the API and must survive a restart. `record`
+ * is the live record, not a copy.
  */
 export type LocalChange =
   | { type: "service-set"; id: string; record: LocalService; persist: boolean }
   | { type: "service-removed"; id: string; persist: boolean }
   | { type: "check-set"; id: string; record: LocalCheck; persist: boolean }
   | { type: "check-removed"; id: string; serviceId: string; persist: boolean }
-  /** What a check shows; `statusChanged` is false when only its output is new. */
+  /** A new check result. `statusChanged` is false if only the output changed. */
   | { type: "check-status"; id: string; record: LocalCheck; statusChanged: boolean; sync: "now" | "deferred" };
 
-/** What the state is made with. */
+/** Options for `LocalState`. */
 export interface LocalStateOptions {
   nodeName: string;
-  /** Consul's `check_output_max_size`; 0 is 4096. */
+  /** Consul's `check_output_max_size`; 0 means 4096. */
   checkOutputBytesMax?: number;
   /** Consul's `discard_check_output`: outputs are dropped. */
   discardCheckOutput?: boolean;
-  /** `enable_script_checks` allows both, `enable_local_script_checks` only those of configuration files. */
+  /** `enable_script_checks` allows both sources. `enable_local_script_checks` allows only config files. */
   scriptChecks?: { local: boolean; remote: boolean };
-  /** Told of what was odd, and accepted: a sentence and the check it is about. */
+  /** Receives warnings about checks that were accepted despite questionable settings. */
   warn?: (message: string, checkId: string) => void;
 }
 
@@ -82,14 +82,14 @@ export class LocalState {
   /** By id. Read only: changes go through the methods. */
   readonly services: Map<string, LocalService> = new Map();
   readonly checks: Map<string, LocalCheck> = new Map();
-  /** Services that are to go from the catalog, by id, with the ids of the checks that go with them. */
+  /** Services to deregister from the catalog: service id to the ids of its checks. */
   readonly removedServices: Map<string, readonly string[]> = new Map();
-  /** Ids of the other checks that are to go. */
+  /** Ids of checks to deregister individually. */
   readonly removedChecks: Set<string> = new Set();
   readonly #options: LocalStateOptions;
   readonly #listeners = new Set<(change: LocalChange) => void>();
   readonly #serviceWatchers = new Map<string, Set<() => void>>();
-  /** Ids of a service's checks, by the service's id; "" has the node's. */
+  /** Check ids by service id. Node checks are under "". */
   readonly #checksOf = new Map<string, Set<string>>();
   #restored: Map<string, CheckOutcome & { kind: string }> = new Map();
   #version = 0;
@@ -99,17 +99,17 @@ export class LocalState {
     this.#options = { ...options };
   }
 
-  /** Hears of every change, in order, until the returned function is called. */
+  /** Calls `listener` for every change, in order. Returns a function that unsubscribes. */
   subscribe(listener: (change: LocalChange) => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
   }
 
-  /** Hears of every change to the definition of one service (hash-blocking queries), until the returned function is called. */
+  /** Watches a service's definition, for hash-based blocking queries. Returns a function that unsubscribes. */
   watchService(id: string, changed: () => void): () => void {
     let watchers = this.#serviceWatchers.get(id);
     if (watchers === undefined) this.#serviceWatchers.set(id, (watchers = new Set()));
-    // A function of our own, so that one who watches twice is told twice and stops each by itself.
+    // Wrap the callback, so that passing it twice creates two independent subscriptions.
     const watcher = (): void => changed();
     const set = watchers.add(watcher);
     return () => {
@@ -118,7 +118,7 @@ export class LocalState {
     };
   }
 
-  /** @throws OperationalError `not-found` with the text of the API's routes. */
+  /** @throws OperationalError `not-found`, with the HTTP API's message. */
   requireService(id: string): LocalService {
     const service = this.services.get(id);
     if (service !== undefined) return service;
@@ -126,7 +126,7 @@ export class LocalState {
     throw new OperationalError("not-found", message);
   }
 
-  /** @throws OperationalError `not-found` with the text of the API's routes. */
+  /** @throws OperationalError `not-found`, with the HTTP API's message. */
   requireCheck(id: string): LocalCheck {
     const check = this.checks.get(id);
     if (check !== undefined) return check;
@@ -134,7 +134,7 @@ export class LocalState {
     throw new OperationalError("not-found", message);
   }
 
-  /** The checks of a service, in the order of their registration; `serviceId` "" gives the node's. */
+  /** Returns a service's checks in registration order, or the node's checks if `serviceId` is "". */
   checksOf(serviceId: string): LocalCheck[] {
     const records: LocalCheck[] = [];
     for (const id of this.#checksOf.get(serviceId) ?? []) {
@@ -144,24 +144,24 @@ export class LocalState {
     return records;
   }
 
-  /** Consul's `discard_check_output`, which a reload can change; it concerns what comes from now on. */
+  /** Sets `discard_check_output` after a reload. Affects only future results. */
   setDiscardCheckOutput(discard: boolean): void {
     this.#options.discardCheckOutput = discard;
   }
 
   /**
-   * What checks showed before a restart, by id: it is shown again by a check of that id and kind when it is registered
-   * for the first time.
+   * Sets the check results saved before a restart, by id. A result is applied when a check with the same id and kind is
+   * first registered.
    */
   setRestored(restored: Map<string, CheckOutcome & { kind: string }>): void {
     this.#restored = restored;
   }
 
   /**
-   * Registers a service and its checks, in place of one with its id. Checks that were there keep their state, and stay
-   * even when the registration does not name them, unless `replaceExistingChecks`. Nothing is changed when it throws.
-   * @param persist false when what is registered is on disk already.
-   * @throws OperationalError
+   * Registers a service and its checks, replacing any service with the same id. Existing checks keep their state. Those
+   * missing from the registration are removed only if `replaceExistingChecks` is set.
+   * @param persist false if the registration is already on disk.
+   * @throws OperationalError, without changing anything.
    */
   addService(registration: ServiceRegistration, persist: boolean = registration.source === "remote"): void {
     const { token, source } = registration;
@@ -170,22 +170,22 @@ export class LocalState {
     const { isSidecar = false } = registration;
     const record: LocalService = { service, token, source, isSidecar, inSync: false, version: this.#nextVersion() };
     this.services.set(service.ID, record);
-    // The catalog may still have the service of before: now that it stays, each of its checks goes by itself.
+    // This cancels any pending removal of the service, so its old checks must be deregistered individually.
     for (const id of this.removedServices.get(service.ID) ?? []) if (!this.checks.has(id)) this.removedChecks.add(id);
     this.removedServices.delete(service.ID);
-    this.#tell({ type: "service-set", id: service.ID, record, persist });
+    this.#emit({ type: "service-set", id: service.ID, record, persist });
     for (const check of checks) this.#setCheck(check, persist);
     if (!registration.replaceExistingChecks) return;
     const named = new Set(checks.map(({ check }) => check.CheckID));
     for (const { check, spec } of this.checksOf(service.ID)) {
-      // Maintenance mode ends when the operator says so.
+      // Only the operator ends maintenance mode.
       if (spec !== null && !named.has(check.CheckID)) this.#removeCheck(check.CheckID, persist, true);
     }
   }
 
   /**
    * Removes a service with its checks and its sidecar.
-   * @param persist false when it is only to be loaded again: what is on disk stays.
+   * @param persist false to leave the files on disk, as in a reload.
    * @throws OperationalError `not-found`
    */
   removeService(id: string, persist = true): void {
@@ -193,15 +193,15 @@ export class LocalState {
     this.services.delete(id);
     const checkIds = this.checksOf(id).map(({ check }) => check.CheckID);
     this.removedServices.set(id, checkIds);
-    this.#tell({ type: "service-removed", id, persist });
+    this.#emit({ type: "service-removed", id, persist });
     for (const checkId of checkIds) this.#removeCheck(checkId, persist, false);
     const sidecar = sidecarId(id);
     if (this.services.get(sidecar)?.isSidecar === true) this.removeService(sidecar, persist);
   }
 
   /**
-   * Registers a check, in place of one with its id, whose state it keeps.
-   * @throws OperationalError `not-found` when its service is not there; `refused` when scripts are not allowed.
+   * Registers a check. If it replaces a check with the same id, it inherits that check's state.
+   * @throws OperationalError `not-found` if its service does not exist; `refused` if scripts are not allowed.
    */
   addCheck(
     registration: CheckRegistration,
@@ -221,8 +221,8 @@ export class LocalState {
   }
 
   /**
-   * Sets what a check shows. `deferred` leaves the catalog as it is for now, and `now` tells it all that it does not know.
-   * A check that is gone, or shows this already, is left alone.
+   * Sets a check's status and output. `deferred` postpones the catalog sync; `now` also flushes a deferred change. Does
+   * nothing if the check is unknown or there is nothing new.
    */
   updateCheck(id: string, status: CheckStatus, output: string, sync: "now" | "deferred"): void {
     const record = this.checks.get(id);
@@ -237,10 +237,10 @@ export class LocalState {
     record.version = this.#nextVersion();
     record.deferred = sync === "deferred";
     if (sync === "now") record.inSync = false;
-    this.#tell({ type: "check-status", id, record, statusChanged, sync });
+    this.#emit({ type: "check-status", id, record, statusChanged, sync });
   }
 
-  /** Puts the node into maintenance mode; nothing changes when it is. */
+  /** Puts the node into maintenance mode. Idempotent. */
   enableNodeMaintenance(reason: string, token: string): void {
     if (this.checks.has(nodeMaintenanceId)) return;
     const notes = reason === "" ? nodeMaintenanceReason : reason;
@@ -251,7 +251,7 @@ export class LocalState {
     this.#removeCheck(nodeMaintenanceId, true, true);
   }
 
-  /** Puts a service into maintenance mode; nothing changes when it is. @throws OperationalError `not-found` */
+  /** Puts a service into maintenance mode. Idempotent. @throws OperationalError `not-found` */
   enableServiceMaintenance(serviceId: string, reason: string, token: string): void {
     const { service } = this.requireService(serviceId);
     const id = serviceMaintenanceId(serviceId);
@@ -267,8 +267,8 @@ export class LocalState {
   }
 
   /**
-   * Restores the check of a maintenance mode that was on before a restart.
-   * @throws OperationalError `not-found` when its service is not there any more.
+   * Restores a maintenance check after a restart.
+   * @throws OperationalError `not-found` if its service no longer exists.
    */
   restoreMaintenance(check: Pick<CheckRegistration, "id" | "name" | "notes" | "serviceId">, token: string): void {
     const service = check.serviceId === "" ? null : this.#serviceOf(check.serviceId);
@@ -276,9 +276,9 @@ export class LocalState {
   }
 
   /**
-   * Makes the configured services and checks those of a configuration file, as at a reload: what the file no longer has
-   * goes, what it has is set and keeps its state. What came by the API stays, unless the file has the same id.
-   * @throws OperationalError for a definition that cannot be; nothing has changed then.
+   * Replaces the services and checks that come from config files. Those still defined keep their state. API
+   * registrations stay, unless the configuration uses the same id.
+   * @throws OperationalError for an invalid definition, without changing anything.
    */
   setConfigured(
     services: readonly ServiceRegistration[],
@@ -300,29 +300,29 @@ export class LocalState {
     }
     for (const check of checks) this.addCheck(check, check.token, "local", false);
     for (const [id, { source, spec }] of this.checks) {
-      // The mark of maintenance mode is the operator's, whatever the file says.
+      // Maintenance checks are set by the operator and survive a reload.
       if (source === "local" && spec !== null && !checkIds.has(id)) this.#removeCheck(id, false, true);
     }
   }
 
-  /** Takes over the catalog's tags (EnableTagOverride) and the tagged addresses that only servers make. */
+  /** Adopts the catalog's tags (EnableTagOverride) and server-assigned tagged addresses. */
   adopt(serviceId: string, changes: Partial<Pick<NodeService, "Tags" | "TaggedAddresses">>): void {
     const old = this.services.get(serviceId);
     if (old === undefined) return;
     const service: NodeService = { ...old.service, ...changes };
     const record: LocalService = { ...old, service, version: this.#nextVersion() };
     this.services.set(serviceId, record);
-    this.#tell({ type: "service-set", id: serviceId, record, persist: false });
+    this.#emit({ type: "service-set", id: serviceId, record, persist: false });
   }
 
-  /** @throws OperationalError `not-found` with the text for a check's service. */
+  /** Returns the service that a check refers to. @throws OperationalError `not-found` */
   #serviceOf(serviceId: string): NodeService {
     const found = this.services.get(serviceId);
     if (found !== undefined) return found.service;
     throw noService(serviceId);
   }
 
-  /** The record of a check, checked, not yet in place. */
+  /** Validates a check and builds its record, without storing it. */
   #checkRecord(
     registration: CheckRegistration,
     service: NodeService | null,
@@ -350,7 +350,7 @@ export class LocalState {
     return { check, spec, declared, token, source, inSync: false, deferred: false, version: this.#nextVersion() };
   }
 
-  /** @throws OperationalError `refused` for a program that may not run. */
+  /** @throws OperationalError `refused` for a script check that is not allowed. */
   #allow(spec: CheckSpec, source: Source): void {
     if (spec.kind !== "script") return;
     const { local, remote } = this.#options.scriptChecks ?? { local: false, remote: false };
@@ -364,7 +364,7 @@ export class LocalState {
     }
   }
 
-  /** What a new check shows: what it showed before, here or before a restart, else what it was registered with. */
+  /** Returns a check's initial state: the existing one, else the restored one, else the registered one. */
   #shown(id: string, spec: CheckSpec, status: CheckStatus | ""): CheckOutcome {
     const existing = this.checks.get(id)?.check;
     if (existing !== undefined) return { status: existing.Status, output: existing.Output };
@@ -403,10 +403,10 @@ export class LocalState {
     ids.add(id);
     this.#restored.delete(id);
     this.removedChecks.delete(id);
-    this.#tell({ type: "check-set", id, record, persist });
+    this.#emit({ type: "check-set", id, record, persist });
   }
 
-  /** @param deregister false when the check goes from the catalog with its service. */
+  /** @param deregister false if deregistering the service will remove the check from the catalog. */
   #removeCheck(id: string, persist: boolean, deregister: boolean): void {
     const record = this.checks.get(id);
     if (record === undefined) return;
@@ -416,7 +416,7 @@ export class LocalState {
     ids?.delete(id);
     if (ids?.size === 0) this.#checksOf.delete(serviceId);
     if (deregister) this.removedChecks.add(id);
-    this.#tell({ type: "check-removed", id, serviceId, persist });
+    this.#emit({ type: "check-removed", id, serviceId, persist });
   }
 
   #nextVersion(): number {
@@ -424,11 +424,11 @@ export class LocalState {
     return this.#version;
   }
 
-  #tell(change: LocalChange): void {
+  #emit(change: LocalChange): void {
     for (const listener of this.#listeners) listener(change);
     if (change.type !== "service-set" && change.type !== "service-removed") return;
     const watchers = this.#serviceWatchers.get(change.id);
-    // A copy: who is told may watch again.
+    // Iterate over a copy, since a callback may add a watcher.
     if (watchers !== undefined) for (const changed of Array.from(watchers)) changed();
   }
 }

@@ -1,14 +1,14 @@
-// Takes back a registration that could not be remembered on disk: what it put in place goes, what was there before comes
-// back. Consul answers such a registration with an error; here nothing of it is left either.
+// Rolls back a registration that could not be persisted. Consul returns an error in this case; we also restore the
+// previous services and checks.
 import type { LocalCheck, LocalService, LocalState } from "./local-state.ts";
 
-/** What a registration is about to change. */
+/** The services and checks that a registration will change. */
 export interface Subject {
   serviceIds: readonly string[];
   checkIds: readonly string[];
 }
 
-/** Makes a change of the local state, and gives a function that takes it back where nobody changed it since. */
+/** Applies `change` and returns a function that undoes it, skipping records that were replaced since. */
 export function undoable(local: LocalState, subject: Subject, change: () => void): () => void {
   const checkIds = new Set(subject.checkIds);
   for (const id of subject.serviceIds) for (const { check } of local.checksOf(id)) checkIds.add(check.CheckID);
@@ -18,7 +18,7 @@ export function undoable(local: LocalState, subject: Subject, change: () => void
   const newServices = new Map(subject.serviceIds.map((id) => [id, local.services.get(id)]));
   const newChecks = new Map([...checkIds].map((id) => [id, local.checks.get(id)]));
   return () => {
-    // Services first: a check that comes back needs its own.
+    // Restore services first, since a check needs its service.
     for (const [id, before] of services)
       if (local.services.get(id) === newServices.get(id)) putServiceBack(local, id, before);
     for (const [id, before] of checks) if (local.checks.get(id) === newChecks.get(id)) putCheckBack(local, id, before);
@@ -48,9 +48,9 @@ function putCheckBack(local: LocalState, id: string, before: LocalCheck | undefi
     Interval: interval,
     Timeout: timeout,
   } = check;
-  // The mark of a maintenance mode is not replaced by registrations.
+  // Registrations do not replace maintenance checks.
   if (declared === null) return;
-  // Its service may have gone meanwhile, and the check with it.
+  // The service may have been removed since, along with its checks.
   if (serviceId !== "" && !local.services.has(serviceId)) return;
   local.addCheck({ id, name, notes, serviceId, status, interval, timeout, spec: declared }, token, source);
 }

@@ -1,5 +1,5 @@
-// How the agent's API shows its local services and checks: `/v1/agent/services`, `/service/:id`, `/checks` and
-// `/health/service/*`. The records stay; these are shapes made of them for one answer.
+// Builds the replies of `/v1/agent/services`, `/service/:id`, `/checks` and `/health/service/*` from the local state,
+// without modifying its records.
 import { sha256 } from "@noble/hashes/sha2.js";
 import { type AggregateStatus, aggregateStatus } from "../../check/status.ts";
 import type { HealthCheck, NodeService, ServiceAddress, ServicePort, UserMap, Weights } from "../../types/records.ts";
@@ -8,7 +8,7 @@ import { stringifyJson } from "../../util/json.ts";
 import { userMap } from "../../util/user-map.ts";
 import type { LocalState } from "./local-state.ts";
 
-/** A service as the agent's own endpoints show it: without indexes, and what is empty left out. */
+/** A service in the agent API. Indexes and empty optional fields are omitted. */
 export interface AgentService {
   Kind?: string;
   ID: string;
@@ -32,7 +32,7 @@ export interface AgentService {
 /** The kinds whose Proxy settings are shown. */
 const proxyKinds = new Set(["connect-proxy", "mesh-gateway", "terminating-gateway", "ingress-gateway", "api-gateway"]);
 
-/** A service as the agent's own endpoints show it. */
+/** Converts a service to its agent API shape. */
 function agentService(service: NodeService, datacenter: string): AgentService {
   const { Kind, Ports, SocketPath, TaggedAddresses, Locality } = service;
   const shown: AgentService = {
@@ -56,14 +56,14 @@ function agentService(service: NodeService, datacenter: string): AgentService {
   return shown;
 }
 
-/** The service with the hash of its content, by which `?hash=` waits for it to change: 16 hexadecimal digits. */
+/** Returns the service with its content hash (16 hex digits), which `?hash=` blocks on. */
 export function hashedAgentService(service: NodeService, datacenter: string): AgentService & { ContentHash: string } {
   const shown = agentService(service, datacenter);
   const hash = hex(sha256(utf8(stringifyJson(shown))).subarray(0, 8));
   return { ...shown, ContentHash: hash };
 }
 
-/** `/v1/agent/services`: by id, sorted as Go writes maps. */
+/** `/v1/agent/services`: keyed by id, sorted like Go's JSON maps. */
 export function agentServices(local: LocalState, datacenter: string): UserMap<AgentService> {
   const shown = userMap<AgentService>();
   for (const id of [...local.services.keys()].sort()) {
@@ -73,7 +73,7 @@ export function agentServices(local: LocalState, datacenter: string): UserMap<Ag
   return shown;
 }
 
-/** `/v1/agent/checks`: the records themselves, by id, sorted as Go writes maps. */
+/** `/v1/agent/checks`: the live records, keyed by id, sorted like Go's JSON maps. */
 export function agentChecks(local: LocalState): UserMap<HealthCheck> {
   const shown = userMap<HealthCheck>();
   for (const id of [...local.checks.keys()].sort()) {
@@ -83,7 +83,7 @@ export function agentChecks(local: LocalState): UserMap<HealthCheck> {
   return shown;
 }
 
-/** A check as the health endpoints of the agent show it: less than is known of it, as Consul has it. */
+/** A check in the agent's health routes. As in Consul, these return only some of its fields. */
 export type AgentHealthCheck = Pick<
   HealthCheck,
   | "Node"
@@ -101,7 +101,7 @@ export type AgentHealthCheck = Pick<
   | "ModifyIndex"
 > & { ServiceTags: string[] | null };
 
-/** A service with what its checks and the node's come to. */
+/** A service with the aggregated status of its own checks and the node's. */
 export interface ServiceHealth {
   AggregatedStatus: AggregateStatus;
   Checks: AgentHealthCheck[];
@@ -120,19 +120,19 @@ export function serviceHealth(local: LocalState, serviceId: string, datacenter: 
   };
 }
 
-/** The health of every local instance of a service, by its name, in the order of their ids. */
+/** Returns the health of every local instance of the named service, sorted by id. */
 export function serviceHealthByName(local: LocalState, name: string, datacenter: string): ServiceHealth[] {
   const ids: string[] = [];
   for (const [id, { service }] of local.services) if (service.Service === name) ids.push(id);
   return ids.sort().map((id) => serviceHealth(local, id, datacenter) as ServiceHealth);
 }
 
-/** The status code that says it: 200 passing, 429 warning, 503 critical and maintenance. */
+/** Maps a status to its HTTP code: 200 passing, 429 warning, 503 critical and maintenance. */
 export function healthStatusCode(status: AggregateStatus): number {
   return status === "passing" ? 200 : status === "warning" ? 429 : 503;
 }
 
-/** The worst of several instances. There must be one at least. */
+/** Returns the worst status among one or more instances. */
 export function worstHealth(healths: readonly ServiceHealth[]): AggregateStatus {
   let worst: AggregateStatus = "passing";
   for (const { AggregatedStatus } of healths) {
@@ -160,7 +160,7 @@ function agentHealthCheck(check: HealthCheck): AgentHealthCheck {
   };
 }
 
-/** Consul shows a definition here, all of it zero. */
+/** Consul returns a definition here with every field set to its zero value. */
 function emptyDefinition(): UserMap<unknown> {
   return {
     HTTP: "",

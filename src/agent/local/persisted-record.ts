@@ -1,5 +1,5 @@
-// The records in the agent's blobs: how a registered service or check is written down and read again. What does not decode
-// is damaged; fields that are missing are empty, so that a later build may add some.
+// Encodes and decodes persisted services and checks. A record that fails to decode is treated as corrupt. Missing
+// fields decode as empty, so that later versions can add fields.
 import { sha256 } from "@noble/hashes/sha2.js";
 import type { CheckKind, CheckSpec } from "../../check/spec.ts";
 import type { HealthCheck, NodeService } from "../../types/records.ts";
@@ -22,22 +22,22 @@ import { hex, text, utf8 } from "../../util/bytes.ts";
 import { parseJson, stringifyJson } from "../../util/json.ts";
 import type { LocalCheck, LocalService } from "./local-state.ts";
 
-/** A service of the API: without what the agent fills in. */
+/** A service registered through the API, without the fields that the agent fills in. */
 export interface PersistedService {
   Token: string;
-  /** Registered by the service beside which it stands. */
+  /** Registered as another service's sidecar. */
   Sidecar: boolean;
   Service: Omit<NodeService, "Node" | "PeerName" | "CreateIndex" | "ModifyIndex">;
 }
 
-/** A check of the API, or the mark of a maintenance mode: then `Spec` is null. */
+/** A check registered through the API, or a maintenance check (`Spec` is null). */
 export interface PersistedCheck {
   Token: string;
   Check: Pick<HealthCheck, "CheckID" | "Name" | "Notes" | "ServiceID" | "Interval" | "Timeout">;
   Spec: CheckSpec | null;
 }
 
-/** What a check of a kind showed. `Expires` is in seconds since the epoch; 0 is never. */
+/** A check's last result. `Expires` is in seconds since the epoch; 0 means never. */
 export interface PersistedState {
   CheckID: string;
   Kind: string;
@@ -58,7 +58,7 @@ const timing = {
 
 const tls = { tlsServerName: string, tlsSkipVerify: bool };
 
-/** What is particular to each kind; the keys are exactly the kinds. */
+/** Decoders for the fields specific to each kind of check. */
 const targets: { readonly [K in CheckKind]: Decoder<object> } = {
   ttl: object({ ttlMs: float }),
   http: object({
@@ -104,7 +104,7 @@ const serviceFields = object({
   Locality: nullable(map(string)),
 });
 
-/** Reads the record of a service. */
+/** Decodes a service record. */
 export const persistedService: Decoder<PersistedService> = object({
   Token: string,
   Sidecar: bool,
@@ -120,14 +120,14 @@ const checkFields = object({
   Timeout: string,
 });
 
-/** Reads the record of a check. */
+/** Decodes a check record. */
 export const persistedCheck: Decoder<PersistedCheck> = object({
   Token: string,
   Check: named(checkFields, "CheckID"),
   Spec: nullable(spec),
 });
 
-/** Reads the record of what a check showed. */
+/** Decodes a check state record. */
 export const persistedState: Decoder<PersistedState> = object({
   CheckID: string,
   Kind: string,
@@ -144,36 +144,36 @@ function named<T extends Record<K, string>, K extends string>(decoder: Decoder<T
   });
 }
 
-/** Writes the record of a service. */
+/** Encodes a service record. */
 export function encodeService({ service, token, isSidecar }: LocalService): Uint8Array {
   const { Node: _node, PeerName: _peer, CreateIndex: _created, ModifyIndex: _modified, ...Service } = service;
   return seal({ Token: token, Sidecar: isSidecar, Service } satisfies PersistedService);
 }
 
-/** Writes the record of a check. */
+/** Encodes a check record. */
 export function encodeCheck({ check, declared, token }: LocalCheck): Uint8Array {
   const { CheckID, Name, Notes, ServiceID, Interval, Timeout } = check;
   const Check = { CheckID, Name, Notes, ServiceID, Interval, Timeout };
   return seal({ Token: token, Check, Spec: declared } satisfies PersistedCheck);
 }
 
-/** Writes the record of what a check showed. */
+/** Encodes a check state record. */
 export function encodeState(state: PersistedState): Uint8Array {
   return seal(state);
 }
 
-/** The JSON of a record, and its SHA-256 on a line of its own. */
+/** Encodes a record as a line of JSON, followed by a line with its SHA-256. */
 function seal(record: object): Uint8Array {
   const line = `${stringifyJson(record)}\n`;
   return utf8(`${line}sha256:${hex(sha256(utf8(line)))}\n`);
 }
 
-/** Reads a record back. @throws Error when a byte of it is not what it was, or it is no such record. */
+/** Decodes a record. @throws Error if the checksum does not match or the record has the wrong shape. */
 export function decodeRecord<T>(decoder: Decoder<T>, bytes: Uint8Array): T {
   const all = text(bytes);
   const at = all.lastIndexOf("sha256:");
   if (at < 0 || all.slice(at) !== `sha256:${hex(sha256(utf8(all.slice(0, at))))}\n`) {
-    throw new Error("its checksum does not fit: it is damaged");
+    throw new Error("checksum mismatch: the file is damaged");
   }
   return decode(decoder, parseJson(all.slice(0, at)));
 }

@@ -1,7 +1,6 @@
-// What the agent remembers over a restart: services and checks that were registered by the API, maintenance modes, and what
-// checks last showed. A blob each, named by the SHA-256 of its id as in Consul's data directory: `services/…`, `checks/…`,
-// `checks/state/…`. A blob is a JSON text and a line with its own SHA-256: one that is damaged is named in the log and
-// passed over, never guessed at.
+// Persists API-registered services and checks, maintenance modes and check results across restarts. Each is one blob,
+// named by the SHA-256 of its id as in Consul's data directory: `services/…`, `checks/…`, `checks/state/…`. A blob
+// holds JSON and a SHA-256 checksum line. Corrupt blobs are logged and skipped.
 import { sha256 } from "@noble/hashes/sha2.js";
 import type { CheckOutcome } from "../../check/alias.ts";
 import { isCheckStatus } from "../../check/status.ts";
@@ -26,25 +25,25 @@ import {
 } from "./persisted-record.ts";
 import { quoted } from "./registration.ts";
 
-/** What it works with. */
+/** Dependencies of `LocalPersistence`. */
 export interface LocalPersistenceOptions {
   platform: Pick<Platform, "wall"> & { readonly blobs: Blobs };
   logger: Logger;
 }
 
-/** How many blobs are written at a time. */
+/** Maximum number of concurrent blob writes. */
 const writesMax = 16;
 
-/** Loads what was remembered, then writes down what changes. */
+/** Loads the persisted state, then persists each change. */
 export class LocalPersistence {
   readonly #blobs: Blobs;
   readonly #platform: Pick<Platform, "wall">;
   readonly #logger: Logger;
-  /** Names of the blobs there are, or will be once what is queued is written. */
+  /** Names of the blobs that will exist once the queue is flushed. */
   readonly #names = new Set<string>();
-  /** What is to be written next, by name: the latest bytes, or null to delete. */
+  /** Pending writes by blob name: the latest bytes, or null to delete. */
   #queue = new Map<string, Uint8Array | null>();
-  /** What could not be written: it is tried again with the next change, and its failure is then nobody else's. */
+  /** Failed writes. They are retried with the next change, but a failed retry does not fail that change. */
   readonly #failed = new Map<string, Uint8Array | null>();
   #batch: Promise<void> | null = null;
   #nextBatch: Promise<void> | null = null;
@@ -57,9 +56,9 @@ export class LocalPersistence {
   }
 
   /**
-   * Restores what was remembered and follows `local` from then on. `configure` registers what the configuration files
-   * define: it goes first, and what it has in common with what was remembered counts.
-   * @throws OperationalError when the blobs cannot be read; whatever `configure` throws.
+   * Restores the persisted state and subscribes to `local`. `configure` registers the definitions from config files. It
+   * runs first, and its definitions override persisted ones with the same id.
+   * @throws OperationalError if the blobs cannot be read; any error from `configure`.
    */
   async restore(local: LocalState, configure: () => void): Promise<void> {
     const services = await this.#load("services/", persistedService, ({ Service }) => Service.ID);
@@ -69,12 +68,12 @@ export class LocalPersistence {
     configure();
     for (const [name, service] of services) this.#restoreService(local, name, service);
     for (const [name, check] of checks) this.#restoreCheck(local, name, check);
-    // A state without its check would wait for one of the same name for ever.
+    // Delete orphaned states, which would otherwise stay on disk forever.
     for (const [name, { CheckID }] of states) if (!local.checks.has(CheckID)) this.#put(name, null);
     this.#unsubscribe = local.subscribe((change) => this.#changed(change));
   }
 
-  /** A TTL check was renewed for `ttlMs`: until then, a restart shows it as it is. */
+  /** Persists a renewed TTL check's state. A restart within `ttlMs` restores it. */
   renewed(id: string, status: CheckStatus, output: string, ttlMs: number): void {
     const Expires = Math.floor((this.#platform.wall() + ttlMs) / 1000);
     const state = { CheckID: id, Kind: "ttl", Status: status, Output: output, Expires };
@@ -82,19 +81,19 @@ export class LocalPersistence {
   }
 
   /**
-   * Waits until all that has changed so far is durable.
-   * @throws OperationalError `storage-failed` or `disk-full` when it is not; what is in memory stays as it is.
+   * Waits until all changes so far are durable.
+   * @throws OperationalError `storage-failed` or `disk-full`. The in-memory state is not rolled back.
    */
   async settled(): Promise<void> {
     await Promise.all([this.#batch, this.#nextBatch]);
   }
 
-  /** Follows no more. What is queued is still written. */
+  /** Stops tracking changes. Queued writes still complete. */
   stop(): void {
     this.#unsubscribe?.();
   }
 
-  /** What checks are to show again, by id: unless a TTL has run out meanwhile. */
+  /** Returns the check results to restore, by id. Deletes those whose TTL has expired. */
   #shown(states: ReadonlyMap<string, PersistedState>): Map<string, CheckOutcome & { kind: string }> {
     const nowS = Math.floor(this.#platform.wall() / 1000);
     const shown = new Map<string, CheckOutcome & { kind: string }>();
@@ -140,7 +139,7 @@ export class LocalPersistence {
     try {
       if (Spec === null) local.restoreMaintenance({ id, name: Name, notes: Notes, serviceId }, Token);
       else {
-        // Nothing is taken to be well unless its last state says so.
+        // A restored check is critical unless it has a saved state.
         const status = "critical";
         const registration = {
           id,
@@ -177,7 +176,7 @@ export class LocalPersistence {
         const { record, id } = change;
         if (change.persist) {
           this.#put(blobName("checks/", id), encodeCheck(record));
-          // What it begins with may stay for good: then no change tells of it.
+          // Save the initial status now, since it may never change.
           if (record.check.Status !== "critical" && !this.#names.has(blobName("checks/state/", id)))
             this.#rememberState(record);
         } else if (record.source === "local" && record.spec !== null) this.#forget("checks/", id);
@@ -196,7 +195,7 @@ export class LocalPersistence {
   }
 
   #rememberState({ check, spec, source }: LocalCheck): void {
-    // What a TTL check shows is remembered for as long as its TTL runs, by `renewed`.
+    // The state of a TTL check is persisted by `renewed`, with an expiry.
     if (spec === null || spec.kind === "ttl" || source === "local") return;
     const { CheckID, Status, Output } = check;
     const state = { CheckID, Kind: spec.kind, Status, Output, Expires: 0 };
@@ -208,7 +207,7 @@ export class LocalPersistence {
     if (this.#names.has(name)) this.#put(name, null);
   }
 
-  /** Queues bytes for a blob, or its deletion; what was queued for it before is not written. */
+  /** Queues a write, or a deletion if `bytes` is null. Replaces any queued write to the same blob. */
   #put(name: string, bytes: Uint8Array | null): void {
     if (bytes === null) this.#names.delete(name);
     else this.#names.add(name);
@@ -217,7 +216,7 @@ export class LocalPersistence {
     if (this.#nextBatch !== null) return;
     const next = (this.#batch ?? Promise.resolve()).catch(() => {}).then(() => this.#write());
     this.#nextBatch = next;
-    // Whoever asks by `settled` hears of a failure; if nobody does, the log has it.
+    // Failures are logged, and reported to callers of `settled`.
     next.catch(() => {});
   }
 
@@ -247,21 +246,22 @@ export class LocalPersistence {
     if (failure !== null) throw failure as OperationalError;
   }
 
-  /** Every blob below `prefix` that can be read, by its name. */
+  /** Loads every valid blob under `prefix`, keyed by name. */
   async #load<T>(prefix: string, decoder: Decoder<T>, idOf: (record: T) => string): Promise<Map<string, T>> {
     const records = new Map<string, T>();
     for (const name of await this.#blobs.list(prefix)) {
-      // A folder below is another kind.
+      // Subfolders hold other kinds of records.
       if (name.includes("/", prefix.length)) continue;
       this.#names.add(name);
       const bytes = await this.#blobs.read(name);
       if (bytes === null) continue;
       try {
         const record = decodeRecord(decoder, bytes);
-        if (blobName(prefix, idOf(record)) !== name) throw new Error(`it holds ${quoted(idOf(record))}`);
+        if (blobName(prefix, idOf(record)) !== name)
+          throw new Error(`the file name does not match the record ID ${quoted(idOf(record))}`);
         records.set(name, record);
       } catch (error) {
-        this.#logger.error("Failed decoding a persisted file, it is passed over", { file: name, error });
+        this.#logger.error("Failed decoding a persisted file, skipping it", { file: name, error });
       }
     }
     return records;

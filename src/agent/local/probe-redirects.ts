@@ -1,18 +1,21 @@
-// Redirects of HTTP checks as Go's client follows them, whatever sends the requests: not more than nine, and what was said to one
-// host in confidence is not said to another.
+// Follows redirects for HTTP checks as Go's client does, over any transport: at most nine redirects, and sensitive
+// headers are not sent to a different host.
 import type { HttpProbeAnswer, HttpProbeRequest } from "../../platform.ts";
 
-/** The tenth redirect is one too many. */
+/** The request fails on the tenth redirect. */
 const REDIRECTS_MAX = 10;
 const REDIRECTS = new Set([301, 302, 303, 307, 308]);
 const SECRET = /^(host|authorization|cookie|www-authenticate)$/i;
 
-/** An answer, and where it points. */
+/** A reply with its Location header. */
 export interface Redirectable extends HttpProbeAnswer {
   location: string | null;
 }
 
-/** Sends a request and, if it wants that, those that the answers ask for. @throws what `send` throws, and Error for too many. */
+/**
+ * Sends a request and follows redirects if they are enabled.
+ * @throws Error on too many redirects; any error from `send`.
+ */
 export async function followRedirects(
   asked: HttpProbeRequest,
   send: (asked: HttpProbeRequest) => Promise<Redirectable>,
@@ -21,14 +24,14 @@ export async function followRedirects(
   for (let left = REDIRECTS_MAX - 1; ; left--) {
     const { location, ...answer } = await send(next);
     if (!asked.followRedirects || location === null || !REDIRECTS.has(answer.status)) return answer;
-    // Nobody waits for a connection to be given up.
+    // Do not wait for the connection to close.
     void answer.body?.cancel().catch(() => {});
     if (left === 0) throw new Error(`stopped after ${REDIRECTS_MAX} redirects`);
     next = redirected(next, location, answer.status);
   }
 }
 
-/** The request that a redirect asks for: 301, 302 and 303 turn into a GET without the body. */
+/** Builds the request that follows a redirect. 301, 302 and 303 turn it into a GET without a body. */
 function redirected(asked: HttpProbeRequest, location: string, status: number): HttpProbeRequest {
   const from = new URL(asked.url);
   const url = new URL(location, from);

@@ -1,5 +1,5 @@
-// What is asked for when a service or a check is registered with the agent, and what becomes of it: ids, names and
-// addresses filled in as Consul does. Pure. https://developer.hashicorp.com/consul/api-docs/agent/service
+// Converts service and check definitions into registrations, filling in ids, names and addresses as Consul does. Pure.
+// https://developer.hashicorp.com/consul/api-docs/agent/service
 import { checkSpec } from "../../check/spec-from-definition.ts";
 import type { CheckSpec } from "../../check/spec.ts";
 import type { CheckDefinition } from "../../config/definitions/check-definition.ts";
@@ -12,22 +12,22 @@ import { toUserMap, userMap } from "../../util/user-map.ts";
 /** Where a definition came from: a configuration file (`local`) or the API (`remote`). */
 export type Source = "local" | "remote";
 
-/** A check as it is asked for, its id and name settled. */
+/** A check to register, with its id and name resolved. */
 export interface CheckRegistration {
   id: string;
   name: string;
   notes: string;
-  /** The service it belongs to; "" for the node's. */
+  /** The check's service, or "" for a node check. */
   serviceId: string;
-  /** What it shows until its first result; "" is critical. */
+  /** The status until the first result; "" means critical. */
   status: CheckStatus | "";
-  /** As they are shown: Go durations, or "". */
+  /** For display: Go durations, or "". */
   interval: string;
   timeout: string;
   spec: CheckSpec;
 }
 
-/** A service with its checks as they are asked for. */
+/** A service to register, with its checks. */
 export interface ServiceRegistration {
   service: NodeService;
   checks: readonly CheckRegistration[];
@@ -35,11 +35,11 @@ export interface ServiceRegistration {
   source: Source;
   /** Removes the service's checks that are not among `checks`. */
   replaceExistingChecks: boolean;
-  /** It was asked for by the service beside which it stands, and goes with it. */
+  /** Registered as another service's sidecar, and removed with that service. */
   isSidecar?: boolean;
 }
 
-/** The definition of a service as what is registered. `token` counts where the definition has none. */
+/** Converts a service definition into a registration. `token` is used if the definition has none. */
 export function serviceRegistration(
   definition: ServiceDefinition,
   source: Source,
@@ -58,7 +58,7 @@ export function serviceRegistration(
     Address: definition.address,
     TaggedAddresses: definition.taggedAddresses,
     Meta: definition.meta,
-    // What asks for one port gets the default one of several.
+    // Clients that expect a single port get the default port.
     Port: ports.find(({ Default }) => Default)?.Port ?? definition.port,
     Ports: ports.length === 0 ? null : ports,
     SocketPath: definition.socketPath,
@@ -82,7 +82,7 @@ export function serviceRegistration(
   return { service, checks, token: definition.token || token, source, replaceExistingChecks };
 }
 
-/** The definition of a node's check, or of one that names its service, as what is registered. */
+/** Converts a standalone check definition, for the node or for a service, into a registration. */
 export function checkRegistration(definition: CheckDefinition): CheckRegistration {
   const { id, name, notes, serviceId, status } = definition;
   return {
@@ -98,7 +98,7 @@ export function checkRegistration(definition: CheckDefinition): CheckRegistratio
   };
 }
 
-/** A record that says nothing yet, of the node or of a service on it. */
+/** Returns a blank check record for the node or one of its services. */
 export function emptyCheck(nodeName: string, service: NodeService | null): HealthCheck {
   return {
     Node: nodeName,
@@ -120,7 +120,7 @@ export function emptyCheck(nodeName: string, service: NodeService | null): Healt
   };
 }
 
-/** The record of a service, of this node and with what Consul fills in: the id, the tagged addresses of its own address. */
+/** Fills in a service's node, id and derived tagged addresses, as Consul does. */
 export function completeService(given: NodeService, nodeName: string): NodeService {
   const ID = given.ID === "" ? given.Service : given.ID;
   const TaggedAddresses = withOwnAddress(given);
@@ -144,7 +144,7 @@ export function sidecarId(serviceId: string): string {
   return `${serviceId}-sidecar-proxy`;
 }
 
-/** As Go's %q writes plain names. */
+/** Quotes a plain name like Go's %q. */
 export function quoted(text: string): string {
   return JSON.stringify(text);
 }

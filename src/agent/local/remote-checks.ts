@@ -1,7 +1,8 @@
-// Checks that others run in this agent's stead, so that it may sleep (platform.ts, `checkers`): which checker has which check, what
-// each region said last, and the verdict. A row a check in the platform's tables outlives every sleep: what is not
-// acknowledged is sent again, and nothing is sent that is. Checkers report changes alone; that they are still there is asked, every ten
-// minutes, and at once where regions disagree: who does not answer, or has not run a check for long, does not count.
+// Delegates checks to remote checkers (`checkers` in platform.ts), so that the agent can hibernate. Tracks which
+// checker runs each check and each region's last report, and derives the verdict. One stored row per check survives
+// hibernation, so only unacknowledged orders are resent.
+// Checkers report only changes. The agent polls them for liveness every ten minutes, and immediately if regions
+// disagree. A checker that does not reply, or has not run a check recently, is left out of the verdict.
 import {
   type CheckerAnswer,
   type CheckerOrder,
@@ -18,19 +19,19 @@ import type { CheckStatus } from "../../types/records.ts";
 import { text, utf8 } from "../../util/bytes.ts";
 import type { Logger } from "../telemetry/logs.ts";
 
-/** What it works with. */
+/** Dependencies of `RemoteChecks`. */
 export interface RemoteChecksOptions {
   checkers: Checkers;
   platform: Pick<Platform, "now" | "wall" | "tables">;
   timers: Timers;
   logger: Logger;
-  /** A check shows this from now on. */
+  /** Receives a check's latest verdict. */
   told(id: string, status: CheckStatus, output: string): void;
 }
 
-/** What is known of a check in one region. */
+/** The state of a check in one region. */
 interface InRegion {
-  /** The revision that its checker has. */
+  /** The revision that the region's checker has. */
   sent: number;
   status: CheckStatus | null;
   output: string;
@@ -40,26 +41,26 @@ interface InRegion {
 interface Row {
   shard: number;
   revision: number;
-  /** Null once nobody wants it any more, until all checkers know. */
+  /** Null if the check was removed. The row stays until all checkers acknowledge the removal. */
   spec: CheckSpec | null;
   regions: Record<string, InRegion>;
 }
 
 const TABLE = "remote-checks";
-/** How often checkers are asked whether they are there, when all is well and when it is not. */
-const LOOK_MS = 10 * 60_000;
+/** Liveness poll intervals: the normal one, and the one used while regions disagree. */
+const POLL_MS = 10 * 60_000;
 const UNEASY_MS = 60_000;
 const RETRY_MIN_MS = 2000;
 const RETRY_MAX_MS = 60_000;
 const CALL_TIMEOUT_MS = 15_000;
-/** How many calls in a row one place may fail before it counts as silent. */
+/** A checker counts as silent after this many consecutive failed calls. */
 const FAILURES_MAX = 2;
-/** A check that has not run for so many intervals says nothing any more; nor one that has not for a minute, where alarms may be late. */
+/** A result is stale after this many intervals without a probe. The minimum is a minute, since alarms can be late. */
 const SILENT_INTERVALS = 3;
 const SILENT_MIN_MS = 60_000;
-const LOOK = "look";
+const POLL = "look";
 
-/** The checks of one agent that others run. */
+/** The checks that one agent delegates to remote checkers. */
 export class RemoteChecks {
   readonly #options: RemoteChecksOptions;
   readonly #table: StoredTable;
@@ -67,31 +68,31 @@ export class RemoteChecks {
   readonly #rows = new Map<string, Row>();
   /** How many checks each shard has. */
   readonly #loads: number[] = [];
-  /** Checks on which the regions are not of one mind. */
+  /** Checks on which the regions disagree. */
   readonly #uneasy = new Set<string>();
-  /** Calls in a row that failed, by place. */
+  /** Consecutive failed calls, by region and shard. */
   readonly #failures = new Map<string, number>();
   #retryMs = RETRY_MIN_MS;
   #timer: Timer | null = null;
   #isWorking = false;
   #isStopped = false;
 
-  /** Finds what was there before a sleep. */
+  /** Loads the rows stored before hibernation. */
   constructor(options: RemoteChecksOptions) {
     this.#options = options;
     const { platform } = options;
-    if (platform.tables === undefined) throw new TypeError("checkers need tables that outlive a sleep");
+    if (platform.tables === undefined) throw new TypeError("checkers need tables that survive hibernation");
     this.#table = platform.tables.table(TABLE);
     this.#times = StoredTimes.of(platform, "remote-checks-times") as StoredTimes;
     for (const [id, bytes] of this.#table.rows(null, null)) this.#take(id, JSON.parse(text(bytes)) as Row);
   }
 
-  /** Whether a check is run by others. */
+  /** Reports whether a check is run remotely. */
   runs(spec: CheckSpec | null): spec is CheckSpec {
     return this.#regions.length > 0 && (spec?.kind === "http" || spec?.kind === "tcp");
   }
 
-  /** What is not among the checks that there are is taken from the checkers; what regions have said is told again. */
+  /** Removes checks that are no longer wanted from the checkers, and re-emits the verdicts of the rest. */
   start(isWanted: (id: string) => boolean): void {
     for (const [id, row] of this.#rows) {
       if (row.spec !== null && (this.#regions.length === 0 || !isWanted(id))) this.remove(id);
@@ -101,7 +102,7 @@ export class RemoteChecks {
     this.#schedule(this.#hasOrders() ? 0 : null);
   }
 
-  /** A check to run from now on. One that is run as it is asked for is left alone. */
+  /** Adds or updates a check. Does nothing if all regions are already assigned this spec. */
   set(id: string, spec: CheckSpec): void {
     const before = this.#rows.get(id);
     const isSame = before !== undefined && before.spec !== null && isSameSpec(before.spec, spec);
@@ -117,7 +118,7 @@ export class RemoteChecks {
     this.#schedule(0);
   }
 
-  /** Nobody wants a check any more. */
+  /** Schedules a check's removal from the checkers. */
   remove(id: string): void {
     const row = this.#rows.get(id);
     if (row === undefined || row.spec === null) return;
@@ -125,17 +126,17 @@ export class RemoteChecks {
     this.#schedule(0);
   }
 
-  /** A checker says what is new. What this returns is written down. */
+  /** Accepts status changes from a checker. They are stored before the receipt is returned. */
   report(region: string, reports: readonly CheckerReport[]): CheckerReceipt {
     const gone: string[] = [];
     for (const { id, revision, status, output } of reports) {
       const row = this.#rows.get(id);
       if (row === undefined || row.spec === null || !this.#regions.includes(region)) gone.push(id);
-      // What is said of an earlier definition says nothing of this one.
+      // Ignore reports for other revisions of the check.
       else if (row.revision === revision)
-        this.#said(id, row, region, { sent: revision, status, output, isSilent: false });
+        this.#updateRegion(id, row, region, { sent: revision, status, output, isSilent: false });
     }
-    // Whether the others still say what they said last is worth a question.
+    // The regions disagree, so poll now to confirm that their last reports are still current.
     if (reports.some(({ id }) => this.#uneasy.has(id))) this.#schedule(0, true);
     return { gone };
   }
@@ -149,7 +150,7 @@ export class RemoteChecks {
     return this.#options.checkers.regions;
   }
 
-  /** All regions of today have a part in it, and no others. */
+  /** Reports whether the row covers every configured region. */
   #isComplete({ regions }: Row): boolean {
     return this.#regions.every((region) => regions[region] !== undefined);
   }
@@ -187,8 +188,8 @@ export class RemoteChecks {
     });
   }
 
-  #said(id: string, row: Row, region: string, said: InRegion): void {
-    const next = { ...row, regions: { ...row.regions, [region]: said } };
+  #updateRegion(id: string, row: Row, region: string, state: InRegion): void {
+    const next = { ...row, regions: { ...row.regions, [region]: state } };
     this.#write(id, next);
     this.#judge(id, next);
   }
@@ -198,7 +199,7 @@ export class RemoteChecks {
     if (outcome !== null) this.#options.told(id, outcome.status, outcome.output);
   }
 
-  /** Whether a place has to be told something of a check: to run it, to end it, or nothing. */
+  /** Returns the order that a region still needs for a check, or null if it is up to date. */
   #lacks(row: Row, region: string): "set" | "remove" | null {
     const there = row.regions[region];
     if (there === undefined) return null;
@@ -212,41 +213,44 @@ export class RemoteChecks {
     return false;
   }
 
-  /** Works in so many milliseconds; null: when it was meant to, before a sleep, or when it is time to look again. */
-  #schedule(delayMs: number | null, isLook = false): void {
+  /**
+   * Schedules `#work` after `delayMs`, or at the next poll if that is sooner or `delayMs` is null. The poll time
+   * survives hibernation.
+   */
+  #schedule(delayMs: number | null, isPoll = false): void {
     if (this.#isStopped) return;
     const { timers, platform } = this.#options;
     const now = platform.now();
-    let lookAt = this.#times.get(LOOK);
-    const latest = now + (this.#uneasy.size > 0 ? UNEASY_MS : LOOK_MS);
-    if (isLook || lookAt === null || lookAt > latest) this.#times.set(LOOK, (lookAt = isLook ? now : latest));
-    const at = Math.min(lookAt, delayMs === null ? lookAt : now + delayMs);
+    let pollAt = this.#times.get(POLL);
+    const latest = now + (this.#uneasy.size > 0 ? UNEASY_MS : POLL_MS);
+    if (isPoll || pollAt === null || pollAt > latest) this.#times.set(POLL, (pollAt = isPoll ? now : latest));
+    const at = Math.min(pollAt, delayMs === null ? pollAt : now + delayMs);
     if (this.#timer?.pending === true && this.#timer.at <= at) return;
     timers.cancel(this.#timer);
     this.#timer = timers.at(at, () => void this.#work(), true);
   }
 
-  /** Sends what is to be sent, and asks everybody if it is time to; one after the other, however often it is called. */
+  /** Sends pending orders, and polls all checkers if a poll is due. Never runs concurrently with itself. */
   async #work(): Promise<void> {
     if (this.#isWorking || this.#isStopped) return;
     this.#isWorking = true;
     const now = this.#options.platform.now();
-    const isLook = (this.#times.get(LOOK) ?? now) <= now;
-    if (isLook) this.#times.delete(LOOK);
+    const isPoll = (this.#times.get(POLL) ?? now) <= now;
+    if (isPoll) this.#times.delete(POLL);
     let isDone = true;
     for (const [shard, regions] of this.#places()) {
-      const outcomes = await Promise.all(regions.map((region) => this.#visit(region, shard, isLook)));
+      const outcomes = await Promise.all(regions.map((region) => this.#visit(region, shard, isPoll)));
       if (outcomes.includes(false)) isDone = false;
     }
     this.#isWorking = false;
     if (isDone) this.#retryMs = RETRY_MIN_MS;
     else this.#retryMs = Math.min(RETRY_MAX_MS, this.#retryMs * 2);
-    if (this.#rows.size === 0) this.#times.delete(LOOK);
+    if (this.#rows.size === 0) this.#times.delete(POLL);
     else if (!isDone) this.#schedule(this.#retryMs, false);
     else this.#schedule(this.#hasOrders() ? 0 : null);
   }
 
-  /** The regions of each shard: also those that are no longer wanted. */
+  /** Returns the regions of each shard, including regions that are no longer configured. */
   #places(): Map<number, string[]> {
     const places = new Map<number, Set<string>>();
     for (const { shard, regions } of this.#rows.values()) {
@@ -257,8 +261,8 @@ export class RemoteChecks {
     return new Map(Array.from(places, ([shard, regions]) => [shard, [...regions]]));
   }
 
-  /** Tells one checker what it is to know. False when it has to be tried again soon. */
-  async #visit(region: string, shard: number, isLook: boolean): Promise<boolean> {
+  /** Sends one checker its pending orders. Returns false if the call must be retried. */
+  async #visit(region: string, shard: number, isPoll: boolean): Promise<boolean> {
     const order: CheckerOrder = { set: [], remove: [] };
     for (const [id, row] of this.#rows) {
       if (row.shard !== shard) continue;
@@ -269,7 +273,7 @@ export class RemoteChecks {
     }
     const place = `${region} ${shard}`;
     const isSuspect = this.#failures.has(place);
-    if (order.set.length + order.remove.length === 0 && !isLook && !isSuspect) return true;
+    if (order.set.length + order.remove.length === 0 && !isPoll && !isSuspect) return true;
     try {
       const answer = await this.#call(region, shard, order);
       this.#failures.delete(place);
@@ -279,8 +283,8 @@ export class RemoteChecks {
       const failures = (this.#failures.get(place) ?? 0) + 1;
       this.#failures.set(place, failures);
       const fields = { region, shard, error };
-      if (failures === FAILURES_MAX) this.#options.logger.warn("a checker does not answer, will try again", fields);
-      if (failures >= FAILURES_MAX) this.#hearNothing(region, shard);
+      if (failures === FAILURES_MAX) this.#options.logger.warn("checker is not responding, will retry", fields);
+      if (failures >= FAILURES_MAX) this.#markSilent(region, shard);
       return false;
     }
   }
@@ -288,7 +292,7 @@ export class RemoteChecks {
   #call(region: string, shard: number, order: CheckerOrder): Promise<CheckerAnswer> {
     const { timers, checkers } = this.#options;
     return new Promise((resolve, reject) => {
-      const timer = timers.after(CALL_TIMEOUT_MS, () => reject(new Error("no answer in time")));
+      const timer = timers.after(CALL_TIMEOUT_MS, () => reject(new Error("checker call timed out")));
       checkers
         .call(region, shard, order)
         .then(resolve, reject)
@@ -299,7 +303,7 @@ export class RemoteChecks {
   #answered(region: string, shard: number, order: CheckerOrder, { tasks }: CheckerAnswer): void {
     for (const { id, revision } of order.remove) {
       const row = this.#rows.get(id);
-      // It may have been registered anew meanwhile.
+      // The check may have been re-registered during the call.
       if (row === undefined || row.revision !== revision || this.#lacks(row, region) !== "remove") continue;
       const { [region]: _removed, ...regions } = row.regions;
       if (row.spec === null && Object.keys(regions).length === 0) this.#forget(id, row);
@@ -313,16 +317,17 @@ export class RemoteChecks {
       const sent = task?.revision ?? 0;
       const agoMs = task?.agoMs ?? null;
       const isSilent = agoMs === null ? there.isSilent && there.status !== null : agoMs > silentAfterMs(row.spec);
-      if (there.sent !== sent || there.isSilent !== isSilent) this.#said(id, row, region, { ...there, sent, isSilent });
+      if (there.sent !== sent || there.isSilent !== isSilent)
+        this.#updateRegion(id, row, region, { ...there, sent, isSilent });
     }
   }
 
-  /** A place that does not answer says nothing any more of what it was told to run. */
-  #hearNothing(region: string, shard: number): void {
+  /** Marks the results of an unresponsive checker as silent. */
+  #markSilent(region: string, shard: number): void {
     for (const [id, row] of this.#rows) {
       const there = row.regions[region];
       if (row.shard !== shard || row.spec === null || there === undefined || there.status === null) continue;
-      if (!there.isSilent) this.#said(id, row, region, { ...there, isSilent: true });
+      if (!there.isSilent) this.#updateRegion(id, row, region, { ...there, isSilent: true });
     }
   }
 }

@@ -1,5 +1,5 @@
-// The proxy that a service asks for beside itself (`connect.sidecar_service`): what its registration says, and Consul's
-// defaults for the rest. It is registered and removed with its service.
+// Builds a service's sidecar proxy from `connect.sidecar_service` and Consul's defaults. The sidecar is registered and
+// removed with its service.
 // https://developer.hashicorp.com/consul/docs/reference/proxy/sidecar
 import {
   type CheckDefinition,
@@ -16,17 +16,17 @@ import { sidecarId } from "./registration.ts";
 
 const LOCAL_ADDRESS = "127.0.0.1";
 
-/** The ports that sidecars are given, both ends included (`ports.sidecar_min_port` and `sidecar_max_port`); 0 or less: none. */
+/** The inclusive range from `ports.sidecar_min_port` to `sidecar_max_port`. 0 or less disables port assignment. */
 export interface SidecarPortRange {
   sidecarMin: number;
   sidecarMax: number;
 }
 
-/** Picks the ports of the sidecars of one registration, or of one configuration. */
+/** Assigns sidecar ports for one registration or one configuration. */
 export class SidecarPorts {
   readonly #range: SidecarPortRange;
   readonly #random: Random;
-  /** The ports of the agent's services and of what is being registered, by id. */
+  /** Ports of existing services and of those being registered, by service id. */
   readonly #ports = new Map<string, number>();
 
   constructor(local: Pick<LocalState, "services">, range: SidecarPortRange, random: Random) {
@@ -35,12 +35,12 @@ export class SidecarPorts {
     for (const [id, { service }] of local.services) this.#ports.set(id, service.Port);
   }
 
-  /** What is registered together with the sidecars has this port. */
+  /** Reserves the port of a service that is registered together with the sidecars. */
   reserve(serviceId: string, port: number): void {
     this.#ports.set(serviceId, port);
   }
 
-  /** The port that the sidecar has had, or a random one that no service has. @throws OperationalError `invalid-request` */
+  /** Returns the sidecar's previous port, or a random unused one. @throws OperationalError `invalid-request` */
   pick(id: string): number {
     const { sidecarMin, sidecarMax } = this.#range;
     if (sidecarMin <= 0 || sidecarMax <= 0)
@@ -60,8 +60,8 @@ export class SidecarPorts {
 }
 
 /**
- * The definition of a service's sidecar with all defaults; null when it asks for none.
- * @throws OperationalError `invalid-request` when there is no port for it.
+ * Returns a service's sidecar definition with defaults applied, or null if it has no sidecar.
+ * @throws OperationalError `invalid-request` if no port is available.
  */
 export function sidecarDefinition(service: ServiceDefinition, ports: SidecarPorts): ServiceDefinition | null {
   const given = service.connect?.sidecarService ?? null;
@@ -88,7 +88,7 @@ export function sidecarDefinition(service: ServiceDefinition, ports: SidecarPort
   };
 }
 
-/** The proxy of a sidecar stands for its service and reaches it on this machine. */
+/** By default, a sidecar proxies to its own service over loopback. */
 function proxyOf(given: ProxyDefinition, service: ServiceDefinition): ProxyDefinition {
   const isSocket = given.LocalServiceSocketPath !== "";
   return {
@@ -100,11 +100,11 @@ function proxyOf(given: ProxyDefinition, service: ServiceDefinition): ProxyDefin
   };
 }
 
-/** That the sidecar listens, and that its service is well. */
+/** Returns a TCP check of the sidecar's port and an alias check of its service. */
 function defaultChecks(serviceId: string, address: string, port: number): CheckDefinition[] {
   const listening = { Name: "Connect Sidecar Listening", TCP: joinHostPort(address, port), Interval: "10s" };
   const aliasing = { Name: `Connect Sidecar Aliasing ${serviceId}`, AliasService: serviceId };
-  // Ids are given by number, as to all checks of a service.
+  // Leave the ids empty, so that they are numbered like a service's other checks.
   return [listening, aliasing].map((check) => ({ ...decodeCheckDefinition(check, { source: "http" }), id: "" }));
 }
 

@@ -1,6 +1,6 @@
-// When anti-entropy is to run: a machine. A full synchronisation at the start, then every minute and a random time more,
-// the longer the larger the cluster; a partial one as soon as something changed; after a failure a full one 15 seconds
-// later and a random time more; within 3 seconds of the appearance of a server.
+// A state machine that schedules anti-entropy. A partial sync runs as soon as something changes. A full sync runs at
+// startup, every minute, 15 seconds after a failure, and within 3 seconds of a server appearing. The delays have a
+// random stagger that grows with the cluster.
 // https://developer.hashicorp.com/consul/docs/concept/consistency (anti-entropy)
 import { unreachable } from "../../util/assert.ts";
 import type { Random } from "../../util/random.ts";
@@ -10,35 +10,35 @@ const retryMs = 15_000;
 const serverUpMs = 3000;
 const scaleThreshold = 128;
 
-/** How much a cluster of `nodes` spreads its synchronisations: 1 up to 128 nodes, 1 more for each doubling. */
+/** The stagger multiplier: 1 for up to 128 nodes, plus 1 for each doubling. */
 export function scaleFactor(nodes: number): number {
   let factor = 1;
   for (let size = scaleThreshold; size < nodes; size *= 2) factor += 1;
   return factor;
 }
 
-/** What happens to the schedule. */
+/** Inputs to `SyncSchedule`. */
 export type SyncInput =
   | { type: "start" }
-  /** Something here is not in sync any more. */
+  /** The local state is out of sync. */
   | { type: "changed" }
-  /** A server has appeared: what was sent to others may have been lost with them. */
+  /** A server appeared. Earlier updates may have been lost with the servers that received them. */
   | { type: "server-up" }
   | { type: "cluster-size"; nodes: number }
-  /** The synchronisation that was asked for has ended; false when some of it failed, `refused` when only since servers refused it. */
+  /** The sync finished. `ok` is false if any request failed, and `refused` is true if all failures were refusals. */
   | { type: "done"; ok: boolean; refused?: boolean }
-  /** Nothing is to be sent while many definitions change; calls nest. */
+  /** Suspends syncing during a bulk change. Pauses nest. */
   | { type: "pause" }
   | { type: "resume" }
   | { type: "timeout" };
 
-/** Do one synchronisation and feed back `done`: a full one compares with the catalog first. */
+/** Run one sync, then dispatch `done`. A full sync compares with the catalog first. */
 export interface SyncEffect {
   type: "sync";
   full: boolean;
 }
 
-/** The machine that says when to synchronise. One synchronisation is under way at most. */
+/** Decides when to sync. At most one sync runs at a time. */
 export class SyncSchedule {
   readonly #random: Random;
   readonly #intervalMs: number;
@@ -46,11 +46,11 @@ export class SyncSchedule {
   #paused = 0;
   #syncing: "full" | "partial" | null = null;
   #changed = false;
-  /** When the next full synchronisation is due; null before the start. */
+  /** When the next full sync is due; null before the start. */
   #fullAt: number | null = null;
   /**
-   * True from the failure of a full synchronisation until the next: nobody answers, and changes alone start nothing. Not after a
-   * refusal, which may last as long as what is refused is there; nor after a partial one, of which one message may have been lost.
+   * Suppresses partial syncs after a failed full sync, since no server is replying. Not set by a refusal, which can
+   * last as long as the refused record exists, or by a failed partial sync, which may be one lost message.
    */
   #retrying = false;
 
@@ -99,7 +99,7 @@ export class SyncSchedule {
     this.#retrying = this.#syncing === "full" && !ok && !refused;
     this.#syncing = null;
     if (!ok) {
-      // A server that appeared meanwhile brings it forward.
+      // Keep an earlier deadline, such as one set by a new server.
       const retryAt = now + retryMs + this.#stagger(retryMs);
       this.#fullAt = Math.min(this.#fullAt ?? retryAt, retryAt);
     }
@@ -116,7 +116,7 @@ export class SyncSchedule {
     return [{ type: "sync", full: this.#syncing === "full" }];
   }
 
-  /** A random time within `ms`, the longer the larger the cluster. */
+  /** Returns a random delay of up to `ms` times the cluster's scale factor. */
   #stagger(ms: number): number {
     return Math.floor(this.#random.float() * ms * scaleFactor(this.#nodes));
   }
