@@ -1,20 +1,20 @@
-// The answers that an agent keeps of what only servers can answer, for those who take an older one: `?cached`,
-// `dns_config.use_cache`. They are kept as the servers gave them, the same for all who ask: what an asker may not see is to be taken
-// away from what comes out of here, never from what is kept.
+// An agent's cache of answers from the servers, for reads that accept an older answer (`?cached`,
+// `dns_config.use_cache`). Answers are cached unfiltered and shared by all askers. Filter the returned answer for each
+// asker, never the cached one.
 import type { Timer, Timers } from "../host/timers.ts";
 import { ANY_AGE, type Answer, type QueryOptions } from "./authority.ts";
 import { KeptAnswer, type Question } from "./kept-answer.ts";
 
-/** What nobody has asked for so long is forgotten: an outage over a weekend is shorter (Consul: 72 h). */
+/** Entries unused for this long are evicted. It outlasts a weekend outage (Consul: 72 h). */
 const UNUSED_MS = 72 * 3_600_000;
-/** How much is kept, in small answers. Each may cost a blocking query. */
+/** The capacity, in small answers (see `answerWeight`). Each entry may cost a blocking query. */
 const WEIGHT_MAX = 2048;
 
-/** What it works with. */
+/** Dependencies of `AnswerCache`. */
 export interface AnswerCacheOptions {
   readonly timers: Timers;
   now(): number;
-  /** Blocking queries may wait there for changes: the datacenter does not sleep when nobody asks. */
+  /** Whether a blocking query may stay open in this datacenter. False if it sleeps when idle. */
   canFollow(datacenter: string): boolean;
 }
 
@@ -23,7 +23,7 @@ interface Place {
   weight: number;
 }
 
-/** The kept answers of one agent. */
+/** One agent's cached answers. */
 export class AnswerCache {
   readonly #options: AnswerCacheOptions;
   /** Least recently used first. */
@@ -36,19 +36,19 @@ export class AnswerCache {
     this.#options = options;
   }
 
-  /** How many questions there are. */
+  /** The number of cached questions. */
   get size(): number {
     return this.#places.size;
   }
 
   /**
-   * Answers a question with what is kept if that will do, else with what the servers say.
-   * @throws OperationalError as they do, when nothing is kept that will do.
+   * Returns the cached answer if it is fresh enough, and otherwise asks the servers.
+   * @throws OperationalError from the servers, if no usable answer is cached.
    */
   ask<R>(question: Question<R>, options: QueryOptions): Answer<R> | Promise<Answer<R>> {
     const { cache = ANY_AGE, ...plain } = options;
     const canFollow = question.isSimple !== true && this.#options.canFollow(question.datacenter);
-    // Nobody here would notice the change that it waits for.
+    // A blocking query bypasses the cache if the cache cannot watch for changes.
     if (this.#isStopped || (options.index > 0 && question.isSimple !== true && !canFollow)) return question.ask(plain);
     const key = `${question.datacenter}\n${question.key}`;
     const place = this.#places.get(key) ?? this.#placeFor(key, question, canFollow);
@@ -57,7 +57,7 @@ export class AnswerCache {
     return (place.kept as KeptAnswer<R>).ask(plain, cache);
   }
 
-  /** Forgets everything, for good. */
+  /** Empties the cache and disables it permanently. */
   stop(): void {
     this.#isStopped = true;
     this.#options.timers.cancel(this.#timer);

@@ -1,7 +1,7 @@
-// Tells those who wait that something may have changed.
+// Notifies listeners that something may have changed.
 import type { Timers } from "../host/timers.ts";
 
-/** Listeners and waiters of one thing. */
+/** The listeners and waiters for one source of changes. */
 export class ChangeSignal {
   readonly #timers: Timers;
   readonly #listeners = new Set<() => void>();
@@ -10,9 +10,9 @@ export class ChangeSignal {
     this.#timers = timers;
   }
 
-  /** Calls `listener` at each change until the function given back is called. */
+  /** Calls `listener` on every change. Returns a function that unsubscribes. */
   onChange(listener: () => void): () => void {
-    // A function of its own, should the same listener come twice.
+    // Wrap the listener so that it can be registered twice.
     const own = (): void => listener();
     this.#listeners.add(own);
     return () => this.#listeners.delete(own);

@@ -1,56 +1,56 @@
-// The servers of another datacenter, and which of them is asked next: one that answers before one that did not, a near one
-// before a far one, and among equals the first in an order that every agent draws for itself, so that askers spread over
-// them. It stays with that one for minutes: what it reads does not go back, and its connections are kept.
+// Chooses which server of another datacenter to call: responsive servers first, then nearby ones. Each agent breaks
+// ties by its own random order, which spreads the load. The choice lasts for minutes, so reads do not go back in time
+// and connections are reused.
 //
-// Whoever lets somebody wait is pinged, and with it all others, since what is lost is mostly the link to all of them. Who did
-// not answer goes to the end for a while. When nobody is left, the next request pings them again, but not more often than
-// every other second: a lost link costs those who need it one ping, and then an answer at once.
+// When one server is slow, all are pinged, because the usual cause is a lost link to all of them. A server that does
+// not reply is demoted for a while. If none is left, the next request pings them again, at most every two seconds. So
+// when a link is down, requests wait for one ping and after that fail immediately.
 import type { Timers } from "../host/timers.ts";
 import { OperationalError } from "../types/error.ts";
 import type { Random } from "../util/random.ts";
 import { ChangeSignal } from "./change-signal.ts";
 import type { Peer } from "./peer-door.ts";
 
-/** A server as it is known. */
+/** What this agent knows about a server. */
 export interface KnownServer {
   readonly peer: Peer;
-  /** As people know it. */
+  /** The display name. */
   readonly name: string;
-  /** False when the pool holds it for failed. */
+  /** False if the pool considers it failed. */
   readonly isAlive: boolean;
-  /** The round trip to it; null when nobody has measured it. */
+  /** The round-trip time, or null if it has not been measured. */
   readonly distanceMs: number | null;
 }
 
-/** What it works with. */
+/** Dependencies of `DatacenterServers`. */
 export interface DatacenterServersOptions {
   readonly timers: Timers;
   readonly random: Random;
   /** Monotonic milliseconds. */
   now(): number;
-  /** Resolves when the server answers, and rejects when it does not in a short time. */
+  /** Resolves when the server replies. Rejects after a short timeout. */
   ping(peer: Peer): Promise<unknown>;
-  /** What is known of them now. */
+  /** Returns the currently known servers. */
   known(): readonly KnownServer[];
 }
 
-/** For how long who did not answer comes after all that do. */
+/** How long an unresponsive server ranks below all responsive ones. */
 const DEMOTED_MS = 30_000;
-/** Between two pings of who does not answer. */
+/** The minimum interval between pings to an unresponsive server. */
 const RETRY_MS = 2000;
-/** A server that has answered a ping this lately is not doubted. */
+/** `doubt` ignores a server that has replied within this time. */
 const TRUSTED_MS = 500;
-/** Between two drawings of the order: this, and up to half of it more. */
+/** The interval between shuffles of the order, plus up to 50% jitter. */
 const REDRAW_MS = 120_000;
-/** Servers are as near as the nearest when they are not farther than this much, and this share, more. */
+/** A server is near if its round trip exceeds the shortest by at most this time plus this fraction. */
 const NEAR_MS = 5;
 const NEAR_SHARE = 0.25;
 
 interface Entry {
   known: KnownServer;
-  /** It belongs to the nearest. */
+  /** Whether it is among the nearest servers. */
   isNear: boolean;
-  /** Since when it does not answer, and why. */
+  /** When it was found unresponsive, and why. */
   silentSinceMs: number | null;
   why: string;
   askedMs: number;
@@ -71,7 +71,7 @@ export class DatacenterServers {
     this.update();
   }
 
-  /** Takes over what is known now. */
+  /** Refreshes the list from `known()`. */
   update(): void {
     const { random } = this.#options;
     const known = this.#options.known();
@@ -84,7 +84,7 @@ export class DatacenterServers {
       if (entry === undefined || entry.known.peer.address !== server.peer.address) entry = fresh(server);
       const wasAlive = entry.known.isAlive;
       entry.known = server;
-      // The pool has heard of it again; or it gives it up, which may be old news of a link that is whole again: it is asked.
+      // Trust the pool when it reports a server alive. A reported failure may be stale, so check it with a ping.
       if (server.isAlive && !wasAlive) entry.silentSinceMs = null;
       else if (!server.isAlive && wasAlive && entry.silentSinceMs === null) void this.#ping(entry);
       entry.isNear = server.distanceMs === null || server.distanceMs <= near;
@@ -92,15 +92,15 @@ export class DatacenterServers {
     }
     const old = entries.filter((entry) => order.has(entry));
     old.sort((a, b) => (order.get(a) as number) - (order.get(b) as number));
-    // New ones come in anywhere, so that not every agent moves to them.
+    // Insert new servers at random positions, so that not every agent switches to them.
     for (const entry of entries) if (!order.has(entry)) old.splice(random.below(old.length + 1), 0, entry);
     this.#entries = old;
     this.#changed.tell();
   }
 
   /**
-   * The server to ask: at once when one is known to answer, else when one has answered a ping.
-   * @throws OperationalError `unreachable` that names the servers and what is wrong with each.
+   * Returns the server to call. If none is known to be responsive, waits for one to reply to a ping.
+   * @throws OperationalError `unreachable`, listing each server and its failure.
    */
   choose(): Peer | Promise<Peer> {
     this.#redraw();
@@ -108,14 +108,14 @@ export class DatacenterServers {
     return best === null ? this.#seek() : best.known.peer;
   }
 
-  /** None of them has answered lately. */
+  /** True if no server has replied recently. */
   get isSilent(): boolean {
     return this.#best() === null;
   }
 
   /**
-   * It gave no answer: it comes after all others for a while. `askedMs` when a call ran out of time that began then: who has answered
-   * another one since is not silent, only asked again whether it is there.
+   * Demotes a server that did not reply. If the call timed out, `askedMs` is its start time: a server that has replied
+   * to another call since then is pinged instead of demoted.
    */
   failed(peer: Peer, why: string, askedMs: number = Infinity): void {
     const entry = this.#entry(peer);
@@ -125,7 +125,7 @@ export class DatacenterServers {
     this.#changed.tell();
   }
 
-  /** It has answered something. */
+  /** Records a reply from the server. */
   answered(peer: Peer): void {
     const entry = this.#entry(peer);
     if (entry === null) return;
@@ -133,7 +133,10 @@ export class DatacenterServers {
     entry.silentSinceMs = null;
   }
 
-  /** It lets somebody wait: it is pinged, and all are that are thought to answer. False: it has answered just now, and is not doubted yet. */
+  /**
+   * Pings a slow server, and all others that are believed responsive. Returns false without pinging if the server has
+   * just replied.
+   */
   doubt(peer: Peer): boolean {
     const entry = this.#entry(peer);
     if (entry === null || this.#options.now() - entry.answeredMs < TRUSTED_MS) return false;
@@ -142,21 +145,21 @@ export class DatacenterServers {
   }
 
   /**
-   * Why nobody who asked at `askedMs` need wait for an answer of it any more; null while somebody should. That it was found silent
-   * before says nothing: who is asked after its time as a silent one is given another chance.
+   * Returns the reason to abandon a call that started at `askedMs`, or null to keep waiting. Failures before the call
+   * do not count, so a server gets another chance after its demotion.
    */
   lost(peer: Peer, askedMs: number): string | null {
     const entry = this.#entry(peer);
-    if (entry === null) return "it has left, or its address is another now";
+    if (entry === null) return "it has left or changed its address";
     return entry.silentSinceMs === null || entry.silentSinceMs < askedMs ? null : entry.why;
   }
 
-  /** Calls `listener` whenever any of this may have changed, until the function given back is called. */
+  /** Calls `listener` whenever a server's state may have changed. Returns a function that unsubscribes. */
   onChange(listener: () => void): () => void {
     return this.#changed.onChange(listener);
   }
 
-  /** The name of a server, for people. */
+  /** The display name of a server. */
   nameOf(peer: Peer): string {
     return this.#entry(peer)?.known.name ?? peer.id;
   }
@@ -170,7 +173,7 @@ export class DatacenterServers {
     let best: Entry | null = null;
     for (const entry of this.#entries) {
       const { known, silentSinceMs, answeredMs } = entry;
-      // Of who is given up only its own answers count.
+      // A server that the pool considers failed is usable only if it has replied recently.
       const isThere = known.isAlive
         ? silentSinceMs === null || silentSinceMs <= since
         : silentSinceMs === null && answeredMs > since;
@@ -180,7 +183,7 @@ export class DatacenterServers {
     return best;
   }
 
-  /** Whoever answers a ping first. */
+  /** Returns the first server that replies to a ping. */
   async #seek(): Promise<Peer> {
     const now = this.#options.now();
     const due = this.#entries.filter(({ ping, askedMs }) => ping !== null || now - askedMs >= RETRY_MS);
@@ -196,7 +199,7 @@ export class DatacenterServers {
     }
   }
 
-  /** Whether it answers: one ping at a time. */
+  /** Resolves to whether the server replied. Concurrent callers share one ping. */
   #ping(entry: Entry): Promise<boolean> {
     const { now, ping } = this.#options;
     if (entry.ping !== null) return entry.ping;
@@ -209,7 +212,7 @@ export class DatacenterServers {
         return true;
       },
       (error: unknown) => {
-        // Lost on the way, perhaps, while others came through.
+        // Another call succeeded in the meantime, so perhaps only the ping was lost.
         if (entry.answeredMs > askedMs) return true;
         this.#silent(entry, (error as Error).message);
         return false;
@@ -226,7 +229,7 @@ export class DatacenterServers {
   #silent(entry: Entry, why: string): void {
     const { now } = this.#options;
     entry.silentSinceMs = now();
-    // The name and the address stand before it where it is shown.
+    // The error message already shows the name and address before the reason.
     entry.why = why.replace(`${entry.known.peer.address}: `, "");
   }
 
@@ -243,7 +246,7 @@ export class DatacenterServers {
   }
 }
 
-/** Who is known to be there comes before who is near. */
+/** Being alive matters more than being near. */
 const rank = ({ known, isNear }: Entry): number => (known.isAlive ? 2 : 0) + (isNear ? 1 : 0);
 
 function fresh(known: KnownServer): Entry {
@@ -258,7 +261,7 @@ function fresh(known: KnownServer): Entry {
   };
 }
 
-/** How far the farthest of the nearest is. */
+/** The longest round trip that still counts as near. */
 function nearest(servers: readonly KnownServer[]): number {
   const distances = servers.flatMap(({ distanceMs }) => (distanceMs === null ? [] : [distanceMs]));
   return distances.length === 0 ? Infinity : Math.min(...distances) * (1 + NEAR_SHARE) + NEAR_MS;

@@ -1,25 +1,25 @@
-// What every call between agents is wrapped in. A request names the protocol's version, the datacenter that it is for, who
-// sends it, whom it is for and its path; a reply says whether it is an answer or an error. Who is addressed by mistake (another cluster at
-// a known address, a server that was replaced by another) refuses, and says why.
-//   request  'P' version · datacenter, from, address, to, path: each a byte of length and UTF-8 · body
+// The envelope around every call between agents. A request carries the protocol version, target datacenter, sender,
+// recipient and path. A reply is marked as an answer or an error. An agent that is called by mistake (another cluster
+// at a known address, or a replacement server) refuses the call with a reason.
+//   request  'P' version · datacenter, from, address, to, path: each a length byte and UTF-8 · body
 //   reply    'P' version · 0 and the body, or 1 and an encoded { code, message, status }
 import { decode, encode } from "../codec/value.ts";
 import { type ErrorCode, OperationalError } from "../types/error.ts";
 import { concat, isUtf8, text, utf8 } from "../util/bytes.ts";
 import { allocate } from "../util/byte-pool.ts";
 
-/** Agents of another version refuse each other. */
+/** Agents with different protocol versions refuse each other's calls. */
 const PROTOCOL_VERSION = 1;
 
-/** A call, unwrapped. */
+/** A decoded call. */
 export interface Envelope {
-  /** Of the agent that it is for. */
+  /** The recipient's datacenter. */
   datacenter: string;
   /** The sender's node id. */
   from: string;
-  /** Where the sender takes calls itself, `host:port`; "" when it takes none. */
+  /** The `host:port` where the sender accepts calls, or "" if it accepts none. */
   address: string;
-  /** The node id that it is for; "" for whoever is at the address. */
+  /** The recipient's node id, or "" for any agent at the address. */
   to: string;
   path: string;
   body: Uint8Array;
@@ -32,7 +32,7 @@ const NAME_BYTES_MAX = 255;
 const ANSWER = 0;
 const ERROR = 1;
 
-/** The bytes of a request without its body, which follows them: they are the same for every call to one peer and path. */
+/** Encodes the part of a request before the body. It is the same for every call to one peer and path. */
 export function encodeRequestHead({ datacenter, from, address, to, path }: Omit<Envelope, "body">): Uint8Array {
   const names = [datacenter, from, address, to, path].map((name) => {
     const bytes = utf8(name);
@@ -46,15 +46,15 @@ export function encodeRequestHead({ datacenter, from, address, to, path }: Omit<
   ]);
 }
 
-/** Names of a request as they came lately, by the hash of their bytes: the same few heads come again and again. */
+/** Recently decoded heads, keyed by the hash of their bytes. Most calls repeat the same few heads. */
 const heads = new Map<number, { bytes: Uint8Array; names: readonly string[] }>();
 const HEADS_MAX = 1024;
 const FNV_OFFSET = 0x811c9dc5;
 const FNV_PRIME = 0x01000193;
 
 /**
- * The body is a view into `bytes`.
- * @throws OperationalError `unreachable` for what is no request: nothing was done, and nobody's request is at fault.
+ * Decodes a request. The body is a view into `bytes`.
+ * @throws OperationalError `unreachable` if it is malformed: nothing was executed, and the client is not at fault.
  */
 export function decodeRequest(bytes: Uint8Array): Envelope {
   requireVersion(bytes, "unreachable");
@@ -94,7 +94,7 @@ function namesOf(bytes: Uint8Array): string[] {
 
 const malformed = (): OperationalError => new OperationalError("unreachable", "a call between agents is malformed");
 
-/** A reply that answers. */
+/** Encodes a successful reply. */
 export function encodeAnswer(body: Uint8Array): Uint8Array {
   const answer = allocate(HEADER_BYTES + 1 + body.length);
   answer[0] = MAGIC;
@@ -104,14 +104,14 @@ export function encodeAnswer(body: Uint8Array): Uint8Array {
   return answer;
 }
 
-/** A reply that says what went wrong. */
+/** Encodes an error reply. */
 export function encodeError({ code, message, status }: OperationalError): Uint8Array {
   return concat([Uint8Array.of(MAGIC, PROTOCOL_VERSION, ERROR), encode({ code, message, status })]);
 }
 
 /**
- * The body of a reply.
- * @throws OperationalError what the peer threw; `outcome-unknown` when it cannot be read: what was asked may be done.
+ * Returns the body of a reply.
+ * @throws OperationalError the peer's error, or `outcome-unknown` for a malformed reply, since the call may have run.
  */
 export function decodeReply(bytes: Uint8Array): Uint8Array {
   requireVersion(bytes, "outcome-unknown");
@@ -121,7 +121,7 @@ export function decodeReply(bytes: Uint8Array): Uint8Array {
   throw (kind === ERROR ? readError(body) : null) ?? unreadable();
 }
 
-/** Null when the bytes are no error. */
+/** Returns null if the bytes do not describe an error. */
 function readError(bytes: Uint8Array): OperationalError | null {
   const { code, message, status } = readable(() => decode(bytes) as Partial<OperationalError> | null) ?? {};
   if (typeof code !== "string" || typeof message !== "string") return null;
@@ -131,25 +131,25 @@ function readError(bytes: Uint8Array): OperationalError | null {
   });
 }
 
-/** What `read` makes of a reply. @throws OperationalError `outcome-unknown` when it can make nothing of it. */
+/** Parses a reply with `read`. @throws OperationalError `outcome-unknown` if `read` throws. */
 export function readable<T>(read: () => T): T {
   try {
     return read();
   } catch {
-    // Whatever it stumbled over: the reply is not what an agent sends.
+    // Any parse error means that the reply is malformed.
     throw unreadable();
   }
 }
 
 const unreadable = (): OperationalError =>
-  new OperationalError("outcome-unknown", "a reply between agents is malformed: it is not known what was done");
+  new OperationalError("outcome-unknown", "a reply between agents is malformed: the outcome of the call is unknown");
 
 function requireVersion(bytes: Uint8Array, code: ErrorCode): void {
   if (bytes.length <= HEADER_BYTES || bytes[0] !== MAGIC)
-    throw new OperationalError(code, "what came is no message of this protocol: another program is at that address");
+    throw new OperationalError(code, "received a message in an unknown protocol: another program is at that address");
   if (bytes[1] !== PROTOCOL_VERSION)
     throw new OperationalError(
       code,
-      `the peer speaks version ${bytes[1]} of the protocol, this agent ${PROTOCOL_VERSION}: upgrade the older of both`,
+      `the peer speaks version ${bytes[1]} of the protocol, this agent ${PROTOCOL_VERSION}: upgrade the older agent`,
     );
 }

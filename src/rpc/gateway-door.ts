@@ -1,5 +1,5 @@
-// The door of a datacenter for others that reach it by one address alone (`ports.gateway`): what they may call, and the token that
-// they must show. What comes in here is not sealed: the proxy that ends TLS in front of it, or the runtime, sees to that.
+// Accepts calls from datacenters that reach this one through a single address (`ports.gateway`), and checks their path
+// and token. These calls are not sealed. They rely on TLS, which a proxy or the runtime terminates.
 import { OperationalError } from "../types/error.ts";
 import { utf8 } from "../util/bytes.ts";
 import { FORWARD_PATH, PING_PATH } from "./call.ts";
@@ -7,12 +7,12 @@ import { encodeError } from "./envelope.ts";
 import type { PeerDoor } from "./peer-door.ts";
 import type { RefusalLog } from "./refusal-log.ts";
 
-/** What it works with. */
+/** Options of `GatewayDoor`. */
 export interface GatewayDoorOptions {
   readonly door: PeerDoor;
-  /** What a caller must show; "" when anybody may call. */
+  /** The token that callers must present, or "" to allow any caller. */
   readonly token: string;
-  /** Further paths, beside those of requests and pings. */
+  /** Paths to allow in addition to forwarded requests and pings. */
   readonly paths: readonly string[];
   readonly refusals: RefusalLog;
 }
@@ -20,7 +20,7 @@ export interface GatewayDoorOptions {
 const UNAUTHORIZED = 401;
 const NOT_FOUND = 404;
 
-/** The way in for other datacenters. */
+/** Handles incoming calls from other datacenters. */
 export class GatewayDoor {
   readonly #options: GatewayDoorOptions;
   readonly #paths: ReadonlySet<string>;
@@ -33,16 +33,16 @@ export class GatewayDoor {
     this.setToken(options.token);
   }
 
-  /** What a caller must show from now on; "" when anybody may call. */
+  /** Replaces the required token. "" allows any caller. */
   setToken(token: string): void {
     this.#token = token;
     this.#shown = utf8(`Bearer ${token}`);
   }
 
   /**
-   * The HTTP status with which a call is to be refused before its body is read; null when it may come in.
-   * @param authorization the header of that name, or null.
-   * @param from the IP address that it comes from.
+   * Checks a call before its body is read. Returns the HTTP status to refuse it with, or null if it is allowed.
+   * @param authorization the Authorization header, or null.
+   * @param from the caller's IP address.
    */
   refusal(path: string, authorization: string | null, from: string): number | null {
     const { refusals } = this.#options;
@@ -51,21 +51,21 @@ export class GatewayDoor {
     refusals.note(
       from,
       authorization === null
-        ? "a call to the gateway without a token: set that of remote_datacenters there to the gateway_token here"
-        : "a call to the gateway with another token than gateway_token",
+        ? "a call to the gateway without a token: set the token in the caller's remote_datacenters to this agent's gateway_token"
+        : "a call to the gateway with a token that does not match gateway_token",
     );
     return UNAUTHORIZED;
   }
 
-  /** Answers a call that may come in, from an IP address. Errors are answers too: it never rejects. */
+  /** Handles an allowed call from the IP address `from`. Never rejects: errors are encoded in the reply. */
   handle(path: string, bytes: Uint8Array, from: string): Promise<Uint8Array> {
     if (this.#paths.has(path)) return this.#options.door.handle(path, bytes, from);
-    const error = new OperationalError("unsupported", `a gateway answers no calls to ${path}`);
+    const error = new OperationalError("unsupported", `a gateway does not accept calls to ${path}`);
     return Promise.resolve(encodeError(error));
   }
 }
 
-/** Takes the same time wherever they differ. */
+/** Compares in constant time. */
 function isSame(a: Uint8Array, b: Uint8Array): boolean {
   let differing = a.length ^ b.length;
   for (const [at, byte] of b.entries()) differing |= byte ^ (a[at] ?? 0);

@@ -1,27 +1,26 @@
-// Calls to datacenters that are reached by one address alone, by web requests: `POST https://host[:port]<path>`, bytes there and
-// bytes back, with the gateway's token. What is sealed between agents of one key is not here: TLS sees to it. All other
-// addresses are called as before.
+// Calls other datacenters through their gateways: `POST https://host[:port]<path>` with binary bodies and the gateway's
+// token. These calls rely on TLS and are not sealed. Calls to any other address use the normal transport.
 import { WITNESS_PREFIX } from "../config/witness.ts";
 import type { Timers } from "../host/timers.ts";
 import type { Peers, Platform } from "../platform.ts";
 import { OperationalError } from "../types/error.ts";
 
-/** What it works with. */
+/** Dependencies of `GatewayPeers`. */
 export interface GatewayPeersOptions {
-  /** The way to all other agents. */
+  /** The transport for addresses that are not gateways. */
   readonly others: Peers;
   readonly fetch: Platform["fetch"];
   readonly timers: Timers;
-  /** The token for an address, "" for none; null for one that is no gateway. */
+  /** Returns the token for an address: "" if it needs none, null if it is not a gateway. */
   token(address: string): string | null;
-  /** What follows the path of each call to an address that there is a token for; nothing when absent. */
+  /** Returns a query string to append to each call to a gateway. */
   query?(address: string): string;
 }
 
-/** Said of a connection that never stood: nothing can have arrived. */
+/** Matches errors from a connection that was never established, so the request cannot have arrived. */
 const UNSENT =
   /ECONNREFUSED|ConnectionRefused|EHOSTUNREACH|ENETUNREACH|ENOTFOUND|EAI_AGAIN|CONNECT_TIMEOUT|Connection refused|Unable to connect|dns error|connect error|certificate|CERT_|SELF_SIGNED|ERR_TLS|ERR_SSL/i;
-/** A line of OpenSSL's, of which one part is for people. */
+/** Captures the human-readable part of an OpenSSL error. */
 const OPENSSL = /^[0-9A-F]+:error:[0-9A-F]+:[^:]*:[^:]*:([^:]*):[\s\S]*$/;
 const BAD_REQUEST = 400;
 const UNAUTHORIZED = 401;
@@ -31,7 +30,7 @@ const REDIRECTS = 300;
 const BAD_GATEWAY = 502;
 const GATEWAY_TIMEOUT = 504;
 
-/** The way to agents and to gateways. */
+/** A transport that reaches both agents and gateways. */
 export class GatewayPeers implements Peers {
   readonly #options: GatewayPeersOptions;
 
@@ -48,7 +47,7 @@ export class GatewayPeers implements Peers {
       : this.#post(address, path, body, timeoutMs, secret);
   }
 
-  /** The answer within this time. That a fetch ends when it is aborted is not relied on: its request may be collected before. */
+  /** Enforces the timeout itself. An abort may not end the fetch if its Request has been garbage-collected. */
   #post(address: string, path: string, body: Uint8Array, timeoutMs: number, token: string): Promise<Uint8Array> {
     const { timers } = this.#options;
     const controller = new AbortController();
@@ -95,40 +94,40 @@ export class GatewayPeers implements Peers {
   }
 }
 
-/** What a status says that is no answer of an agent. */
+/** Converts an unsuccessful HTTP status to an error. */
 function refusal(address: string, status: number): OperationalError {
   const isRefused = status === UNAUTHORIZED || status === FORBIDDEN;
   if (isRefused && address.includes(WITNESS_PREFIX))
     return new OperationalError(
       "unreachable",
-      `${address}: it answered ${status}: witness.token here must be PROCONSUL_TOKEN of the Worker there`,
+      `${address}: it answered ${status}: witness.token must match the Worker's PROCONSUL_TOKEN`,
     );
   if (isRefused)
     return new OperationalError(
       "unreachable",
-      `${address}: it answered ${status}: its gateway_token and the token of remote_datacenters here must be the same; a client sends its own gateway_token, which a Worker has as PROCONSUL_TOKEN`,
+      `${address}: it answered ${status}: its gateway_token must match the token in this agent's remote_datacenters; a client agent's gateway_token must match the Worker's PROCONSUL_TOKEN`,
     );
   if (status === NOT_FOUND && address.includes(WITNESS_PREFIX))
     return new OperationalError(
       "unreachable",
-      `${address}: it answered ${status}: WITNESS_FOR of the Worker there must name this datacenter`,
+      `${address}: it answered ${status}: the Worker's WITNESS_FOR must name this datacenter`,
     );
   if (status === NOT_FOUND || (status >= REDIRECTS && status < 400))
     return new OperationalError(
       "unreachable",
-      `${address}: it answered ${status}: no gateway of a datacenter is there`,
+      `${address}: it answered ${status}: this address is not a datacenter's gateway`,
     );
   const why =
     status >= BAD_GATEWAY && status <= GATEWAY_TIMEOUT
-      ? ": a proxy is there, and the gateway behind it does not answer"
+      ? ": the gateway behind the proxy does not answer"
       : status === BAD_REQUEST && address.startsWith("http:")
-        ? ": does it want https://?"
+        ? ": it may require https://"
         : "";
-  // A proxy on the way may have passed the request on before it failed.
+  // A proxy may have forwarded the request before it failed.
   return new OperationalError("outcome-unknown", `${address}: it answered ${status}${why}`);
 }
 
-/** Messages and codes of an error and of what caused it, which is where runtimes say what was wrong. */
+/** Joins the messages and codes of an error and its causes, where runtimes put the details. */
 function wordsOf(error: unknown): string {
   const words = new Set<string>();
   let inner = error;
@@ -143,11 +142,11 @@ function wordsOf(error: unknown): string {
   return said;
 }
 
-/** What to make of some words. */
+/** Hints for common TLS errors. */
 const MEANINGS: readonly [RegExp, string][] = [
-  [/WRONG_VERSION_NUMBER/, "no TLS is spoken there"],
+  [/WRONG_VERSION_NUMBER/, "this address does not use TLS"],
   [
     /SELF_SIGNED|UNABLE_TO_VERIFY|UNABLE_TO_GET_ISSUER|UnknownIssuer/,
-    "who signed its certificate is not trusted here: the environment's NODE_EXTRA_CA_CERTS can name a file with that authority",
+    "its certificate authority is not trusted: set NODE_EXTRA_CA_CERTS to a file with the CA certificate",
   ],
 ];

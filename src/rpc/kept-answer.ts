@@ -1,49 +1,52 @@
-// One question whose answer an agent keeps. As long as it is asked now and then a blocking query waits for changes, so that the
-// answer is at hand and true. When the servers do not answer it is given all the same, and says since when nobody knows
-// (https://developer.hashicorp.com/consul/api-docs/features/caching). How long to wait for them before that is as for DNS
-// resolvers: https://www.rfc-editor.org/rfc/rfc8767#section-5.
+// The cached answer to one question. While it is in use, a blocking query keeps it up to date. If the servers are
+// unavailable, the cached answer is returned with its age
+// (https://developer.hashicorp.com/consul/api-docs/features/caching). The wait before that fallback follows the advice
+// for DNS resolvers: https://www.rfc-editor.org/rfc/rfc8767#section-5.
 import type { Timer, Timers } from "../host/timers.ts";
 import { type ErrorCode, OperationalError } from "../types/error.ts";
 import { answerWeight } from "./answer-weight.ts";
 import type { Answer, CacheUse, QueryOptions } from "./authority.ts";
 
-/** What is asked, whoever asks it. */
+/** A cacheable query, independent of its asker. */
 export interface Question<R> {
-  /** Unequal questions to one datacenter have unequal keys. */
+  /** Identifies the question within a datacenter. */
   readonly key: string;
-  /** "" for the agent's own. */
+  /** "" for the local datacenter. */
   readonly datacenter: string;
-  /** Nothing tells when the answer changes: each asker says how old it may be (Consul calls this simple caching). */
+  /** The answer cannot be watched, so each request sets a maximum age. Consul calls this simple caching. */
   readonly isSimple?: boolean;
   /** Asks the servers. */
   ask(options: QueryOptions): Answer<R> | Promise<Answer<R>>;
 }
 
-/** What it works with. */
+/** What an entry needs from its cache. */
 export interface KeptAnswerHost {
   readonly timers: Timers;
   now(): number;
-  /** It weighs something else now. */
+  /** Called when the entry's weight may have changed. */
   weighed(): void;
-  /** It is no answer any more: the servers refuse the question. */
+  /** Called when the servers refuse the question, which invalidates the entry. */
   refused(): void;
 }
 
-/** A blocking query goes on for so long after the last time that somebody asked. */
+/** How long the answer is kept up to date after its last use. */
 const FOLLOWED_MS = 10 * 60_000;
-/** How long such a query waits. */
+/** The wait time of each blocking query. */
 const WAIT_MS = 5 * 60_000;
-/** Between two attempts while the servers do not answer: first, and at most. */
+/** The initial and maximum retry delay while the servers are unavailable. */
 const RETRY_MIN_MS = 100;
 const RETRY_MAX_MS = 5000;
-/** How long the servers may take where a kept answer will do: resolvers give up after 5 s, and a prepared query takes up to 4 s. */
+/**
+ * How long to wait for the servers before falling back to the cached answer. Resolvers give up after 5 s, and a
+ * prepared query takes up to 4 s.
+ */
 const PATIENCE_MS = 4200;
-/** The same when they gave none the last time. */
+/** The shorter wait that applies if the last attempt failed. */
 const PATIENCE_AFTER_FAILURE_MS = 500;
-/** How long somebody waits who has seen an index that this answer never had. */
+/** The maximum wait for a request whose index is ahead of the cached answer's. */
 const FOREIGN_INDEX_WAIT_MS = 1000;
 
-/** After these the servers have said nothing of the question; all else is their answer. */
+/** Errors that mean the servers are unavailable. Any other error is their answer to the question. */
 const SILENT: ReadonlySet<ErrorCode> = new Set([
   "no-leader",
   "not-leader",
@@ -57,7 +60,7 @@ const SILENT: ReadonlySet<ErrorCode> = new Set([
   "rate-limited",
 ]);
 
-/** True for an error that says nothing of what was asked: an older answer is better. */
+/** True if the error only means that the servers are unavailable, so a stale answer is preferable. */
 export const isSilence = (error: unknown): boolean => error instanceof OperationalError && SILENT.has(error.code);
 
 interface Waiting {
@@ -65,23 +68,23 @@ interface Waiting {
   end(): void;
 }
 
-/** What is kept of one question. */
+/** The cache entry for one question. */
 export class KeptAnswer<R> {
   readonly #question: Question<R>;
   readonly #host: KeptAnswerHost;
   readonly #canFollow: boolean;
   readonly #waiting = new Set<Waiting>();
   #answer: Answer<R> | null = null;
-  /** When it was last known to be true. */
+  /** When the answer was last known to be current. */
   #trueAtMs = 0;
   #usedMs: number;
-  /** A blocking query waits for changes, or is tried again. */
+  /** True while a blocking query is open or being retried. */
   #isFollowed = false;
   #hasFailed = false;
   #asked: { readonly answer: Promise<Answer<R>>; readonly atMs: number } | null = null;
   #isDropped = false;
 
-  /** @param canFollow a blocking query may wait for changes. */
+  /** @param canFollow whether a blocking query may keep the answer up to date. */
   constructor(question: Question<R>, canFollow: boolean, host: KeptAnswerHost) {
     this.#question = question;
     this.#canFollow = canFollow;
@@ -97,18 +100,21 @@ export class KeptAnswer<R> {
     return this.#answer === null ? 1 : answerWeight(this.#answer.shared.read.value);
   }
 
-  /** Answers with what is kept if it will do, else with what the servers say. @throws OperationalError as they do. */
+  /**
+   * Returns the cached answer if it is fresh enough, or asks the servers.
+   * @throws OperationalError from the servers.
+   */
   ask(options: QueryOptions, use: CacheUse): Answer<R> | Promise<Answer<R>> {
     this.#usedMs = this.#host.now();
     const isGood = this.#answer !== null && (this.#isFollowed || (this.#isSimple && this.#ageMs < use.maxAgeMs));
     const { index } = options;
     if (isGood) return this.#isSimple || index === 0 ? this.#shown : this.#newer(options);
-    if (index === 0) return this.#anew(options, use);
-    const now = this.#anew({ ...options, index: 0 }, use);
+    if (index === 0) return this.#refresh(options, use);
+    const now = this.#refresh({ ...options, index: 0 }, use);
     return this.#isSimple ? now : now.then((answer) => (answer.index > index ? answer : this.#newer(options)));
   }
 
-  /** Nobody will ask again. */
+  /** Retires the entry and releases its waiters. */
   drop(): void {
     this.#isDropped = true;
     for (const waiting of this.#waiting) waiting.end();
@@ -126,8 +132,8 @@ export class KeptAnswer<R> {
     return { ...(this.#answer as Answer<R>), ageMs: this.#ageMs };
   }
 
-  /** What the servers say; what is kept, if it may be that old, when they do not say it soon. */
-  #anew(options: QueryOptions, { staleIfErrorMs }: CacheUse): Promise<Answer<R>> {
+  /** Asks the servers. If they are slow or unavailable, falls back to the cached answer unless it is too old. */
+  #refresh(options: QueryOptions, { staleIfErrorMs }: CacheUse): Promise<Answer<R>> {
     const { timers, now } = this.#host;
     const { answer, atMs } = (this.#asked ??= { answer: this.#fetch(options), atMs: now() });
     if (this.#answer === null || this.#ageMs > staleIfErrorMs) return answer;
@@ -156,7 +162,7 @@ export class KeptAnswer<R> {
       throw error;
     } finally {
       this.#asked = null;
-      // Though there was no answer: who asks next need not wait for one.
+      // Follow even if the fetch failed, so that the next request does not have to wait.
       if (this.#canFollow && !this.#isFollowed && !this.#isDropped && this.#answer !== null) void this.#follow();
     }
   }
@@ -192,13 +198,13 @@ export class KeptAnswer<R> {
   }
 
   #failed(error: unknown): void {
-    // Until now a blocking query waited at a server, which would have told of a change.
+    // The answer was current until now: the open blocking query would have reported a change.
     if (this.#isFollowed && !this.#hasFailed) this.#trueAtMs = this.#host.now();
     this.#hasFailed = true;
     if (!isSilence(error)) this.#host.refused();
   }
 
-  /** The answer once it is newer than the asker's, or when his time is over. */
+  /** Returns the answer once it is newer than the request's index, or when the wait expires. */
   #newer({ index, waitMs, onGone }: QueryOptions): Answer<R> | Promise<Answer<R>> {
     const seen = (this.#answer as Answer<R>).index;
     if (seen > index || this.#isDropped) return this.#shown;

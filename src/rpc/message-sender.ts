@@ -1,45 +1,45 @@
-// Raft's messages on their way to other servers, many in one call. Each peer has two lanes with one call under way in
-// each: messages with entries go in order and one call after the other, so that the follower's log meets them in order;
-// the small ones (heartbeats, votes, answers) never wait behind them. What the peer says at once to what it got comes back
-// in the reply. A call that fails is told to the machine, which sends again what still matters. A call that hangs (a lost
-// packet, a connection that leads nowhere) holds up nothing for long: the next one is then sent beside it.
+// Sends Raft messages to other servers in batches. Each peer has two lanes, each with one call in flight. One lane
+// carries entries, so the follower receives them in order. The other carries heartbeats, votes and responses, so they
+// never wait behind entries. The peer's immediate responses come back in the reply. A failed call is reported to the
+// Raft machine, which resends what it still needs. If a call hangs (a lost packet, a dead connection), the next one is
+// sent in parallel.
 import { decodeBatch, encodeBatch, encodeMessage } from "../codec/raft-message.ts";
 import type { Message } from "../raft/types.ts";
 import type { PeerClient } from "./peer-door.ts";
 
-/** The path of Raft's messages: a batch there, a batch back. */
+/** The path for Raft messages. The request and the reply each hold one batch. */
 export const MESSAGE_PATH = "/raft/1/message";
 
 export interface MessageSenderOptions {
   readonly client: Pick<PeerClient, "call">;
-  /** Where a server takes calls; null when nobody knows. */
+  /** Returns a server's address, or null if it is unknown. */
   address(id: string): string | null;
-  /** Messages to this server got lost. */
+  /** Called when messages to this server were lost. */
   unreachable(id: string): void;
-  /** Messages that came back in a reply. */
+  /** Called with the messages in a reply. */
   received(from: string, messages: readonly Message[]): void;
   /** Monotonic milliseconds. */
   now(): number;
-  /** Of each lane to a server. */
+  /** Returns the limits of both lanes to a server. */
   limits(id: string): { readonly small: LaneLimits; readonly entries: LaneLimits };
 }
 
-/** How long a call may take, and after how long it counts as hanging. */
+/** The timeout of a call, and the time after which it counts as hanging. */
 export interface LaneLimits {
   readonly timeoutMs: number;
   readonly hangsMs: number;
 }
 
-/** Calls under way in one lane, all but the last of them hanging. */
+/** The maximum number of calls in flight per lane. All but the newest are hanging. */
 const CALLS_MAX = 4;
 
-/** A call holds no more than this, or one message. */
+/** The size limit of a batch. A larger message is sent alone. */
 const CALL_BYTES_MAX = 4 * 1024 * 1024;
-/** What may wait in a lane; beyond it messages are lost, which the machine can stand. */
+/** Queue limits per lane. Further messages are dropped, which Raft tolerates. */
 const LANE_BYTES_MAX = 64 * 1024 * 1024;
 const LANE_MESSAGES_MAX = 4096;
 
-/** To all other servers. */
+/** Queues and sends messages to all other servers. */
 export class MessageSender {
   readonly #options: MessageSenderOptions;
   readonly #peers = new Map<string, PeerQueue>();
@@ -54,12 +54,12 @@ export class MessageSender {
     peer.push(message);
   }
 
-  /** Servers that left need no queue. */
+  /** Drops the queues of servers that are not in `ids`. */
   keep(ids: readonly string[]): void {
     for (const id of this.#peers.keys()) if (!ids.includes(id)) this.#peers.delete(id);
   }
 
-  /** Sends nothing more. */
+  /** Discards all queued messages. */
   stop(): void {
     for (const peer of this.#peers.values()) peer.stop();
     this.#peers.clear();
@@ -79,7 +79,7 @@ class PeerQueue {
   push(message: Message): void {
     if (message.type !== "append-entries") this.#small.push(message);
     else if (message.entries.length > 0) this.#entries.push(message);
-    // One that asks for the end of what is still on its way would be refused if it came first.
+    // This heartbeat refers to entries still in flight. It would be rejected if it overtook them.
     else if (message.prevIndex > this.#entries.startsAt) this.#entries.push(message);
     else this.#small.heartbeat(message);
   }
@@ -99,13 +99,13 @@ class Lane {
   readonly #limits: LaneLimits;
   #queue: Message[] = [];
   #bytes = 0;
-  /** Under way, and when the last of them began. */
+  /** The number of calls in flight, and when the newest started. */
   #calls = 0;
   #startedMs = 0;
-  /** The last of them holds one message that is larger than a call should be, such as a restored state: it takes its time. */
+  /** The newest call holds one oversized message, such as a restored state, and is expected to be slow. */
   #isLarge = false;
   #stopped = false;
-  /** The lowest `prevIndex` of what waits or is under way; Infinity when nothing is. */
+  /** The lowest `prevIndex` that is queued or in flight, or Infinity if there is none. */
   startsAt: number = Number.POSITIVE_INFINITY;
 
   constructor(options: MessageSenderOptions, id: string, limits: LaneLimits) {
@@ -133,7 +133,7 @@ class Lane {
     return this.#options.now() - this.#startedMs >= this.#limits.hangsMs;
   }
 
-  /** A heartbeat takes the place of an older one that still waits and says nothing else. */
+  /** Queues a heartbeat, replacing a queued one with the same term and `prevIndex`. */
   heartbeat(message: Extract<Message, { type: "append-entries" }>): void {
     const at = this.#queue.findIndex(
       (older) =>
@@ -154,11 +154,11 @@ class Lane {
   async #run(): Promise<void> {
     this.#calls += 1;
     this.#startedMs = this.#options.now();
-    // What is sent in this turn goes together.
+    // Yield, so that messages sent in this turn share a batch.
     await Promise.resolve();
     while (this.#queue.length > 0) {
       this.#startedMs = this.#options.now();
-      // What went before has arrived: a heartbeat that follows it need not wait for what goes now, which may take long.
+      // Earlier batches have arrived. A heartbeat that refers only to them need not wait for this batch.
       if (this.#calls === 1) this.startsAt = Math.min(...this.#queue.map(startOf));
       await this.#call(this.#take());
       this.#isLarge = false;
@@ -193,12 +193,12 @@ class Lane {
       try {
         messages = decodeBatch(await client.call({ id, address: at }, MESSAGE_PATH, batch, timeoutMs));
       } catch {
-        // Whatever it was, the messages may be lost.
+        // After any error, treat the messages as lost.
       }
     }
     if (this.#stopped) return;
     if (messages === null) {
-      // What waits is of the same age, and would find the same.
+      // The queued messages are about as old and would fail too.
       this.#queue = [];
       this.#bytes = 0;
       unreachable(id);

@@ -1,30 +1,30 @@
-// Calls between agents, both ways: `PeerDoor` hands what comes in to whoever serves its path, `PeerClient` sends.
+// Calls between agents. `PeerDoor` dispatches incoming calls by path, and `PeerClient` makes outgoing calls.
 import type { Peers } from "../platform.ts";
 import { OperationalError } from "../types/error.ts";
 import { allocate } from "../util/byte-pool.ts";
 import { decodeReply, decodeRequest, type Envelope, encodeAnswer, encodeError, encodeRequestHead } from "./envelope.ts";
 import type { RequestIds } from "./request-ids.ts";
 
-/** Serves one path: who asks, and with what. What it throws goes back to the asker. */
+/** Handles calls to one path. An error that it throws is returned to the caller. */
 export type PeerHandler = (from: Peer, body: Uint8Array) => Uint8Array | Promise<Uint8Array>;
 
-/** Who this agent is to others. */
+/** How this agent identifies itself to others. */
 export interface PeerIdentity {
   readonly id: string;
   readonly datacenter: string;
-  /** `host:port` where it takes calls; "" when it takes none. */
+  /** The `host:port` where it accepts calls, or "" if it accepts none. */
   readonly address: string;
 }
 
-/** Another agent: its node id, and `host:port` where it takes calls. */
+/** Another agent: its node id, and the `host:port` where it accepts calls. */
 export interface Peer {
   readonly id: string;
   readonly address: string;
-  /** When it is another one than the caller's own. */
+  /** Set if it differs from the caller's datacenter. */
   readonly datacenter?: string;
 }
 
-/** The way in. */
+/** Dispatches incoming calls to their handlers. */
 export class PeerDoor {
   readonly #identity: PeerIdentity;
   readonly #handlers = new Map<string, PeerHandler>();
@@ -32,8 +32,8 @@ export class PeerDoor {
   readonly #refused: (from: string, why: string) => void;
 
   /**
-   * @param bug told of what was thrown and is no operational error.
-   * @param refused told of calls that are not for this agent, or that it cannot read.
+   * @param bug called with any thrown value that is not an OperationalError.
+   * @param refused called when a call is malformed or addressed to another datacenter.
    */
   constructor(
     identity: PeerIdentity,
@@ -45,12 +45,12 @@ export class PeerDoor {
     this.#refused = refused;
   }
 
-  /** Serves `path` from now on. */
+  /** Registers the handler for `path`. */
   serve(path: string, handler: PeerHandler): void {
     this.#handlers.set(path, handler);
   }
 
-  /** Answers a call, from an IP address; errors are answers too. Never rejects. */
+  /** Handles a call from the IP address `from`. Never rejects: errors are encoded in the reply. */
   async handle(path: string, bytes: Uint8Array, from: string): Promise<Uint8Array> {
     try {
       return encodeAnswer(await this.#dispatch(path, bytes, from));
@@ -71,7 +71,7 @@ export class PeerDoor {
       if (request.datacenter !== datacenter)
         throw new OperationalError(
           "no-path-to-datacenter",
-          `agent ${id} is of datacenter '${datacenter}', not '${request.datacenter}'`,
+          `agent ${id} is in datacenter '${datacenter}', not '${request.datacenter}'`,
         );
     } catch (error) {
       this.#refused(from, (error as Error).message);
@@ -81,21 +81,21 @@ export class PeerDoor {
       throw new OperationalError("unreachable", `agent ${request.to} is not here: this is ${id}`);
     const handler = this.#handlers.get(path);
     if (request.path !== path || handler === undefined)
-      throw new OperationalError("unsupported", `agents of this version answer no calls to ${path}`);
+      throw new OperationalError("unsupported", `this agent's version does not support calls to ${path}`);
     return handler({ id: request.from, address: request.address }, request.body);
   }
 }
 
-/** Agents whose heads are remembered for each path. */
+/** The maximum number of cached request heads per path. */
 const HEADS_MAX = 1024;
 
-/** The way out. */
+/** Makes calls to other agents. */
 export class PeerClient {
   readonly #identity: PeerIdentity;
   readonly #peers: Peers;
-  /** Numbers the commands that are sent on. */
+  /** Assigns ids to forwarded commands. */
   readonly requestIds: RequestIds;
-  /** By path, and by the agent that is called. */
+  /** Encoded request heads, by path and then by recipient. */
   readonly #heads = new Map<string, Map<string, Uint8Array>>();
 
   constructor(identity: PeerIdentity, peers: Peers, requestIds: RequestIds) {
@@ -105,9 +105,9 @@ export class PeerClient {
   }
 
   /**
-   * Calls an agent. `peer.id` may be "" for whoever is at the address.
-   * @throws OperationalError what the peer threw; `unreachable` when the call certainly did not arrive; `timeout` or
-   * `outcome-unknown` when it may have.
+   * Calls an agent. `peer.id` may be "" to accept any agent at the address.
+   * @throws OperationalError the peer's error; `unreachable` if the call certainly did not arrive; `timeout` or
+   * `outcome-unknown` if it may have.
    */
   async call(peer: Peer, path: string, body: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
     const head = this.#head(peer, path);
@@ -117,7 +117,7 @@ export class PeerClient {
     return decodeReply(await this.#peers.call(peer.address, path, request, timeoutMs));
   }
 
-  /** The same bytes before every call to one agent and path. */
+  /** Returns the request head, which is the same for every call to one agent and path. */
   #head({ id: to, datacenter: other }: Peer, path: string): Uint8Array {
     let heads = this.#heads.get(path);
     if (heads === undefined) this.#heads.set(path, (heads = new Map()));

@@ -1,19 +1,19 @@
-// Counts what is refused and logs it, but seldom: whoever sends rubbish must not be able to fill a disk with lines about it.
+// Counts and logs refused calls. Logging is rate-limited, so that invalid traffic cannot fill the disk.
 
-/** Lines are counted anew after this time. */
+/** The interval of the rate limit. */
 const INTERVAL_MS = 5000;
-/** Of one address, one line at most. */
+/** The maximum number of lines per interval. Each address gets at most one. */
 const LINES_MAX = 4;
 
-/** Of calls that cannot be opened, in both directions. */
+/** Records refused calls, both incoming and outgoing. */
 export class RefusalLog {
-  /** Refused so far. */
+  /** The total number of refused calls. */
   count = 0;
   readonly #now: () => number;
   readonly #warn: (message: string, fields: Record<string, unknown>) => void;
   readonly #logged = new Set<string>();
   #sinceMs = Number.NEGATIVE_INFINITY;
-  /** Refused and not said since the last line. */
+  /** Refusals suppressed since the last log line. */
   #more = 0;
 
   constructor(now: () => number, warn: (message: string, fields: Record<string, unknown>) => void) {
@@ -21,7 +21,7 @@ export class RefusalLog {
     this.#warn = warn;
   }
 
-  /** Something from, or to, this address was refused. */
+  /** Records a refused call from or to this address. */
   note(address: string, why: string): void {
     this.count += 1;
     const nowMs = this.#now();

@@ -1,18 +1,18 @@
-// Which numbers of a sender came already (the anti-replay window of RFC 4303 §3.4.3, kept as in RFC 6479): the highest one,
-// and a bit for each of the numbers below it that still may come. Whatever is older is taken for a replay.
+// The anti-replay window of RFC 4303 §3.4.3, implemented as in RFC 6479. It holds the highest counter seen from a
+// sender and one bit for each recent counter below it. Anything older is treated as a replay.
 
-/** How far a call may be overtaken by later ones of its sender. */
+/** How many later calls from the same sender may overtake a call. */
 const WINDOW = 16_384;
 const WORD_BITS = 32;
-/** One word more than the window: the word being filled holds numbers that have not come. */
+/** One extra word, because the newest word also covers counters above the highest seen. */
 const WORDS = WINDOW / WORD_BITS + 1;
 
-/** Of one sender. Fixed in size. */
+/** The fixed-size window for one sender. */
 export class ReplayWindow {
   readonly #bits = new Uint32Array(WORDS);
   #highest = -1;
 
-  /** True when `counter` did not come before; it has come from then on. Negative numbers never come. */
+  /** Marks `counter` as seen. Returns false if it was seen before, is too old or is negative. */
   take(counter: number): boolean {
     if (counter < 0) return false;
     const word = Math.floor(counter / WORD_BITS);
@@ -20,7 +20,7 @@ export class ReplayWindow {
     if (counter > this.#highest) {
       const fresh = Math.min(word - highestWord, WORDS);
       for (let i = 1; i <= fresh; i += 1) this.#bits[(highestWord + i + WORDS) % WORDS] = 0;
-      // A jump past everything leaves the words in any order; all of them are empty then.
+      // A jump past the whole window has cleared every word, so their order does not matter.
       this.#highest = counter;
     } else if (counter <= this.#highest - WINDOW) return false;
     const at = word % WORDS;

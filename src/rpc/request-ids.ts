@@ -1,39 +1,38 @@
-// A command that comes twice is carried out once. A runtime's fetch sends a request again when the kept-alive connection
-// it chose turns out to be dead, and a network may deliver a packet twice: the leader then sees one command two times,
-// and a second `PUT` could undo what a third party wrote in between. So each forwarded command carries the id of the
-// process that sent it and a number of its own, and the leader remembers for a while what became of it: whoever asks
-// again gets the same answer, a refusal too. That is gone when the leader is another one, or was restarted. So each write also has
-// a name that stays the same however often and by whomever it is sent on, and goes with it into the log (state/applied-writes.ts).
+// Deduplicates forwarded commands. A runtime's fetch resends a request when its keep-alive connection is dead, and a
+// network may duplicate a packet. A repeated `PUT` could then undo another client's write. So each forwarded command
+// carries the sending process's id and a sequence number. The leader remembers the outcome for a while, even a refusal,
+// and returns it for duplicates. A leader change or restart loses those outcomes, so each write also has a name that
+// stays the same across retries and hops and is stored in the log (state/applied-writes.ts).
 import type { WriteName } from "../state/command.ts";
 import { OperationalError } from "../types/error.ts";
 import { encodeBase64 } from "../util/base64.ts";
 import { hex } from "../util/bytes.ts";
 
-/** How long an answer is remembered: far beyond the time that its sender waits for it. */
+/** How long an outcome is remembered. Much longer than its sender waits. */
 const KEPT_MS = 60_000;
-/** Answers remembered at most, oldest first out. */
+/** The maximum number of remembered outcomes. The oldest is evicted first. */
 const KEPT_MAX = 32_768;
-/** Processes whose forgotten numbers are known. */
+/** The maximum number of processes whose highest evicted number is tracked. */
 const PROCESSES_MAX = 4096;
 const LIFE_BYTES = 12;
-/** Of these, what a write's name has: each letter is paid for in every entry of the log. */
+/** A write name uses only a prefix of the run id, because it takes space in every log entry. */
 const SENDER_BYTES = 9;
 const SENDER_LENGTH = 12;
 
-/** Names a command: the process that sends it, and the how-manieth it is. */
+/** Identifies a command by the sender's run id and a sequence number. */
 export type RequestId = readonly [life: string, number: number];
 
-/** Numbers the commands that one process sends, and names the writes among them that it is the first to send. */
+/** Assigns ids to the commands that this process sends, and names to the writes that originate here. */
 export class RequestIds {
   readonly #life: string;
   readonly #sender: string;
   #number = 0;
-  /** Numbers of writes that somebody waits for, the first that may be among them, and the last. */
+  /** The numbers of pending writes, a lower bound for them, and the last number assigned. */
   readonly #open = new Set<number>();
   #firstOpen = 1;
   #lastWrite = 0;
 
-  /** @param random of the platform: no other life of any agent must ever get the same. */
+  /** @param random the platform's random source. The run id must be unique across all runs of all agents. */
   constructor(random: (length: number) => Uint8Array) {
     const life = random(LIFE_BYTES);
     this.#life = hex(life);
@@ -45,21 +44,21 @@ export class RequestIds {
     return [this.#life, this.#number];
   }
 
-  /** Names a write, for all times that it is sent until `writeEnded`. */
+  /** Creates a write name. Use it for every attempt, then call `writeEnded`. */
   nameWrite(): WriteName {
     this.#lastWrite += 1;
     this.#open.add(this.#lastWrite);
     return [this.#sender, this.#lastWrite, this.#lastWrite - this.#firstOpen];
   }
 
-  /** Nobody waits for it any more: should it still arrive somewhere, it is not done. */
+  /** Marks a write as no longer pending, so that a late copy is not applied. */
   writeEnded([, number]: WriteName): void {
     this.#open.delete(number);
     while (this.#firstOpen <= this.#lastWrite && !this.#open.has(this.#firstOpen)) this.#firstOpen += 1;
   }
 }
 
-/** True when a value from outside names a command. */
+/** True if an untrusted value is a valid request id. */
 export function isRequestId(value: unknown): value is RequestId {
   return (
     Array.isArray(value) &&
@@ -70,7 +69,7 @@ export function isRequestId(value: unknown): value is RequestId {
   );
 }
 
-/** True when a value from outside names a write. */
+/** True if an untrusted value is a valid write name. */
 export function isWriteName(value: unknown): value is WriteName {
   if (!Array.isArray(value) || value.length !== 3) return false;
   const [sender, number, behind] = value as unknown[];
@@ -88,21 +87,21 @@ interface Outcome {
   readonly key: string;
   readonly life: string;
   readonly number: number;
-  /** Infinity while it is under way. */
+  /** Infinity while the command is running. */
   endedMs: number;
   readonly answer: Promise<unknown>;
 }
 
-/** What became of the commands that came lately. */
+/** The outcomes of recent commands. */
 export class RequestOutcomes {
   readonly #now: () => number;
   readonly #kept = new Map<string, Outcome>();
-  /** The same in the order in which they came, from `#first` on: a map from whose front much was deleted is slow to begin. */
+  /** The outcomes in arrival order, from `#first` on. A Map is slow to iterate after many deletions at its front. */
   #order: Outcome[] = [];
   #first = 0;
-  /** By process: the highest number whose outcome was forgotten. */
+  /** The highest evicted number for each process. */
   readonly #forgotten = new Map<string, number>();
-  /** Commands that came again. */
+  /** The number of duplicates received. */
   repeated = 0;
 
   /** @param now monotonic milliseconds. */
@@ -114,7 +113,10 @@ export class RequestOutcomes {
     return this.#kept.size;
   }
 
-  /** Does `act` the first time; afterwards gives what came of it. @throws OperationalError when that is forgotten. */
+  /**
+   * Runs `act` once per id, and returns the same outcome for duplicates.
+   * @throws OperationalError if the outcome may already have been evicted.
+   */
   once<T>([life, number]: RequestId, act: () => T | Promise<T>): Promise<T> {
     this.#forget();
     const key = `${life} ${number}`;
@@ -123,10 +125,10 @@ export class RequestOutcomes {
       this.repeated += 1;
       return known.answer as Promise<T>;
     }
-    // Numbers come about in order: one that is this late was sent again, or its sender has given up on it.
+    // Numbers arrive roughly in order, so one this late is a duplicate or was abandoned by its sender.
     if (number <= (this.#forgotten.get(life) ?? 0))
       return Promise.reject(
-        new OperationalError("outcome-unknown", "a request came too late to tell what became of it"),
+        new OperationalError("outcome-unknown", "a request arrived too late to determine its outcome"),
       );
     const answer = attempt(act);
     const outcome: Outcome = { key, life, number, endedMs: Number.POSITIVE_INFINITY, answer };

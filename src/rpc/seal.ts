@@ -1,11 +1,11 @@
-// Seals calls between agents with the keys of `encrypt`, and opens them. What it adds to AES-GCM:
-// - Every life of an agent (a start of it) seals with a key of its own, drawn from the shared key and the life's 16 random
-//   bytes by HMAC-SHA256; its nonces are the time and a count. So no nonce comes twice under one key, however much is
-//   sent; random nonces would reach the limit of 2^32 messages for a key (NIST SP 800-38D §8.3) within days of Raft's traffic.
-// - A call is for one life of one agent: it can be replayed neither to others nor to the same agent after a restart.
-// - To that life it can come once: by the count (replay-window.ts), and only near the time it was sealed.
-// - An answer belongs to one call. Whoever answers is known by its life, so a caller learns from the answer whom to seal for.
-// Invariant: nothing is kept of, and nothing but a notice is said to, who has not shown that it holds a key.
+// Seals and opens calls between agents with the `encrypt` keys. It adds the following to AES-GCM:
+// - Each run of an agent has its own key, derived by HMAC-SHA256 from the shared key and a random 16-byte run id
+//   (`life`). A nonce is the time plus a counter, so it never repeats under one key. With random nonces, Raft traffic
+//   would reach the limit of 2^32 messages per key (NIST SP 800-38D §8.3) within days.
+// - A call is addressed to one run. It cannot be replayed to another agent, or to the same agent after a restart.
+// - That run accepts the call only once (replay-window.ts), and only close to the time it was sealed.
+// - A reply is bound to its call. It carries the responder's run id, which the caller uses to address later calls.
+// Invariant: until a peer proves that it has a key, we keep no state for it and send it nothing but a notice.
 import { hmac } from "@noble/hashes/hmac.js";
 import { sha256 } from "@noble/hashes/sha2.js";
 import type { CipherKey, Platform } from "../platform.ts";
@@ -26,23 +26,23 @@ import {
   type SealedMessage,
 } from "./sealed-form.ts";
 
-/** What a seal is made with. */
+/** Options of `Seal`. */
 export interface SealOptions {
-  /** 16, 24 or 32 bytes each. All of them open; the first one seals. */
+  /** 16, 24 or 32 bytes each. Any key can decrypt; the first one encrypts. */
   keys: readonly Uint8Array[];
-  /** This agent's name, told to the others. */
+  /** This agent's name, sent with every message. */
   name: string;
   platform: Pick<Platform, "wall" | "random"> & Required<Pick<Platform, "cipher">>;
 }
 
-/** A call, sealed. */
+/** A sealed call. */
 export interface SealedRequest {
   readonly bytes: Uint8Array;
   readonly nonce: Uint8Array;
   readonly key: RingKey;
 }
 
-/** A call that was sealed with a key that this agent has. */
+/** A call that was decrypted with one of this agent's keys. */
 export interface OpenedRequest {
   readonly outcome: "opened" | "other-target" | "clock" | "replay";
   readonly message: SealedMessage;
@@ -50,7 +50,7 @@ export interface OpenedRequest {
   readonly body: Uint8Array;
 }
 
-/** An answer, opened: whose it is, and what. */
+/** A decrypted reply and its sender. */
 export interface OpenedAnswer {
   readonly kind: number;
   readonly from: Uint8Array;
@@ -62,18 +62,18 @@ export interface OpenedAnswer {
 export interface RingKey {
   readonly bytes: Uint8Array;
   readonly id: Uint8Array;
-  /** The key of this agent's life. */
+  /** The key derived for this run. */
   readonly own: CipherKey;
 }
 
-/** Whom a call is for when the caller does not know who is at the address: nobody. */
+/** The placeholder recipient, used while the caller does not know the run id at an address. */
 export const NOBODY: Uint8Array = new Uint8Array(LIFE_BYTES);
 
-/** How far apart two clocks may be. */
+/** The maximum clock skew between two agents. */
 export const CLOCK_SKEW_MS = 60_000;
-/** A large call is on its way for longer. */
+/** The slowest transfer rate allowed for, since a large call takes longer to arrive. */
 const SLOWEST_BYTES_PER_MS = 1024;
-/** Lives that are remembered: those heard of within the last half of this many at least. */
+/** The capacity of the cache of runs. At least the most recently seen half is retained. */
 const LIVES_MAX = 8192;
 const KEY_LABEL = "proconsul key ";
 const LIFE_LABEL = utf8("proconsul life ");
@@ -83,16 +83,16 @@ interface Life {
   window: ReplayWindow | null;
 }
 
-/** What was sealed with a key of this agent's, and by which life. */
+/** A decrypted body, and the run that sealed it. */
 interface Opened {
   readonly body: Uint8Array;
   readonly lifeId: string;
   readonly lifeKey: CipherKey;
 }
 
-/** The seal of one life of an agent. */
+/** Seals and opens messages for one run of an agent. */
 export class Seal {
-  /** Which life of which agent this is. */
+  /** The random id of this run. */
   readonly life: Uint8Array;
   #ring: readonly RingKey[] = [];
   #version = 0;
@@ -108,7 +108,7 @@ export class Seal {
     this.setKeys(keys);
   }
 
-  /** These count from now on. What was sealed with one that is gone, and is under way, can still be answered. */
+  /** Replaces the keys. Calls in flight that use a removed key can still complete. */
   setKeys(keys: readonly Uint8Array[]): void {
     assert(keys.length > 0, "a seal needs a key");
     this.#version += 1;
@@ -122,17 +122,17 @@ export class Seal {
     );
   }
 
-  /** Another number whenever the keys are others. */
+  /** Increases with every `setKeys`. */
   get version(): number {
     return this.#version;
   }
 
-  /** The keys that it has, the one that seals first. */
+  /** The installed keys, primary key first. */
   get ring(): readonly RingKey[] {
     return this.#ring;
   }
 
-  /** Seals a call for the life `to`, with one of the ring's keys: the first if it is not said. */
+  /** Seals a call to the run `to`, by default with the primary key. */
   async request(
     path: string,
     to: Uint8Array,
@@ -143,7 +143,7 @@ export class Seal {
     return { bytes, nonce, key };
   }
 
-  /** Opens a call. `not-ours` has no key that opens it, `unreadable` is of no known form. */
+  /** Opens a call. Returns `not-ours` if no key decrypts it, and `unreadable` if its format is unknown. */
   async openRequest(path: string, bytes: Uint8Array): Promise<OpenedRequest | "not-ours" | "unreadable"> {
     const message = decodeSealed(bytes);
     if (message === null || message.kind !== REQUEST) return "unreadable";
@@ -154,7 +154,7 @@ export class Seal {
     return { outcome: this.#judge(message, opened), message, key, body: opened.body };
   }
 
-  /** Seals the answer to a call. */
+  /** Seals the reply to a call. */
   async answer(
     kind: typeof ANSWER | typeof REFUSAL | typeof OTHER_TARGET,
     path: string,
@@ -164,7 +164,7 @@ export class Seal {
     return (await this.#seal(kind, key, message.from, path, message.nonce, body)).bytes;
   }
 
-  /** Opens an answer; null when it is none to this call from who holds its key. */
+  /** Opens a reply. Returns null unless it belongs to this call and was sealed with the same shared key. */
   async openAnswer(path: string, { key, nonce }: SealedRequest, bytes: Uint8Array): Promise<OpenedAnswer | null> {
     const message = decodeSealed(bytes);
     if (message === null || message.kind === REQUEST) return null;
@@ -175,12 +175,12 @@ export class Seal {
     return { kind: message.kind, from: message.from.slice(), name: message.name, body: opened.body };
   }
 
-  /** The keys, the one that seals first. */
+  /** The raw keys, primary key first. */
   get keys(): readonly Uint8Array[] {
     return this.#ring.map(({ bytes }) => bytes);
   }
 
-  /** Lives remembered. */
+  /** The number of cached runs. */
   get lives(): number {
     return this.#lives.size;
   }
@@ -209,8 +209,8 @@ export class Seal {
   }
 
   /**
-   * The life, remembered from now on: only by what is no recording, or old calls of many would make it forget what came of others.
-   * Another call may have made it known meanwhile: there must be one window for all.
+   * Gets or creates the state of a run. Call it only for fresh messages, or replays from many old runs could evict the
+   * windows of live ones. A concurrent call may have added the run already, and both must share one window.
    */
   #lifeOf({ lifeId, lifeKey: key }: Opened): Life {
     let life = this.#lives.get(lifeId);
@@ -218,7 +218,7 @@ export class Seal {
     return life;
   }
 
-  /** What an authentic call is: for this life, of this time, and new. */
+  /** Checks that an authentic call is addressed to this run, is recent and is not a replay. */
   #judge(message: SealedMessage, opened: Opened): OpenedRequest["outcome"] {
     if (!equal(message.to, this.life)) return "other-target";
     const lateMs = this.#platform.wall() - message.timeMs;

@@ -1,35 +1,35 @@
-// The bytes of an encrypted call and of its answer. All but the body is in the clear, and all of it is vouched for together
-// with the path; an answer also with the nonce of its request.
-//   magic 4 · version 1 · kind 1 · key 8 · from 16 · to 16 · time 6, counter 6 (the nonce) · length 1, name · ciphertext, tag
-// `from` and `to` name lives, not agents: 16 random bytes that an agent draws at every start. A notice is in the clear and
-// vouches for nothing: magic, version, kind, reason.
+// The wire format of sealed calls and replies. Only the body is encrypted. The whole message is authenticated together
+// with the path and, for a reply, the request's nonce.
+//   magic 4 · version 1 · kind 1 · key 8 · from 16 · to 16 · nonce (time 6, counter 6) · length 1, name · body, tag
+// `from` and `to` are run ids: 16 random bytes that an agent generates at every start. A notice is neither encrypted
+// nor authenticated: magic, version, kind, reason.
 import { OperationalError } from "../types/error.ts";
 import { isUtf8, text, utf8 } from "../util/bytes.ts";
 
 const VERSION = 1;
-/** No text begins with the first, nor does a call in the clear. */
+/** The first byte cannot start UTF-8 text or an unencrypted call. */
 const MAGIC = [0xf5, 0x50, 0x43, 0x53] as const;
 
-/** The kind of a call. */
+/** Message kind: a call. */
 export const REQUEST = 1;
-/** The kind of an answer. */
+/** Message kind: a reply. */
 export const ANSWER = 2;
-/** The kind of the refusal of a call that was opened. */
+/** Message kind: the call was decrypted but refused. */
 export const REFUSAL = 3;
-/** The kind of the answer of who is not whom the call is for. */
+/** Message kind: the call was addressed to a different run. */
 export const OTHER_TARGET = 4;
 const NOTICE = 5;
 
-/** A notice: no key that is installed opens the call. */
+/** Notice: no installed key decrypts the call. */
 export const NOT_OURS = 1;
-/** A notice: the call is of another form. */
+/** Notice: the call has an unknown format. */
 export const UNREADABLE = 2;
-/** A notice: the agent has no key. */
+/** Notice: the agent has no key. */
 export const NO_KEY = 3;
 
-/** The name of a shared key: the beginning of a hash of it. */
+/** The length of a key id, which is a prefix of the shared key's hash. */
 export const KEY_ID_BYTES = 8;
-/** The name of a life. */
+/** The length of a run id. */
 export const LIFE_BYTES = 16;
 const NONCE_BYTES = 12;
 const TAG_BYTES = 16;
@@ -42,7 +42,7 @@ const NAME_BYTES_MAX = 255;
 const NOTICE_BYTES = 7;
 const TWO_32 = 0x1_0000_0000;
 
-/** What stands before the ciphertext. Byte fields may be views. */
+/** The header before the ciphertext. Byte fields may be views. */
 export interface SealedHead {
   kind: number;
   keyId: Uint8Array;
@@ -50,13 +50,13 @@ export interface SealedHead {
   to: Uint8Array;
   /** Milliseconds since the epoch by the sender's clock. */
   timeMs: number;
-  /** Counts what `from` has sealed. */
+  /** The sequence number within the sender's run. */
   counter: number;
-  /** The sender's name, for people. */
+  /** The sender's display name. */
   name: string;
 }
 
-/** A message taken apart. */
+/** A parsed message. */
 export interface SealedMessage extends SealedHead {
   /** The bytes of the head. */
   head: Uint8Array;
@@ -64,12 +64,12 @@ export interface SealedMessage extends SealedHead {
   sealed: Uint8Array;
 }
 
-/** True for what an agent with a key sends. */
+/** True if the bytes start with the magic number of sealed messages. */
 export function isSealed(bytes: Uint8Array): boolean {
   return bytes[0] === MAGIC[0] && bytes[1] === MAGIC[1] && bytes[2] === MAGIC[2] && bytes[3] === MAGIC[3];
 }
 
-/** What is vouched for: the head, then the path and what else the message belongs to. `headBytes` of it are to be sent. */
+/** Builds the associated data (AAD): head, path and request nonce. Only the first `headBytes` are sent. */
 export function encodeHead(head: SealedHead, path: string, request: Uint8Array | null): EncodedHead {
   const name = nameBytes(head.name);
   const headBytes = NAME_AT + 1 + name.length;
@@ -89,14 +89,14 @@ export function encodeHead(head: SealedHead, path: string, request: Uint8Array |
   if (request !== null) aad.set(request, headBytes + pathBytes.length);
   return { aad, headBytes, nonce: aad.subarray(NONCE_AT, NAME_AT) };
 }
-/** What `encodeHead` gives: all that is vouched for, how much of it is the head, and the nonce in it, a view. */
+/** The associated data, the length of the head within it, and a view of the nonce. */
 export interface EncodedHead {
   aad: Uint8Array;
   headBytes: number;
   nonce: Uint8Array;
 }
 
-/** What is vouched for, of a message that came. */
+/** Rebuilds the associated data of a received message. */
 export function receivedAad({ head }: SealedMessage, path: string, request: Uint8Array | null): Uint8Array {
   const pathBytes = utf8(path);
   const aad = new Uint8Array(head.length + pathBytes.length + (request?.length ?? 0));
@@ -106,7 +106,7 @@ export function receivedAad({ head }: SealedMessage, path: string, request: Uint
   return aad;
 }
 
-/** Takes a message apart; null when it is no sealed message of this version. Its parts are views. */
+/** Parses a message into views of `bytes`. Returns null unless it is a sealed message of this version. */
 export function decodeSealed(bytes: Uint8Array): SealedMessage | null {
   if (!isSealed(bytes) || bytes[4] !== VERSION || bytes.length <= NAME_AT) return null;
   const headBytes = NAME_AT + 1 + (bytes[NAME_AT] as number);
@@ -126,12 +126,12 @@ export function decodeSealed(bytes: Uint8Array): SealedMessage | null {
   };
 }
 
-/** A notice in the clear. */
+/** Encodes an unencrypted notice. */
 export function encodeNotice(reason: number): Uint8Array {
   return Uint8Array.of(...MAGIC, VERSION, NOTICE, reason);
 }
 
-/** The reason of a notice; null when it is none. */
+/** Returns the reason in a notice, or null if the bytes are not a notice. */
 export function decodeNotice(bytes: Uint8Array): number | null {
   const isNotice = isSealed(bytes) && bytes.length === NOTICE_BYTES && bytes[4] === VERSION && bytes[5] === NOTICE;
   return isNotice ? (bytes[6] as number) : null;

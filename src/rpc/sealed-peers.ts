@@ -1,11 +1,11 @@
-// Encrypted calls between agents, below `PeerClient` and `PeerDoor`: `SealedPeers` seals what goes out and opens the answers,
-// `SealedDoor` opens what comes in and seals what it is answered. An agent without a key passes all on as it is.
+// The encryption layer below `PeerClient` and `PeerDoor`. `SealedPeers` handles outgoing calls and `SealedDoor`
+// incoming ones. An agent without a key skips this layer.
 //
-// A call is sealed for one life of one agent. Who does not know who is at an address asks with an empty call for nobody: the
-// answer says who is there. So does the answer to a call for who was there before; the call is then sealed anew.
+// A call is sealed for one run of one agent. To learn the run id at an address, the caller sends an empty probe
+// addressed to `NOBODY`. A call addressed to an earlier run also returns the current id, and is then sealed again.
 //
-// What cannot be opened is answered in the clear with why in one byte, the same for all that fails to open; what was opened and
-// is refused nevertheless (another clock, a replay) with a sealed text. Both sides log it, at most every few seconds.
+// A call that cannot be decrypted gets an unencrypted one-byte reason, the same for every decryption failure. A call
+// that is decrypted but refused (clock skew, replay) gets a sealed error. Both sides log refusals, with a rate limit.
 import type { Peers, Platform } from "../platform.ts";
 import { OperationalError } from "../types/error.ts";
 import { equal } from "../util/bytes.ts";
@@ -33,10 +33,10 @@ import {
   UNREADABLE,
 } from "./sealed-form.ts";
 
-/** Answers a call from an IP address; with `isSealed` the caller has shown that it has a key. Never rejects. */
+/** Handles a call from an IP address. `isSealed` means that the caller proved it has a key. Never rejects. */
 export type DoorHandle = (path: string, bytes: Uint8Array, from: string, isSealed: boolean) => Promise<Uint8Array>;
 
-/** What both directions need. */
+/** Dependencies of `SealedPeers` and `SealedDoor`. */
 export interface SealedOptions {
   seal: Seal;
   now: Platform["now"];
@@ -44,27 +44,27 @@ export interface SealedOptions {
   refusals: RefusalLog;
 }
 
-/** Addresses whose agents are remembered. */
+/** The maximum number of addresses with a cached run id. */
 const ADDRESSES_MAX = 8192;
-/** Several agents may answer at one address, each of them in turn. */
+/** Attempts per call. Several agents may share one address and reply in turn. */
 const TRIES = 4;
 const EMPTY = new Uint8Array(0);
 
 const NOTICES: ReadonlyMap<number, string> = new Map([
-  [NOT_OURS, "no key installed there opens what this agent sends: give both agents the same `encrypt` key"],
-  [UNREADABLE, "the agent there encrypts in another form: its version is another"],
-  [NO_KEY, "the agent there has no `encrypt` key, and this one has: give it the same key"],
+  [NOT_OURS, "the peer has no key that decrypts this agent's calls: give both agents the same `encrypt` key"],
+  [UNREADABLE, "the peer runs a version with a different encryption format"],
+  [NO_KEY, "the peer has no `encrypt` key, but this agent has one: give it the same key"],
 ]);
 
-/** Who answered last at an address, and with which key: of those that both have the first in this agent's order. */
+/** The run that last replied at an address, and the first key in our ring that it also has. */
 interface Target {
   readonly life: Uint8Array;
   readonly key: RingKey;
-  /** Of the ring that it was learnt with: with other keys it is asked again. */
+  /** The ring version at the time of the probe. The address is probed again when the keys change. */
   readonly version: number;
 }
 
-/** The way out of an agent with a key. */
+/** Seals outgoing calls and opens their replies. */
 export class SealedPeers implements Peers {
   readonly #peers: Peers;
   readonly #options: SealedOptions;
@@ -75,7 +75,7 @@ export class SealedPeers implements Peers {
     this.#options = options;
   }
 
-  /** @throws as `Peers.call`; `refused` when the peer does not take what this agent seals. */
+  /** @throws as `Peers.call`; `refused` if the peer does not accept this agent's sealed calls. */
   async call(
     address: string,
     path: string,
@@ -85,7 +85,7 @@ export class SealedPeers implements Peers {
   ): Promise<Uint8Array> {
     const { seal, now } = this.#options;
     const endMs = now() + timeoutMs;
-    /** The keys that the agent there does not have. */
+    /** How many of our keys the peer has rejected. */
     let lacking = 0;
     for (let tries = 0; tries < TRIES; tries += 1) {
       const leftMs = endMs - now();
@@ -97,7 +97,7 @@ export class SealedPeers implements Peers {
       const request = await seal.request(path, target?.life ?? NOBODY, target === null ? EMPTY : body, key);
       const answer = await this.#exchange(address, path, request, target, leftMs, sending);
       if (typeof answer === "number") {
-        // While keys are changed, an agent may not have the newest yet: it is spoken to with an older one of this agent's.
+        // During key rotation the peer may not have the newest key yet, so try the next one.
         lacking += 1;
         tries -= 1;
         if (target === null && answer === NOT_OURS && lacking < ring.length) continue;
@@ -107,7 +107,10 @@ export class SealedPeers implements Peers {
       else if (answer.kind === ANSWER && target !== null) return answer.body;
       else throw this.#refused(address, answer);
     }
-    throw new OperationalError("unreachable", `${address}: other agents answered there in turn, or none in time`);
+    throw new OperationalError(
+      "unreachable",
+      `${address}: the agent at this address kept changing, or did not reply in time`,
+    );
   }
 
   async #exchange(
@@ -122,21 +125,21 @@ export class SealedPeers implements Peers {
     try {
       reply = await this.#peers.call(address, path, request.bytes, timeoutMs, sending);
     } catch (error) {
-      // What was asked of nobody has been done by nobody.
+      // A probe has no effect, so the real call certainly did not arrive.
       if (target !== null || !(error instanceof OperationalError)) throw error;
       throw new OperationalError("unreachable", error.message, { cause: error, isRefused: error.isRefused });
     }
     const answer = await this.#options.seal.openAnswer(path, request, reply);
     if (answer !== null) return answer;
-    // What is said without a key may be anybody's: of the call it proves nothing, and it may not lead to a second try.
+    // An unauthenticated reply may be forged. It proves nothing about the call and must not cause it to be resent.
     if (target !== null) this.#targets.delete(address);
     const notice = decodeNotice(reply) ?? 0;
     if (NOTICES.has(notice)) return notice;
     throw this.#noticed(
       address,
       isSealed(reply)
-        ? "what came is no answer to what was asked, or is sealed with another key"
-        : "it answered in the clear: this agent has an `encrypt` key, the program there none",
+        ? "the reply does not match the call, or is sealed with a different key"
+        : "it answered in the clear: this agent has an `encrypt` key, but the peer does not",
     );
   }
 
@@ -146,7 +149,7 @@ export class SealedPeers implements Peers {
   }
 
   #refused(address: string, { kind, body, name }: OpenedAnswer): OperationalError {
-    let why = "it answered what was not asked";
+    let why = "it sent an unexpected reply";
     if (kind === REFUSAL) {
       try {
         decodeReply(body);
@@ -161,24 +164,24 @@ export class SealedPeers implements Peers {
   }
 }
 
-/** The way in of an agent with a key. */
+/** Opens incoming calls and seals their replies. */
 export class SealedDoor {
   readonly #handle: DoorHandle;
   readonly #options: SealedOptions;
   readonly #takesClear: boolean;
 
-  /** @param takesClear whether calls in the clear are answered too (`encrypt_verify_incoming` is false). */
+  /** @param takesClear whether to accept unencrypted calls too (`encrypt_verify_incoming` is false). */
   constructor(handle: DoorHandle, options: SealedOptions, takesClear: boolean) {
     this.#handle = handle;
     this.#options = options;
     this.#takesClear = takesClear;
   }
 
-  /** Answers a call. Never rejects. */
+  /** Handles a call. Never rejects. */
   handle(path: string, bytes: Uint8Array, from: string): Promise<Uint8Array> {
     if (isSealed(bytes)) return this.#open(path, bytes, from);
     if (this.#takesClear) return this.#handle(path, bytes, from, false);
-    this.#options.refusals.note(from, "a call in the clear: the agent there has no `encrypt` key");
+    this.#options.refusals.note(from, "a call in the clear: the caller has no `encrypt` key");
     return Promise.resolve(encodeError(inTheClear()));
   }
 
@@ -186,11 +189,11 @@ export class SealedDoor {
     const { seal, refusals } = this.#options;
     const request = await seal.openRequest(path, bytes);
     if (request === "not-ours") {
-      refusals.note(from, "No installed keys could decrypt the message: the agent there has another `encrypt` key");
+      refusals.note(from, "No installed keys could decrypt the message: the caller has a different `encrypt` key");
       return encodeNotice(NOT_OURS);
     }
     if (request === "unreadable") {
-      refusals.note(from, "an encrypted call of another form: the agent there has another version");
+      refusals.note(from, "an encrypted call in an unknown format: the caller runs a different version");
       return encodeNotice(UNREADABLE);
     }
     if (request.outcome === "opened") {
@@ -198,7 +201,7 @@ export class SealedDoor {
       return seal.answer(ANSWER, path, request, answer);
     }
     if (request.outcome === "other-target") {
-      // That nobody is asked is how every acquaintance begins; for another life is what comes after a restart.
+      // Neither case is logged: first contact starts with a probe, and calls to an old run follow every restart.
       if (!equal(request.message.to, NOBODY)) refusals.count += 1;
       return seal.answer(OTHER_TARGET, path, request, EMPTY);
     }
@@ -212,14 +215,14 @@ export class SealedDoor {
       return new OperationalError(
         "refused",
         `the clocks differ by more than ${CLOCK_SKEW_MS / 1000} s, or the call was held up or replayed: ` +
-          `it was sealed at ${new Date(message.timeMs).toISOString()} and came at ${new Date(this.#options.wall()).toISOString()}`,
+          `it was sealed at ${new Date(message.timeMs).toISOString()} and arrived at ${new Date(this.#options.wall()).toISOString()}`,
       );
-    // The first of the two may have been carried out.
-    return new OperationalError("outcome-unknown", "the call came before, or long after later ones: a replay");
+    // The original call may have been executed.
+    return new OperationalError("outcome-unknown", "the call is a duplicate or far out of order: treated as a replay");
   }
 }
 
-/** What an agent without a key answers to an encrypted call; null when it is none. */
+/** The reply of an agent without a key to an encrypted call. Null if the call is not encrypted. */
 export function noKeyHere(bytes: Uint8Array): Promise<Uint8Array> | null {
   return isSealed(bytes) ? Promise.resolve(encodeNotice(NO_KEY)) : null;
 }
@@ -227,7 +230,7 @@ export function noKeyHere(bytes: Uint8Array): Promise<Uint8Array> | null {
 function inTheClear(): OperationalError {
   return new OperationalError(
     "refused",
-    "this agent takes encrypted calls only: give the agent that calls the same `encrypt` key " +
-      "(while keys are being given out, encrypt_verify_incoming = false here lets calls in the clear pass)",
+    "this agent takes encrypted calls only: give the calling agent the same `encrypt` key " +
+      "(while you roll out keys, set encrypt_verify_incoming = false here to accept unencrypted calls)",
   );
 }

@@ -1,7 +1,6 @@
-// The servers that a client agent knows, in the order in which it would use them. It stays with the first one, so that its
-// connections are kept and what it reads does not go back; one that fails goes to the end, and so does one that stands
-// still: it is found out by a ping, long before the pool knows. Every few minutes the order is drawn anew, so that the
-// clients of a datacenter spread over servers that come and go
+// The servers that a client agent knows, in order of preference. The agent sticks to the first, so connections are
+// reused and reads do not go back in time. A server that fails or stalls moves to the end; a ping detects a stall long
+// before gossip does. The list is shuffled every few minutes to spread the load as servers come and go
 // (https://developer.hashicorp.com/consul/docs/architecture/control-plane#client-agents).
 import type { Timer, Timers } from "../host/timers.ts";
 import type { Random } from "../util/random.ts";
@@ -9,14 +8,14 @@ import type { Upstream } from "./authority.ts";
 import { ChangeSignal } from "./change-signal.ts";
 import type { Peer } from "./peer-door.ts";
 
-/** Between two drawings: this, and up to half of it more. */
+/** The interval between shuffles, plus up to 50% jitter. */
 const REBALANCE_MS = 120_000;
 
-/** What it works with. */
+/** Dependencies of `ServerList`. */
 export interface ServerListOptions {
   readonly timers: Timers;
   readonly random: Random;
-  /** Resolves when the server answers, and rejects when it does not in a short time. */
+  /** Resolves when the server replies. Rejects after a short timeout. */
   ping(peer: Peer): Promise<unknown>;
 }
 
@@ -39,7 +38,7 @@ export class ServerList implements Upstream {
     this.#changed = new ChangeSignal(timers);
   }
 
-  /** Draws the order anew from time to time, until `stop`. */
+  /** Shuffles the list periodically until `stop`. */
   start(): void {
     this.#timer = this.#timers.after(REBALANCE_MS * (1 + this.#random.float() / 2), () => {
       this.#shuffle();
@@ -51,7 +50,7 @@ export class ServerList implements Upstream {
     this.#timers.cancel(this.#timer);
   }
 
-  /** These are there now. New ones come in anywhere, so that not every client moves to them. */
+  /** Sets the known servers. New ones get random positions, so that not every agent switches to them. */
   update(peers: readonly Peer[]): void {
     const known = new Map(peers.map((peer) => [peer.id, peer]));
     const kept = this.#peers.flatMap(({ id }) => known.get(id) ?? []);
@@ -116,7 +115,7 @@ export class ServerList implements Upstream {
       const other = this.#random.below(at + 1);
       [this.#peers[at], this.#peers[other]] = [this.#peers[other] as Peer, this.#peers[at] as Peer];
     }
-    // Nobody uses them, so nothing else would show that they are back.
+    // Unresponsive servers get no calls, so only a ping can show that they are back.
     for (const peer of this.#peers) if (this.#silent.has(peer.id)) this.doubt(peer);
     this.#changed.tell();
   }

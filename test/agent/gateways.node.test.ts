@@ -97,12 +97,9 @@ test("gateway: calls without its token, or with another, are refused on both sid
       const put = await ask(cluster, first, "PUT", "/v1/kv/a?dc=edge", "x");
       assert.equal(put.status, 500);
       assert.match(put.text, /^Remote DC has no server currently reachable: datacenter 'edge' from datacenter 'dc1'/);
-      assert.match(
-        put.text,
-        /answered 401: its gateway_token and the token of remote_datacenters here must be the same/,
-      );
+      assert.match(put.text, /answered 401: its gateway_token must match the token in this agent's remote_datacenters/);
       assert.equal((await ask(cluster, edge, "GET", "/v1/kv/a")).status, 404);
-      assert.match(warnings(edge), token === "" ? /without a token/ : /another token than gateway_token/);
+      assert.match(warnings(edge), token === "" ? /without a token/ : /a token that does not match gateway_token/);
       assert.match(warnings(first), /remote datacenter cannot be reached.*401/);
     });
 });

@@ -55,23 +55,23 @@ test("gateway peers: an error says whether the request can have arrived", async 
     [
       failing({ code: "DEPTH_ZERO_SELF_SIGNED_CERT" }, "self-signed certificate"),
       "unreachable",
-      /self-signed.*: who signed its certificate/,
+      /self-signed.*: its certificate authority is not trusted/,
     ],
     [failing({ code: "ECONNRESET" }), "outcome-unknown", /ECONNRESET/],
     [failing({ code: "UND_ERR_SOCKET" }, "other side closed"), "outcome-unknown", /other side closed/],
-    [401, "unreachable", /401: its gateway_token and the token of remote_datacenters here must be the same/],
-    [403, "unreachable", /must be the same/],
-    [404, "unreachable", /404: no gateway of a datacenter is there/],
-    [302, "unreachable", /no gateway of a datacenter is there/],
+    [401, "unreachable", /401: its gateway_token must match the token in this agent's remote_datacenters/],
+    [403, "unreachable", /must match the token/],
+    [404, "unreachable", /404: this address is not a datacenter's gateway/],
+    [302, "unreachable", /this address is not a datacenter's gateway/],
     [
       failing(
         { code: "ERR_SSL_WRONG_VERSION_NUMBER" },
         "40CD:error:0A00010B:SSL routines:tls_validate_record_header:wrong version number:../deps/openssl/tlsany_meth.c:77:\n",
       ),
       "unreachable",
-      /^https:..edge.example: fetch failed: wrong version number: ERR_SSL_WRONG_VERSION_NUMBER: no TLS is spoken there$/,
+      /^https:..edge.example: fetch failed: wrong version number: ERR_SSL_WRONG_VERSION_NUMBER: this address does not use TLS$/,
     ],
-    [502, "outcome-unknown", /502: a proxy is there, and the gateway behind it does not answer/],
+    [502, "outcome-unknown", /502: the gateway behind the proxy does not answer/],
     [503, "outcome-unknown", /503/],
   ];
   for (const [answer, code, says] of cases) {

@@ -98,12 +98,12 @@ test("sealed: the answer to another call is not taken", async () => {
   network.onReply = () => older;
   await assert.rejects(
     a.peers.call("b", PATH, BODY, TIMEOUT_MS),
-    refusedWith("refused", /no answer to what was asked/),
+    refusedWith("refused", /reply does not match the call/),
   );
   network.onReply = () => network.requests.at(-1) as Uint8Array;
   await assert.rejects(
     a.peers.call("b", PATH, BODY, TIMEOUT_MS),
-    refusedWith("refused", /no answer to what was asked/),
+    refusedWith("refused", /reply does not match the call/),
   );
 });
 
@@ -174,7 +174,10 @@ test("sealed: a call to another path is refused", async () => {
   await a.peers.call("b", PATH, BODY, TIMEOUT_MS);
   const kept = fresh.handled.length;
   network.doors.set("b", (_path, bytes, from) => fresh.door("/rpc/1/restore", bytes, from));
-  await assert.rejects(a.peers.call("b", PATH, BODY, TIMEOUT_MS), refusedWith("refused", /no key installed there/));
+  await assert.rejects(
+    a.peers.call("b", PATH, BODY, TIMEOUT_MS),
+    refusedWith("refused", /peer has no key that decrypts/),
+  );
   assert.equal(fresh.handled.length, kept);
   await b.door("/rpc/1/restore", sent, "192.0.2.1");
   assert.equal(b.handled.length, 0);
@@ -222,12 +225,12 @@ test("sealed: agents with different keys refuse each other, and both sides say w
   const stranger = new SealedAgent(network, "x", { keys: [OTHER_KEY] });
   await assert.rejects(
     stranger.peers.call("b", PATH, BODY, TIMEOUT_MS),
-    refusedWith("refused", /^b: no key installed there opens .* give both agents the same `encrypt` key$/),
+    refusedWith("refused", /^b: the peer has no key that decrypts .* give both agents the same `encrypt` key$/),
   );
   assert.equal(b.handled.length, 0);
   assert.match(String(b.logs[0]?.fields.reason), /No installed keys could decrypt the message/);
   assert.equal(b.logs[0]?.fields.address, "192.0.2.1");
-  assert.match(String(stranger.logs[0]?.fields.reason), /no key installed there/);
+  assert.match(String(stranger.logs[0]?.fields.reason), /peer has no key that decrypts/);
 });
 
 test("sealed: who guesses learns nothing from how it is refused", async () => {
@@ -252,7 +255,7 @@ test("sealed: every key of the ring opens, the first that the other agent has se
   await both.peers.call("fresh", PATH, BODY, TIMEOUT_MS);
   await both.peers.call("old", PATH, BODY, TIMEOUT_MS);
   assert.deepEqual([both.handled.length, fresh.handled.length, old.handled.length], [1, 1, 1]);
-  await assert.rejects(fresh.peers.call("old", PATH, BODY, TIMEOUT_MS), refusedWith("refused", /no key installed/));
+  await assert.rejects(fresh.peers.call("old", PATH, BODY, TIMEOUT_MS), refusedWith("refused", /no key that decrypts/));
 });
 
 test("sealed: keys that change while agents speak lose no call, and who has another key now is asked anew", async () => {
@@ -285,7 +288,7 @@ test("sealed: keys that change while agents speak lose no call, and who has anot
   network.onReply = (reply) => (b.seal.setKeys([OTHER_KEY]), reply);
   await a.peers.call("b", PATH, BODY, TIMEOUT_MS);
   network.onReply = (reply) => reply;
-  await assert.rejects(a.peers.call("b", PATH, BODY, TIMEOUT_MS), refusedWith("refused", /no key installed/));
+  await assert.rejects(a.peers.call("b", PATH, BODY, TIMEOUT_MS), refusedWith("refused", /no key that decrypts/));
   await a.peers.call("b", PATH, BODY, TIMEOUT_MS);
 });
 
@@ -314,7 +317,7 @@ test("sealed: an agent without a key says that it has none", async () => {
   network.doors.set("b", (_path, bytes) => noKeyHere(bytes) ?? Promise.resolve(Uint8Array.of(1)));
   await assert.rejects(
     a.peers.call("b", PATH, BODY, TIMEOUT_MS),
-    refusedWith("refused", /has no `encrypt` key, and this/),
+    refusedWith("refused", /has no `encrypt` key, but this/),
   );
   network.doors.set("b", () => Promise.resolve(Uint8Array.of(0x50, 1, 0, 1)));
   await assert.rejects(a.peers.call("b", PATH, BODY, TIMEOUT_MS), refusedWith("refused", /answered in the clear/));
@@ -336,7 +339,7 @@ test("sealed: several agents behind one address do not keep a caller for ever", 
   const doors = [1, 2].map((seed) => new SealedAgent(network, "b", { seed }));
   let turn = 0;
   network.doors.set("b", (path, bytes, from) => (doors[turn++ % 2] as SealedAgent).door(path, bytes, from));
-  await assert.rejects(a.peers.call("b", PATH, BODY, TIMEOUT_MS), refusedWith("unreachable", /in turn/));
+  await assert.rejects(a.peers.call("b", PATH, BODY, TIMEOUT_MS), refusedWith("unreachable", /kept changing/));
 });
 
 test("sealed: of many refusals a few are logged, and how many there were", async () => {

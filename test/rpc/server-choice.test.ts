@@ -93,7 +93,7 @@ test("servers of a datacenter: one that moved, or left, is lost for who waits fo
   const { peer } = known[0] as KnownServer;
   known[0] = { ...(known[0] as KnownServer), peer: { ...peer, address: "elsewhere:8300" } };
   servers.update();
-  assert.match(servers.lost(peer, 0) ?? "", /has left, or its address is another/);
+  assert.match(servers.lost(peer, 0) ?? "", /has left or changed its address/);
   assert.equal((await servers.choose()).address, "elsewhere:8300");
   known.length = 0;
   servers.update();
