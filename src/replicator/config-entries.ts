@@ -1,5 +1,5 @@
-// Configuration entries of the primary: a secondary has all of them, and no others. Compared by what they say, since
-// indexes are each datacenter's own. https://developer.hashicorp.com/consul/docs/fundamentals/config-entry
+// Replicates configuration entries, so that a secondary has exactly the primary's. Entries are compared by content,
+// because indexes are local to a datacenter. https://developer.hashicorp.com/consul/docs/fundamentals/config-entry
 import { configEntryList, type ConfigEntriesArgs } from "../endpoint/config-entry.ts";
 import type { ConfigDelete, ConfigEntryInput, ConfigSet } from "../state/command.ts";
 import { sameRecord } from "../state/equal.ts";
@@ -9,23 +9,23 @@ import { stringifyJson } from "../util/json.ts";
 import type { Kind, Plan } from "./kind.ts";
 import type { Question, QuestionAnswer } from "./questions.ts";
 
-/** How much is written at once. One entry is, however large. */
+/** Limits of one batch. A single larger entry is still written. */
 const BATCH_MAX = 64;
 const BATCH_CHARS_MAX = 256 * 1024;
 
 const ALL: ConfigEntriesArgs = { kind: "", filter: "" };
 
-/** What is to be written, and what it takes the place of. */
+/** The commands to write, and the entries that they replace. */
 export interface EntriesBatch {
   commands: (ConfigSet | ConfigDelete)[];
-  /** Local entries that differ from the primary's or are not there. */
+  /** Local entries that are different or missing in the primary. */
   replaced: ConfigEntry[];
 }
 
-/** As the store tells entries apart: were two of it one here, their difference would never end. */
+/** Must match the store's key. If two stored entries had the same name here, replication would never converge. */
 const nameOf = ({ Kind: kind, Name: name }: ConfigEntry): string => configKey(kind, name);
 
-/** The next part of the difference, null when there is none. Entries are set before others are deleted. */
+/** Returns the next batch of changes, or null if both sides are equal. Updates come before deletions. */
 export function entriesBatch(remote: readonly ConfigEntry[], local: readonly ConfigEntry[]): EntriesBatch | null {
   const here = new Map(local.map((entry) => [nameOf(entry), entry]));
   const batch: EntriesBatch = { commands: [], replaced: [] };
@@ -50,7 +50,7 @@ export function entriesBatch(remote: readonly ConfigEntry[], local: readonly Con
   return batch.commands.length === 0 ? null : batch;
 }
 
-/** How many entries are only on one side, or say something else there. */
+/** Counts the entries that differ or exist on only one side. */
 export function differingEntries(remote: readonly ConfigEntry[], local: readonly ConfigEntry[]): number {
   const here = new Map(local.map((entry) => [nameOf(entry), entry]));
   let count = 0;
@@ -68,16 +68,16 @@ function input({ CreateIndex: _create, ModifyIndex: _modify, ...entry }: ConfigE
 
 type Entries = readonly ConfigEntry[];
 
-/** What the store here is asked for. */
+/** Access to the local store. */
 export interface EntriesHere {
   primary(): string;
   entries(): readonly ConfigEntry[];
 }
 
-/** Configuration entries, from the primary that is known now. */
+/** Replicates configuration entries from the current primary. */
 export class ConfigEntriesKind implements Kind<Question, QuestionAnswer, EntriesBatch> {
   readonly #here: EntriesHere;
-  /** The source's index of the last answer that was carried out: 0 asks for all at once. */
+  /** The source's index in the last processed answer. With 0 the next query does not block. */
   #index = 0;
 
   constructor(here: EntriesHere) {

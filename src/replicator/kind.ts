@@ -1,29 +1,29 @@
-// What a replicator (`replicator.ts`) needs to know of what it replicates.
+// The interface between a replicator (`replicator.ts`) and the kind of data that it replicates.
 
-/** What is to be done about an answer. */
+/** How to process an answer. */
 export interface Plan<B> {
-  /** What to write now: bounded. Null when nothing of the answer is left to write. */
+  /** The next batch to write, bounded in size. Null if nothing in the answer is left to write. */
   batch: B | null;
   /**
-   * What comes then: `plan` compares the same answer with what is here once more; `ask` asks again at once, since there is more;
-   * `wait` asks for what will change.
+   * The next step. `plan` compares the same answer with the local store again, `ask` fetches more data immediately, and
+   * `wait` waits for changes.
    */
   next: "plan" | "ask" | "wait";
-  /** The source's index that is here then. */
+  /** The source index reached once the batch is written. */
   index: number;
 }
 
-/** A reason why nothing can be done about an answer. */
+/** The reason why an answer cannot be used. */
 export interface Problem {
   problem: string;
 }
 
-/** One thing that is replicated. It may look at the local store and remember where it was; it does nothing by itself. */
+/** One kind of replicated data. It may read the local store and track its position, but performs no I/O. */
 export interface Kind<Q, R, B> {
-  /** Forgets what it remembers of answers: what is stored counts. */
+  /** Discards in-memory progress and resumes from the stored state. */
   begin(): void;
-  /** What to ask now. */
+  /** Returns the next query. */
   question(): Q;
-  /** Compares an answer with what is here. */
+  /** Compares an answer with the local store. */
   plan(answer: R): Plan<B> | Problem;
 }

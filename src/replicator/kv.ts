@@ -1,8 +1,8 @@
-// Keys under a prefix, from another datacenter. A link first walks all keys in the order of their names, a part at a time, then
-// follows the changes by their index; where it is goes into the log with what it writes, so that whoever leads next goes on
-// there. When the source's history is another one, or deletions that were not seen are forgotten there, it walks again.
-// A copy (one-way) is made equal to the source; where both sides write (two-way), versions are taken over by their stamps.
-// Locks are nobody's but their own datacenter's.
+// Replicates the keys under a prefix from another datacenter. A link first scans all keys in name order, page by page,
+// then follows changes by index. Its position is committed with each batch, so the next leader resumes there. It
+// rescans if the source's history changes, or if the source has reaped deletions that the link has not seen.
+// A one-way link makes the copy equal to the source. A two-way link chooses between versions by their stamps. Locks are
+// never replicated.
 import { kvChanges, kvRange } from "../endpoint/kv-feed.ts";
 import type { KVReplicate, KVVersion } from "../state/command.ts";
 import { sameBytes, sameData } from "../state/equal.ts";
@@ -13,19 +13,19 @@ import type { KVRule, ReplicationLink } from "../types/records.ts";
 import type { Kind, Plan, Problem } from "./kind.ts";
 import type { Question, QuestionAnswer } from "./questions.ts";
 
-/** How much one answer and one entry of the log hold: larger is faster to catch up, smaller lets others in sooner. */
+/** Limits of one answer and one log entry. Larger values catch up faster but delay other writes. */
 const LIMITS = { versionsMax: 512, bytesMax: 512 * 1024 };
-/** After so many answers with nothing to write the place is noted all the same, so that a new leader need not look far back. */
+/** Store the position after this many answers without changes, so that a new leader has little to reread. */
 const IDLE_MAX = 6;
 
 type Position = KVReplicate["position"];
 
-/** What the leader lends to a link. */
+/** What a link needs from the leader. */
 export interface KVHere {
   readonly datacenter: string;
   /**
-   * Minutes pass between two questions, and a sleep: the place is noted whenever it has moved. Otherwise it would soon be older than
-   * the source's tombstones, and all keys were to be read again.
+   * The link polls minutes apart and may sleep in between, so it stores its position whenever that moves. Otherwise the
+   * position would soon predate the source's tombstones and force a full scan.
    */
   readonly rests?: boolean;
   state(): StateStore;
@@ -33,19 +33,19 @@ export interface KVHere {
 
 const START: Position = { Identity: "", Phase: "compare", Index: 0, After: "", Via: [] };
 
-/** One rule's keys. */
+/** Replicates the keys of one rule. */
 export class KVKind implements Kind<Question, QuestionAnswer, KVReplicate> {
   readonly #here: KVHere;
   readonly #rule: KVRule;
   readonly #link: string;
-  /** Where it is, when that is further than what is stored. */
+  /** The current position, if it is ahead of the stored one. */
   #position: Position | null = null;
-  /** The index to wait at, 0 while there is more at once. */
+  /** The index to block on, or 0 while more data is available. */
   #waitIndex = 0;
   #idle = 0;
-  /** Other than by this link was written here: the copy is compared again. */
+  /** Counts rescans caused by other writers changing the copy. */
   #drifts = 0;
-  /** What was written to the copy up to this index is seen by the comparison that has begun. */
+  /** The current scan covers local writes to the copy up to this index. */
   #comparedFrom = 0;
 
   constructor(here: KVHere, rule: KVRule) {
@@ -58,7 +58,7 @@ export class KVKind implements Kind<Question, QuestionAnswer, KVReplicate> {
     return this.#here.state().link(this.#link).value;
   }
 
-  /** How often somebody else had written to the copy. */
+  /** How often another writer was found to have changed the copy. */
   get drifts(): number {
     return this.#drifts;
   }
@@ -97,7 +97,7 @@ export class KVKind implements Kind<Question, QuestionAnswer, KVReplicate> {
     return this.#here.state().kvTouched(this.#rule.ToPrefix);
   }
 
-  /** Somebody wrote to the copy: a session's end, or whoever was allowed to before the rule. */
+  /** True if something else changed the copy, such as an ending session or a write accepted before the rule. */
   #hasDrifted(): boolean {
     if (this.#rule.Mode === "two-way" || this.#isAtStart) return false;
     return this.#touched > Math.max(this.stored?.LocalIndex ?? 0, this.#comparedFrom);
@@ -113,10 +113,10 @@ export class KVKind implements Kind<Question, QuestionAnswer, KVReplicate> {
     const at = this.#at;
     const problem = this.#problem(feed);
     if (problem !== null) return { problem };
-    // What this answer writes would hide it: the next question begins anew.
+    // Writing this answer would hide the drift. Skip it, and the next query restarts the scan.
     if (this.#hasDrifted()) return { batch: null, next: "ask", index };
     if (!this.#isAtStart && (feed.Identity !== at.Identity || !feed.Known)) {
-      // What the position says is another history's, or what happened since is forgotten.
+      // The position belongs to a different history, or the source no longer has the changes since then.
       this.#restart();
       return { batch: null, next: "ask", index };
     }
@@ -126,9 +126,9 @@ export class KVKind implements Kind<Question, QuestionAnswer, KVReplicate> {
   #problem({ Identity, Stamped, Via }: Feed): string | null {
     const { From, Prefix, Mode } = this.#rule;
     const { datacenter } = this.#here;
-    if (Identity.startsWith(".")) return `${From} has not named the history of its store yet`;
+    if (Identity.startsWith(".")) return `${From} has not assigned an id to its store's history yet`;
     if (Mode === "two-way" && !Stamped)
-      return `${From} has no two-way rule for ${JSON.stringify(Prefix)}: what is written there is not stamped; give it one`;
+      return `${From} has no two-way rule for ${JSON.stringify(Prefix)}: its writes are not stamped; add a rule there`;
     if (Mode === "one-way" && Via.includes(datacenter))
       return `${From} takes ${JSON.stringify(Prefix)} from ${Via.join(", ")}: ${datacenter} would copy from itself`;
     return null;
@@ -146,7 +146,7 @@ export class KVKind implements Kind<Question, QuestionAnswer, KVReplicate> {
     const gone = isTwoWay ? [] : this.#gone(feed, at.After);
     const all = [...versions, ...gone];
     if (all.length > LIMITS.versionsMax) {
-      // As much as one entry may hold; the rest of the same part comes next.
+      // Write as much as fits in one entry. The rest of this page follows.
       const stay: Position = { Identity, Via, Phase: "compare", Index: start, After: at.After };
       return this.#batch(all.slice(0, LIMITS.versionsMax), stay, "plan", index);
     }
@@ -182,7 +182,7 @@ export class KVKind implements Kind<Question, QuestionAnswer, KVReplicate> {
     return this.#rule.ToPrefix + key.slice(this.#rule.Prefix.length);
   }
 
-  /** What of an answer is not here, under its name here. */
+  /** The versions in an answer that are missing locally, renamed to their local keys. */
   #needed({ Versions }: Feed): KVVersion[] {
     const state = this.#here.state();
     const needed: KVVersion[] = [];
@@ -194,7 +194,7 @@ export class KVKind implements Kind<Question, QuestionAnswer, KVReplicate> {
     return needed;
   }
 
-  /** The keys here, in the part that the answer covers, which the source has not. */
+  /** Deletions for local keys in the answer's range that the source does not have. */
   #gone({ Versions, More, After }: Feed, after: string): KVVersion[] {
     const { ToPrefix } = this.#rule;
     const there = new Set(Versions.map(({ Key }) => this.#local(Key)));

@@ -1,37 +1,37 @@
-// Who the primary is, as another datacenter says: each asks every other, so that the news of a move arrives by any way that is
-// open. A record is believed when it is newer and of the same family, or when the primary itself says it.
+// Replicates the identity of the primary. Every datacenter asks every other, so a move spreads over any working link. A
+// record is accepted if it is newer, and either belongs to the same family or comes from the current primary.
 import { federationGet } from "../endpoint/federation.ts";
 import { isNewer } from "../state/federation.ts";
 import type { Federation, Primary } from "../types/records.ts";
 import type { Kind, Plan } from "./kind.ts";
 import type { Question, QuestionAnswer } from "./questions.ts";
 
-/** What this datacenter does about what another one says. */
+/** How this datacenter reacts to another datacenter's record. */
 export type PrimaryBatch =
-  /** Takes its word. */
+  /** Adopt the record. */
   | { type: "follow"; primary: Primary }
   /** The primary, `from`, has stepped down in favour of this datacenter. */
   | { type: "take-over"; primary: Primary; from: string };
 
-/** What is known here. */
+/** The local view of the primary. */
 export interface PrimaryHere {
   readonly datacenter: string;
-  /** As stored, else as the files say, with epoch 0. */
+  /** The stored primary, or else the configured one with epoch 0. */
   primary(): Primary;
 }
 
-/** What to do when `from` says that `told` is the primary; null for nothing. */
+/** Decides what to do when `from` reports `told` as the primary. Returns null to ignore the report. */
 export function primaryBatch(here: PrimaryHere, from: string, told: Primary | null): PrimaryBatch | null {
   if (told === null) return null;
   const known = here.primary();
   const isBelieved = told.Family === known.Family || from === known.Datacenter;
   if (!isBelieved || !isNewer(told, known)) return null;
   if (told.Datacenter !== here.datacenter) return { type: "follow", primary: told };
-  // Only who steps down knows what was written until then.
+  // Take over only from the old primary, since only it has every write up to its step-down.
   return from === told.From ? { type: "take-over", primary: told, from } : null;
 }
 
-/** Asks one other datacenter. */
+/** Watches the primary record of one other datacenter. */
 export class PrimaryKind implements Kind<Question, QuestionAnswer, PrimaryBatch> {
   readonly #here: PrimaryHere;
   readonly #from: string;

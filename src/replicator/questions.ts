@@ -1,19 +1,19 @@
-// The form that the kinds' questions have: an endpoint, as any other asker would ask it, of a datacenter.
+// The queries that replicators send. Each is an ordinary request to an endpoint in another datacenter.
 import type { QueryEndpoint } from "../endpoint/endpoint.ts";
 
-/** How long a question for changes waits at the source: also how soon a silent link is noticed. */
+/** How long a blocking query waits at the source. This also determines how soon a dead link is noticed. */
 export const QUESTION_WAIT_MS = 10_000;
 
-/** A question for another datacenter. */
+/** A query to another datacenter. */
 export interface Question<A = unknown, R = unknown> {
   readonly datacenter: string;
   readonly endpoint: QueryEndpoint<A, R>;
   readonly args: A;
-  /** Answer only when there is something newer; 0 answers at once. */
+  /** Block until the answer is newer than this index. 0 returns immediately. */
   readonly index: number;
 }
 
-/** What came back. */
+/** The result of a query. */
 export interface QuestionAnswer<R = unknown> {
   readonly value: R;
   readonly index: number;

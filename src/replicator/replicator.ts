@@ -1,50 +1,49 @@
-// The machine that keeps something here as it is in another datacenter: ask there, compare, write the difference here in
-// bounded batches, ask again. What is asked and compared is a kind's (`kind.ts`): configuration entries, keys, who the
-// primary is; tokens and policies are to use the same. It never stops by itself: whatever fails is tried again, after
-// a delay that doubles, with jitter, and every state and error can be read. Consul's model is its ACL replication
-// (https://developer.hashicorp.com/consul/api-docs/acl#check-acl-replication).
-// Invariant: one call is under way at most, and what comes back to an older one is dropped and counted.
+// The state machine that keeps local data in sync with another datacenter: query, compare, write the difference in
+// bounded batches, repeat. A kind (`kind.ts`) supplies the query and the comparison. Failures are retried forever with
+// exponential backoff and jitter, and `status` exposes the state and last error. It is modelled on Consul's ACL
+// replication (https://developer.hashicorp.com/consul/api-docs/acl#check-acl-replication).
+// Invariant: at most one call is in flight. Results of older calls are dropped and counted.
 import type { Random } from "../util/random.ts";
 import type { Kind, Plan } from "./kind.ts";
 
-/** What happens to it; `call` is that of the effect that it answers. */
+/** Inputs of the machine. `call` identifies the effect that an input responds to. */
 export type ReplicatorInput<R> =
-  /** This server leads: begin, or begin anew. */
+  /** This server became leader: start or restart. */
   | {
       type: "start";
-      /** When it was last known to hold all that the source has, from before a sleep: one that rests does so until it is hurried. */
+      /** When it last caught up before a sleep. If set, a resting replicator waits for `hurry`. */
       caughtUpAt?: number | null;
     }
   | { type: "stop" }
-  /** Something says that it is worth trying now. */
+  /** Query now instead of waiting. */
   | { type: "hurry" }
   | { type: "timeout" }
   | { type: "answer"; call: number; answer: R }
   | { type: "written"; call: number }
   | { type: "failed"; call: number; reason: string };
 
-/** What is to be done: one call at a time. */
+/** Effects for the host to perform, one call at a time. */
 export type ReplicatorEffect<Q, B> =
   | { type: "ask"; call: number; question: Q }
   | { type: "write"; call: number; batch: B }
-  /** Worth a line in the log. */
+  /** Write a log line. */
   | { type: "tell"; level: "info" | "warn"; message: string; reason: string; failures: number };
 
-/** Times of one replicator; see which way each hurts. */
+/** The timings of one replicator. */
 export interface ReplicatorTimings {
-  /** The first delay after a failure: shorter loads a source that is in trouble, longer is stale after a hiccup. */
+  /** The first retry delay. Shorter adds load to a struggling source; longer delays recovery from a brief failure. */
   retryMinMs: number;
-  /** The longest one: how long after an outage it may be stale still. */
+  /** The maximum retry delay, which bounds how long data stays stale after an outage. */
   retryMaxMs: number;
-  /** Two questions that wait for changes are so far apart at least: shorter loads both sides when much changes. */
+  /** The minimum interval between blocking queries. Shorter adds load to both sides when data changes often. */
   paceMs: number;
-  /** An answer that does not come within this is given up: it must be above how long a question may wait at the source. */
+  /** The timeout of a call. It must exceed the time that a query may block at the source. */
   answerMs: number;
-  /** Once it has everything it asks again only when it is hurried: for sources that sleep, and for who sleeps itself. */
+  /** Once caught up, query again only on `hurry`. Used if either datacenter sleeps when idle. */
   rests?: boolean;
 }
 
-/** How it stands, in monotonic milliseconds. */
+/** The status of a replicator. Times are monotonic milliseconds. */
 export interface ReplicatorStatus {
   readonly state: "off" | "asking" | "writing" | "waiting";
   /** Failures since the last success. */
@@ -52,25 +51,25 @@ export interface ReplicatorStatus {
   readonly lastSuccessAt: number | null;
   readonly lastErrorAt: number | null;
   readonly lastError: string;
-  /** When it was last known to hold all that the source has. */
+  /** When it was last known to be caught up. */
   readonly caughtUpAt: number | null;
   /** Nothing is known to be missing. */
   readonly isCaughtUp: boolean;
-  /** The source's index that is here. */
+  /** The source index replicated so far. */
   readonly index: number;
   readonly batches: number;
-  /** Answers that came too late. */
+  /** The number of results that arrived too late. */
   readonly late: number;
-  /** When it tries again, while it waits. */
+  /** The time of the next attempt, while it is waiting. */
   readonly nextAt: number | null;
 }
 
-/** A failure is told again after so many more. */
+/** Log only one in this many consecutive failures. */
 const TOLD_EVERY = 16;
-/** A delay is moved by up to a quarter of itself, so that many who lost the same source do not come back together. */
+/** Delays vary by up to 25%, so that replicators that lost the same source do not retry together. */
 const JITTER = 0.25;
 
-/** The machine: questions `Q`, answers `R`, batches `B`. */
+/** The replication machine, for queries `Q`, answers `R` and batches `B`. */
 export class Replicator<Q, R, B> {
   readonly #kind: Kind<Q, R, B>;
   readonly #timings: ReplicatorTimings;
@@ -79,7 +78,7 @@ export class Replicator<Q, R, B> {
   #deadline: number | null = null;
   #call = 0;
   #askedAt = 0;
-  /** The answer that is being carried out. */
+  /** The answer being processed. */
   #answer: R | null = null;
   #plan: Plan<B> | null = null;
   #failures = 0;
@@ -181,7 +180,7 @@ export class Replicator<Q, R, B> {
     return [{ type: "ask", call: this.#call, question: this.#kind.question() }];
   }
 
-  /** Writes the next part of what the answer says. */
+  /** Plans and writes the next batch from the current answer. */
   #carryOn(now: number): ReplicatorEffect<Q, B>[] {
     const plan = this.#kind.plan(this.#answer as R);
     if ("problem" in plan) return this.#fail(now, plan.problem);
@@ -201,7 +200,7 @@ export class Replicator<Q, R, B> {
       effects.push({
         type: "tell",
         level: "info",
-        message: "replication goes on",
+        message: "replication resumed",
         reason: "",
         failures: this.#failures,
       });
@@ -234,11 +233,11 @@ export class Replicator<Q, R, B> {
     this.#isCaughtUp = false;
     this.#lastErrorAt = now;
     this.#lastError = reason;
-    // Where it stood is read anew: a write that seemed lost may have happened.
+    // Reload the position, because a write that seemed to fail may have been committed.
     this.#call += 1;
     this.#kind.begin();
     this.#wait(now + delayMs * (1 + JITTER * (2 * this.#random.float() - 1)));
     if (this.#failures % TOLD_EVERY !== 1) return [];
-    return [{ type: "tell", level: "warn", message: "replication fails", reason, failures: this.#failures }];
+    return [{ type: "tell", level: "warn", message: "replication failed", reason, failures: this.#failures }];
   }
 }

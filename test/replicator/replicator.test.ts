@@ -105,7 +105,7 @@ test("a replicator: a failure is told once and tried again after delays that dou
   const lines = play.take();
   assert.deepEqual(
     lines.filter((line) => !line.startsWith("ask")),
-    ["warn: replication fails (no way)"],
+    ["warn: replication failed (no way)"],
   );
   for (const [i, delay] of delays.entries()) {
     const base = Math.min(1000, 100 * 2 ** i);
@@ -114,7 +114,7 @@ test("a replicator: a failure is told once and tried again after delays that dou
   assert.ok(new Set(delays.slice(-3)).size === 3, "equal delays are jittered apart");
   assert.equal(play.machine.status.failures, 7);
   play.answer();
-  assert.deepEqual(play.take(), ["info: replication goes on"]);
+  assert.deepEqual(play.take(), ["info: replication resumed"]);
   assert.equal(play.machine.status.failures, 0);
   assert.equal(play.machine.status.lastError, "no way");
 });
@@ -130,7 +130,7 @@ test("a replicator: an answer that never comes counts as a failure, and is dropp
   const play = new Play().step({ type: "start" });
   const late = play.call;
   play.wait();
-  assert.deepEqual(play.take(), ["ask from 0", "warn: replication fails (no answer in time)"]);
+  assert.deepEqual(play.take(), ["ask from 0", "warn: replication failed (no answer in time)"]);
   play.step({ type: "answer", call: late, answer: [1] });
   assert.deepEqual(play.take(), []);
   assert.equal(play.machine.status.late, 1);
@@ -146,7 +146,7 @@ test("a replicator: a write that fails has it read anew where it stands", () => 
   assert.deepEqual(play.take(), [
     "ask from 0",
     "write 1 2",
-    "warn: replication fails (outcome unknown)",
+    "warn: replication failed (outcome unknown)",
     "ask from 0",
     "write 3",
   ]);
@@ -154,7 +154,7 @@ test("a replicator: a write that fails has it read anew where it stands", () => 
 
 test("a replicator: an answer that it can do nothing about is a failure with its reason", () => {
   const play = new Play().step({ type: "start" }).answer(-1);
-  assert.deepEqual(play.take(), ["ask from 0", "warn: replication fails (the source is odd)"]);
+  assert.deepEqual(play.take(), ["ask from 0", "warn: replication failed (the source is odd)"]);
 });
 
 test("a replicator: hurry ends a wait and nothing else; stop ends all, start begins anew", () => {

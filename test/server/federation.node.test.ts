@@ -159,7 +159,7 @@ test("a secondary: what only it has gives way to the primary, and is in the log;
     const own = { Kind: "service-defaults", Name: "own", Protocol: "tcp" };
     await cluster.run(Promise.resolve(secondary.server.write({ type: "config.set", entry: own, cas: null })));
     await cluster.until(() => entries(cluster, "dc2") === "a http", "it is gone", 60_000);
-    const told = secondary.logs.find(({ message }) => message.includes("gave way"));
+    const told = secondary.logs.find(({ message }) => message.includes("to match the primary"));
     assert.match(JSON.stringify(told), /"own".*tcp/);
   });
 });
@@ -386,6 +386,6 @@ test("a move by force: the old primary that comes back gives way, and says what 
     for (const datacenter of cluster.datacenters) await untilEntries(cluster, datacenter, "a http, new http");
     const logs = cluster.serversOf("dc1").flatMap(({ logs: lines }) => lines);
     assert.ok(logs.some(({ message }) => message.includes("no longer the primary")));
-    assert.match(JSON.stringify(logs.filter(({ message }) => message.includes("gave way"))), /late/);
+    assert.match(JSON.stringify(logs.filter(({ message }) => message.includes("to match the primary"))), /late/);
   });
 });

@@ -1,5 +1,5 @@
-// One replicator at work on a leader: asks the other datacenter through the door of requests, writes through the log, and
-// says how it stands. A new one is made whenever this server begins to lead.
+// Runs one replicator on the leader: queries the other datacenter, writes through the Raft log and reports status. A
+// new link is created each time this server becomes leader.
 import type { LinkStatus } from "../../endpoint/federation.ts";
 import { MachineHost } from "../../host/machine-host.ts";
 import type { Timers } from "../../host/timers.ts";
@@ -11,10 +11,10 @@ import type { Answer, QueryOptions } from "../../rpc/authority.ts";
 import type { Route } from "../../rpc/route.ts";
 import type { Random } from "../../util/random.ts";
 
-/** The way to other datacenters. */
+/** Sends requests to other datacenters. */
 export type Remote = Pick<Route, "query" | "command" | "topology">;
 
-/** What all links of a server share. */
+/** Dependencies shared by all links of a server. */
 export interface LinkHost {
   readonly platform: Pick<Platform, "now" | "wall" | "tables">;
   readonly timers: Timers;
@@ -23,23 +23,24 @@ export interface LinkHost {
   log(level: "info" | "warn" | "error", message: string, fields: Record<string, unknown>): void;
 }
 
-/** What makes a link one of its kind. */
+/** The settings of one link. */
 export interface LinkOptions<B> {
   readonly name: Pick<LinkStatus, "kind" | "source" | "prefix" | "toPrefix" | "mode">;
   readonly kind: Kind<Question, QuestionAnswer, B>;
   /**
-   * It asks only when it is hurried, since one of both ends sleeps: when that was last is remembered, where that can be.
+   * True if either datacenter sleeps when idle. The link then polls only on `hurry()`, and `caughtUp`, if given,
+   * persists when it last caught up.
    */
   readonly rests: boolean;
   readonly caughtUp?: { get(): number | null; set(at: number): void };
-  /** Asked before every question: what must be there first. */
+  /** Establishes preconditions before every query. */
   prepare?(isFailing: boolean): Promise<void>;
   write(batch: B): Promise<void>;
-  /** Counts since the rule began. */
+  /** Totals since the rule was created. */
   counts?(): Pick<LinkStatus, "written" | "deleted" | "conflicts">;
 }
 
-/** A link whatever it replicates. */
+/** The interface common to all kinds of link. */
 export interface Link {
   readonly name: LinkOptions<never>["name"];
   readonly status: LinkStatus;
@@ -54,13 +55,13 @@ export interface Link {
 const NO_COUNTS = { written: 0, deleted: 0, conflicts: 0 };
 const TIMINGS = { retryMinMs: 500, retryMaxMs: 15_000, paceMs: 50, answerMs: QUESTION_WAIT_MS + 30_000 };
 
-/** A replicator of one kind from one datacenter. */
+/** Replicates one kind of data from one datacenter. */
 export class DatacenterLink<B> implements Link {
   readonly #host: LinkHost;
   readonly #options: LinkOptions<B>;
   readonly #replicator: Replicator<Question, QuestionAnswer, B>;
   readonly #machine: MachineHost<ReplicatorInput<QuestionAnswer>, ReplicatorEffect<Question, B>>;
-  /** When it began to be without everything. */
+  /** The baseline for `behindMs` until the link first catches up. */
   readonly #startedAt: number;
 
   constructor(host: LinkHost, options: LinkOptions<B>) {
@@ -80,7 +81,7 @@ export class DatacenterLink<B> implements Link {
     this.#machine.dispatch({ type: "start", caughtUpAt: options.caughtUp?.get() ?? null });
   }
 
-  /** Something says that the other side may be there again. */
+  /** Queries now instead of waiting, for example because the source may be back. */
   hurry(): void {
     this.#machine.dispatch({ type: "hurry" });
   }
@@ -130,15 +131,15 @@ export class DatacenterLink<B> implements Link {
     return { value: answer.shared.read.value, index: answer.index };
   }
 
-  /** How long something may be missing here, in milliseconds; null when it never had everything. */
+  /** The replication lag in milliseconds, or null if the link has never caught up. */
   get lagMs(): number | null {
     const { isCaughtUp, caughtUpAt } = this.#replicator.status;
-    // Who rests knows of nothing that happened since it asked.
+    // A resting link does not see changes made since its last poll.
     if (isCaughtUp && !this.rests) return 0;
     return caughtUpAt === null ? null : this.#host.platform.now() - caughtUpAt;
   }
 
-  /** For how long it has not been known to have everything. */
+  /** The lag, or the age of the link if it has never caught up. */
   get behindMs(): number {
     return this.lagMs ?? this.#host.platform.now() - this.#startedAt;
   }

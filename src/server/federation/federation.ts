@@ -1,7 +1,8 @@
-// This datacenter among others, on one of its servers. Every server knows who the primary is, and so where the writes go that
-// are for all datacenters; the leader keeps the replicators: of who the primary is, from every other datacenter, and, in
-// a secondary, of configuration entries from the primary. What guards a move: the primary's epoch only rises, in the log of each
-// datacenter; the old primary steps down in its log before the new one takes over, and the new one has then all that the old one had.
+// Federation as seen by one server. Every server knows the primary datacenter, which takes the writes that apply to all
+// datacenters. The leader runs the replicators: it reads the primary's identity from every other datacenter,
+// configuration entries from the primary, and keys according to `kv_replication`.
+// Moving the primary is safe because the epoch only increases in each datacenter's log, the old primary commits its
+// step-down first, and the new primary copies all of its entries before taking over.
 import { configEntryList } from "../../endpoint/config-entry.ts";
 import {
   federationGet,
@@ -25,45 +26,45 @@ import { OperationalError } from "../../types/error.ts";
 import type { ConfigEntry, KVRule, KVRuleInput, Primary } from "../../types/records.ts";
 import { type Link, type LinkHost, type LinkOptions, DatacenterLink } from "./datacenter-link.ts";
 
-/** How long the stamp of a deleted key is kept, and how often it is looked at. */
+/** How long the stamp of a deleted key is retained, and how often to check for expired stamps. */
 const REMEMBERED_MS = 7 * 24 * 3_600_000;
 const FORGET_EVERY_MS = 3_600_000;
-/** The disk may be full, or too many writes may wait. */
+/** The delay before storing the rules again. The disk or the write queue may have been full. */
 const RETRY_MS = 10_000;
-/** How often links ask what is new whose one end sleeps. */
+/** The poll interval of resting links, where one end sleeps when idle. */
 const REST_MS = 5 * 60_000;
 const NEXT = "next";
 
-/** What it needs of the server. */
+/** What `Federation` needs from the server. */
 export interface FederationHost extends LinkHost {
   readonly datacenter: string;
-  /** `primary_datacenter` of the files. */
+  /** The configured `primary_datacenter`. */
   readonly primaryDatacenter: string;
-  /** `kv_replication` of the files at the start. */
+  /** The configured `kv_replication` at startup. */
   readonly kvReplication: readonly KVRuleInput[];
   readonly server: {
     readonly state: StateStore;
     readonly leading: boolean;
-    /** Writes a command of the server's own. @throws OperationalError when it is refused or lost. */
+    /** Writes an internal command. @throws OperationalError if it is refused or lost. */
     write(command: Command): Promise<CommandValue>;
   };
 }
 
-/** What one server knows of the other datacenters, and its replicators while it leads. */
+/** One server's view of the other datacenters, and its replicators while it is leader. */
 export class Federation implements FederationView {
   readonly #host: FederationHost;
   readonly #links = new Map<string, Link>();
   #kvReplication: readonly KVRuleInput[];
-  /** The rules of the files are to be compared with those in the store; they are being so. */
+  /** Whether the configured rules need to be compared with the stored ones, and whether that is in progress. */
   #isRulesDue = false;
   #isSettingRules = false;
   #leading = false;
   #forgetting: Timer | null = null;
-  /** When rules that could not be stored are tried again. */
+  /** The timer for storing the rules again after a failure. */
   #retrying: Timer | null = null;
-  /** When links that rest ask again. */
+  /** The timer for the next poll of resting links. */
   #resting: Timer | null = null;
-  /** Where a sleep finds again when they did; null where there is none. */
+  /** Poll times that survive a sleep. Null on platforms that do not sleep. */
   readonly #times: StoredTimes | null;
 
   constructor(host: FederationHost) {
@@ -88,7 +89,7 @@ export class Federation implements FederationView {
     return this.primary.Datacenter === this.#host.datacenter;
   }
 
-  /** Where the primary's writes go from here; null when they are written here. */
+  /** Where to forward writes for the primary, or null if this datacenter is the primary. */
   get elsewhere(): { datacenter: string; forwarded: Forwarded } | null {
     const { primary } = this;
     const { datacenter } = this.#host;
@@ -96,7 +97,7 @@ export class Federation implements FederationView {
     return { datacenter: primary.Datacenter, forwarded: { from: datacenter, epoch: primary.Epoch } };
   }
 
-  /** @throws OperationalError when this datacenter may not take a write that is for all. */
+  /** @throws OperationalError if this datacenter may not accept a write that applies to all datacenters. */
   admit({ forwarded }: ForPrimary): void {
     const { primary } = this;
     const { datacenter } = this.#host;
@@ -108,7 +109,7 @@ export class Federation implements FederationView {
     if (forwarded !== undefined && forwarded.epoch > primary.Epoch)
       throw new OperationalError(
         "not-primary",
-        `${datacenter} has not heard yet who the primary datacenter is since epoch ${forwarded.epoch}; nothing was written`,
+        `${datacenter} has not yet learned the primary datacenter of epoch ${forwarded.epoch}; nothing was written`,
       );
   }
 
@@ -123,7 +124,7 @@ export class Federation implements FederationView {
     };
   }
 
-  /** Somebody wants to know how it stands: links that rest ask what is new, so that who asks again hears it. */
+  /** Returns the status and makes resting links poll, so that the next status request is up to date. */
   wanted(): FederationStatus {
     const { status } = this;
     this.#hurryResting();
@@ -134,34 +135,30 @@ export class Federation implements FederationView {
     return this.#links.values();
   }
 
-  /** This server leads and has applied everything before its term. */
+  /** Called once this server is leader and has applied all entries from earlier terms. */
   led(): void {
     this.#leading = true;
     const { primary } = this;
     const { primaryDatacenter, log } = this.#host;
     if (primary.Datacenter !== primaryDatacenter)
-      log(
-        "warn",
-        "primary_datacenter of the configuration is out of date and does not count: change it when it suits",
-        {
-          configured: primaryDatacenter,
-          primary: primary.Datacenter,
-          epoch: primary.Epoch,
-        },
-      );
+      log("warn", "the configured primary_datacenter is out of date and is ignored: update it when convenient", {
+        configured: primaryDatacenter,
+        primary: primary.Datacenter,
+        epoch: primary.Epoch,
+      });
     void this.#setRules();
     this.look();
     this.#forgetLater();
   }
 
-  /** The store was put back from a snapshot, maybe of another datacenter: this one says again what it is. */
+  /** Called after a restore. The snapshot may be from another datacenter, so store our own name and rules again. */
   restored(): void {
     const { server, datacenter, log } = this.#host;
     const stored = server.state.federation().value;
     if (stored !== null && stored.Datacenter !== datacenter)
       server
         .write({ type: "federation.set", datacenter })
-        .catch((error: unknown) => log("error", "failed to store what this datacenter is", { error }));
+        .catch((error: unknown) => log("error", "failed to store this datacenter's name", { error }));
     void this.#setRules();
     for (const link of this.#links.values()) link.stop();
     this.#links.clear();
@@ -173,7 +170,7 @@ export class Federation implements FederationView {
     for (const link of this.#links.values()) if (link.rests) link.hurry();
   }
 
-  /** All links that rest ask at the same time: a datacenter that sleeps is woken once for all of them. */
+  /** Schedules one poll for all resting links, so that a sleeping datacenter wakes only once. */
   #rest(): void {
     const { timers, platform } = this.#host;
     const isWanted = this.#leading && [...this.#links.values()].some(({ rests }) => rests);
@@ -194,31 +191,31 @@ export class Federation implements FederationView {
     this.#resting = timers.at(at, ring, true);
   }
 
-  /** Deletions of keys that several datacenters write are remembered for a week: whoever is away for longer may bring them back. */
+  /** Expires two-way deletions after a week. A datacenter that is offline longer may resurrect those keys. */
   #forgetLater(): void {
     const { timers, server, platform } = this.#host;
     timers.cancel(this.#forgetting);
-    // Only while there is something to forget: an idle server may sleep.
+    // Set the timer only while keys are stamped, so that an idle server can sleep.
     if (!this.#leading || !server.state.stamping) return;
     this.#forgetting = timers.after(FORGET_EVERY_MS, () => {
       const beforeMs = platform.wall() - REMEMBERED_MS;
-      // What could not be written now is covered by the next time.
+      // If the write fails, the next round covers it.
       if (server.state.keptDeletions().earliestMs < beforeMs)
         void server.write({ type: "kv.forget", beforeMs }).catch(() => {});
       this.#forgetLater();
     });
   }
 
-  /** The files have other rules now: those of the leader's count, at once. Rules that are there already go on. */
+  /** Applies reloaded rules. On the leader they take effect immediately, and unchanged rules keep running. */
   setKVReplication(rules: readonly KVRuleInput[]): void {
     this.#kvReplication = rules;
     if (this.#leading) void this.#setRules();
   }
 
-  /** The rules of this leader's files take the place of those in the store, so that all servers stamp alike. */
+  /** Replaces the stored rules with the leader's configured ones, so that all servers stamp the same keys. */
   async #setRules(): Promise<void> {
     this.#isRulesDue = true;
-    // Whoever is at it looks once more.
+    // The running loop will make another pass.
     if (this.#isSettingRules) return;
     this.#isSettingRules = true;
     while (this.#isRulesDue && this.#leading) {
@@ -235,9 +232,9 @@ export class Federation implements FederationView {
     if (sameData(stored, kvReplication)) return;
     try {
       await server.write({ type: "federation.set", datacenter, rules: [...kvReplication] });
-      log("info", "kv_replication of the configuration counts from now on", { rules: kvReplication.length });
+      log("info", "applied the configured kv_replication rules", { rules: kvReplication.length });
     } catch (error) {
-      // Who leads next does it.
+      // The next leader will store its own rules.
       if (!server.leading) return;
       log("error", "failed to store kv_replication, will try again", { error });
       this.#retrying = timers.after(RETRY_MS, () => void this.#setRules());
@@ -254,7 +251,7 @@ export class Federation implements FederationView {
     this.#links.clear();
   }
 
-  /** An entry changed the store. */
+  /** Called after an entry changes the store. */
   changed(changes: readonly Change[]): void {
     if (!this.#leading || !changes.some(({ table }) => table === "federation")) return;
     this.look();
@@ -262,8 +259,8 @@ export class Federation implements FederationView {
   }
 
   /**
-   * Sees to it that the links are there that should be now, and no others.
-   * @param isNews something is known of other datacenters that was not before: what waits tries at once.
+   * Starts missing links and stops obsolete ones.
+   * @param isNews true if there is new information about other datacenters, so waiting links should retry now.
    */
   look(isNews: boolean = false): void {
     if (!this.#leading) return;
@@ -286,7 +283,7 @@ export class Federation implements FederationView {
       .filter((other) => other !== datacenter);
   }
 
-  /** What makes a link one that rests. */
+  /** The polling options of a link, which depend on whether it rests. */
   #pace(source: string, name: string): Pick<LinkOptions<never>, "rests" | "caughtUp"> {
     const times = this.#times;
     const rests = this.#rests(source);
@@ -335,8 +332,8 @@ export class Federation implements FederationView {
   }
 
   /**
-   * Makes sure, once, that who is named the primary has taken over: before that it may lack what the old one still has, which
-   * would be lost if the old one followed it already.
+   * Returns a check that the named primary has taken over. Until then it may lack entries of the old primary, which
+   * would lose them by replicating from it. The check runs at the start and after failures.
    */
   #confirming({ Datacenter: source, Epoch }: Primary): (isFailing: boolean) => Promise<void> {
     let isConfirmed = Epoch === 0;
@@ -356,7 +353,7 @@ export class Federation implements FederationView {
     const rests = this.#rests(rule.From);
     const kind = new KVKind({ datacenter, rests, state: () => server.state }, rule);
     const { From: source, Prefix: prefix, ToPrefix: toPrefix, Mode: mode } = rule;
-    /** The source has named its history, as far as is known. */
+    /** Whether the source is known to have given its store's history an id. */
     let isNamed = false;
     return new DatacenterLink(host, {
       name: { kind: "kv", source, prefix, toPrefix, mode },
@@ -369,10 +366,10 @@ export class Federation implements FederationView {
       },
       write: async (batch) => {
         const result = await server.write(batch);
-        if (result === false) throw new OperationalError("conflict", "the link has moved on meanwhile");
+        if (result === false) throw new OperationalError("conflict", "the link's position changed during the write");
         const { Conflicts: conflicts, ConflictKeys: keys } = result as KVReplicated;
         if (conflicts > 0)
-          host.log("warn", "keys were written in two datacenters at once: of each the newest version stays", {
+          host.log("warn", "keys were written in two datacenters at once: keeping the newest version of each", {
             source,
             prefix,
             conflicts,
@@ -390,13 +387,13 @@ export class Federation implements FederationView {
     return this.#host.server.state.configEntries(null).value;
   }
 
-  /** Writes what the primary has, as long as it is the primary. */
+  /** Writes entries from the primary, unless the primary has moved. */
   async #write({ commands, replaced }: EntriesBatch, known: Primary, primary: Primary | null): Promise<void> {
     const { server, log } = this.#host;
     const done = await server.write({ type: "replicate", epoch: known.Epoch, commands, primary });
-    if (done !== true) throw new OperationalError("conflict", "the primary was moved meanwhile");
+    if (done !== true) throw new OperationalError("conflict", "the primary was moved during the write");
     for (const entry of replaced)
-      log("info", "a configuration entry gave way to what the primary has", {
+      log("info", "replaced or deleted a configuration entry to match the primary", {
         kind: entry.Kind,
         name: entry.Name,
         primary: known.Datacenter,
@@ -404,7 +401,7 @@ export class Federation implements FederationView {
       });
   }
 
-  /** Another datacenter says who the primary is. */
+  /** Handles another datacenter's report of a new primary. */
   async #hear(batch: PrimaryBatch): Promise<void> {
     const { datacenter, server, log } = this.#host;
     const known = this.primary;
@@ -414,10 +411,14 @@ export class Federation implements FederationView {
     } else {
       await server.write({ type: "federation.set", datacenter, primary });
       if (known.Datacenter === datacenter)
-        log("warn", "this datacenter is no longer the primary: what only it has of what the primary keeps gives way", {
-          primary: primary.Datacenter,
-          epoch: primary.Epoch,
-        });
+        log(
+          "warn",
+          "this datacenter is no longer the primary: configuration entries that were not replicated will be lost",
+          {
+            primary: primary.Datacenter,
+            epoch: primary.Epoch,
+          },
+        );
     }
     log("info", "the primary datacenter was moved", {
       from: known.Datacenter,
@@ -426,7 +427,7 @@ export class Federation implements FederationView {
     });
   }
 
-  /** Has all that the primary had when it stepped down, and is it from then on. */
+  /** Copies the old primary's final entries, then becomes the primary. */
   async #takeOver(known: Primary, primary: Primary, from: string): Promise<void> {
     const options = { consistency: "consistent", index: 0, waitMs: 0 } as const;
     const { shared } = await this.#host.remote().query(configEntryList, { kind: "", filter: "" }, options, from);
@@ -441,7 +442,7 @@ export class Federation implements FederationView {
 
 const KINDS: readonly LinkStatus["kind"][] = ["primary", "config-entries", "kv"];
 
-/** What others build on comes first. */
+/** Sorts links so that dependencies come first. */
 const inOrder = (a: LinkStatus, b: LinkStatus): number =>
   KINDS.indexOf(a.kind) - KINDS.indexOf(b.kind) || (`${a.source} ${a.toPrefix}` < `${b.source} ${b.toPrefix}` ? -1 : 1);
 
