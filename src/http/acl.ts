@@ -1,11 +1,11 @@
-// /v1/acl: https://developer.hashicorp.com/consul/api-docs/acl. This build has no access control lists: every route says
-// what Consul says when they are off.
+// /v1/acl: https://developer.hashicorp.com/consul/api-docs/acl. This build has no ACLs, so every route replies as
+// Consul does when they are disabled.
 import { OperationalError } from "../types/error.ts";
 import type { Context } from "./context.ts";
 import type { Reply } from "./reply.ts";
 import type { Method, Permission, RouteRow } from "./route-table.ts";
 
-/** Path below /v1, methods; a path that ends in `/*` names what its last part is. */
+/** Each row has a path under /v1, its methods and, if the path ends in `/*`, the name of its argument. */
 const ROUTES: readonly (readonly [string, readonly Method[], string?])[] = [
   ["acl/bootstrap", ["PUT"]],
   ["acl/login", ["POST"]],
@@ -42,7 +42,7 @@ export const aclRoutes: readonly RouteRow[] = ROUTES.flatMap(([path, methods, ta
     ...(tail === undefined ? {} : { tail }),
     params: [],
     permission: (method === "GET" ? "acl:read" : "acl:write") satisfies Permission,
-    summary: "Access control lists, which this build does not have",
+    summary: "Access control lists (not supported)",
     handle: disabled,
   })),
 );

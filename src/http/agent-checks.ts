@@ -12,7 +12,7 @@ import { filteredMap } from "./filtered-map.ts";
 import { emptyReply, type Reply } from "./reply.ts";
 import type { RouteRow } from "./route-table.ts";
 
-/** pass, warn and fail differ in nothing else. */
+/** Builds the pass, warn and fail routes, which differ only in the status they set. */
 const push = (verb: string, status: CheckStatus): RouteRow => ({
   method: "PUT",
   path: `/v1/agent/check/${verb}/*`,

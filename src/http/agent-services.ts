@@ -33,7 +33,7 @@ export const agentServiceRoutes: readonly RouteRow[] = [
     tail: "service",
     params: ["hash", "wait"],
     permission: "service:read",
-    summary: "Reads one of the agent's services; with a hash, waits until it is another",
+    summary: "Reads one of the agent's services; with ?hash, blocks until it changes",
     handle: read,
   },
   {
@@ -59,7 +59,7 @@ export const agentServiceRoutes: readonly RouteRow[] = [
     tail: "service",
     params: ["enable", "reason"],
     permission: "service:write",
-    summary: "Puts a service into maintenance mode, or ends it",
+    summary: "Enables or disables maintenance mode for a service",
     handle: maintenance,
   },
   {
@@ -68,7 +68,7 @@ export const agentServiceRoutes: readonly RouteRow[] = [
     tail: "name",
     params: ["format"],
     permission: "service:read",
-    summary: "The health of a service's local instances; the status code says it too",
+    summary: "Reports the health of a service's local instances in the body and the status code",
     handle: healthByName,
   },
   {
@@ -77,7 +77,7 @@ export const agentServiceRoutes: readonly RouteRow[] = [
     tail: "service",
     params: ["format"],
     permission: "service:read",
-    summary: "The health of a local service; the status code says it too",
+    summary: "Reports the health of a local service in the body and the status code",
     handle: healthById,
   },
 ];
@@ -86,7 +86,7 @@ async function register(c: Context): Promise<Reply> {
   const { local } = c.agent;
   const body = await c.json(raw, "Request decode failed", c.agent.config.limits.httpRequestBytesMax);
   const definition = decodeServiceDefinition(body, { source: "http" });
-  // Nothing but these two counts, as in Consul.
+  // Only these two values enable it, as in Consul.
   const replace = ["", "true"].includes(c.query.get("replace-existing-checks") ?? "false");
   await local.registerService(definition, replace);
   return emptyReply();
@@ -110,7 +110,7 @@ async function maintenance(c: Context): Promise<Reply> {
   return emptyReply();
 }
 
-/** The answer, or with `?hash=` of what the asker has, the next one (Consul: hash-based blocking). */
+/** Reads a service. If `?hash=` matches its content hash, waits for a change (Consul's hash-based blocking). */
 function read(c: Context): Reply | Promise<Reply> {
   const { local, timers, datacenter } = c.agent;
   const answer = (): Reply => {
@@ -144,9 +144,9 @@ function read(c: Context): Reply | Promise<Reply> {
   });
 }
 
-/** Text where it was asked for, else JSON; the header says in a word what the code says in a number. */
+/** Replies with text if requested, or else JSON. `X-Consul-Reason` explains the status code. */
 function health(c: Context, status: number, word: string, value: unknown): Reply {
-  // The first type that is accepted counts.
+  // Only the first type in `Accept` is considered.
   const asText = c.query.get("format") === "text" || /^text\/plain/i.test(c.request.header("accept") ?? "");
   const reason = ["X-Consul-Reason", headerValue(word)];
   if (asText) return reply(status, ["Content-Type", "text/plain", ...reason], word);

@@ -1,4 +1,4 @@
-// /v1/agent: https://developer.hashicorp.com/consul/api-docs/agent. The agent itself: what it is, whom it knows, its life.
+// /v1/agent: https://developer.hashicorp.com/consul/api-docs/agent. The agent's details, membership and lifecycle.
 import { formatJson, formatText } from "../agent/telemetry/logs.ts";
 import { parseLogLevel } from "../config/log-level.ts";
 import { memberFields } from "../filter/fields.ts";
@@ -17,7 +17,7 @@ export const agentRoutes: readonly RouteRow[] = [
     path: "/v1/agent/self",
     params: [],
     permission: "agent:read",
-    summary: "The agent's configuration, its own member record and its statistics",
+    summary: "Reads the agent's configuration, member record and statistics",
     handle: (c) => c.reply(c.agent.describe()),
   },
   {
@@ -25,7 +25,7 @@ export const agentRoutes: readonly RouteRow[] = [
     path: "/v1/agent/members",
     params: ["wan", "segment", "filter"],
     permission: "node:read",
-    summary: "The members of the LAN pool, or of the WAN pool",
+    summary: "Lists the members of the LAN or WAN pool",
     handle: members,
   },
   {
@@ -33,7 +33,7 @@ export const agentRoutes: readonly RouteRow[] = [
     path: "/v1/agent/version",
     params: [],
     permission: "agent:read",
-    summary: "The version of the build",
+    summary: "Reads the build's version",
     handle: (c) =>
       c.reply({
         SHA: "",
@@ -48,7 +48,7 @@ export const agentRoutes: readonly RouteRow[] = [
     path: "/v1/agent/host",
     params: [],
     permission: "operator:read",
-    summary: "Facts of the machine",
+    summary: "Reads information about the host",
     handle: host,
   },
   {
@@ -64,7 +64,7 @@ export const agentRoutes: readonly RouteRow[] = [
     path: "/v1/agent/maintenance",
     params: ["enable", "reason"],
     permission: "node:write",
-    summary: "Puts the node into maintenance mode, or ends it",
+    summary: "Enables or disables maintenance mode for the node",
     handle: maintenance,
   },
   {
@@ -72,7 +72,7 @@ export const agentRoutes: readonly RouteRow[] = [
     path: "/v1/agent/reload",
     params: [],
     permission: "agent:write",
-    summary: "Reads the configuration files again",
+    summary: "Reloads the configuration files",
     handle: reload,
   },
   {
@@ -81,7 +81,7 @@ export const agentRoutes: readonly RouteRow[] = [
     tail: "address",
     params: ["wan"],
     permission: "agent:write",
-    summary: "Joins the agents at an address",
+    summary: "Joins a pool through the agent at an address",
     handle: join,
   },
   {
@@ -89,7 +89,7 @@ export const agentRoutes: readonly RouteRow[] = [
     path: "/v1/agent/leave",
     params: [],
     permission: "agent:write",
-    summary: "Leaves the datacenter and ends the agent",
+    summary: "Leaves the datacenter and stops the agent",
     handle: leave,
   },
   {
@@ -98,7 +98,7 @@ export const agentRoutes: readonly RouteRow[] = [
     tail: "node",
     params: ["prune", "wan"],
     permission: "operator:write",
-    summary: "Makes a failed member one that has left",
+    summary: "Marks a failed member as left",
     handle: forceLeave,
   },
   {
@@ -129,7 +129,7 @@ function members(c: Context): Reply {
 function host(c: Context): Reply {
   const facts = c.agent.platform.host?.facts();
   if (facts === undefined)
-    throw new OperationalError("unsupported", "This runtime tells nothing of the machine it runs on");
+    throw new OperationalError("unsupported", "Host information is not available on this runtime");
   return c.reply(facts);
 }
 
@@ -163,7 +163,7 @@ async function forceLeave(c: Context): Promise<Reply> {
   return emptyReply();
 }
 
-/** How many lines wait for a slow reader before the oldest are dropped. */
+/** How many lines are buffered for a slow reader before new ones are dropped. */
 const MONITOR_LINES_MAX = 512;
 
 function monitor(c: Context): Reply {
@@ -176,7 +176,7 @@ function monitor(c: Context): Reply {
     {
       start(controller) {
         off = c.agent.logs.follow(level, (event, wallMs) => {
-          // A reader that does not keep up misses lines; it must not hold the agent's memory.
+          // Drop lines for a slow reader, so that it cannot exhaust the agent's memory.
           if ((controller.desiredSize ?? 0) > 0)
             controller.enqueue(utf8(`${format(event, wallMs)}\n`) as Uint8Array<ArrayBuffer>);
         });

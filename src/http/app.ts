@@ -1,5 +1,5 @@
-// The HTTP API: a Hono app made from the table of routes. `handle` answers a plain request with a plain reply, in one
-// synchronous call when nothing has to be waited for; `fetch` is the same for web requests.
+// The HTTP API: a Hono app built from the route table. `handle` maps a plain request to a plain reply, and is
+// synchronous unless it has to wait. `fetch` does the same for a web `Request`.
 import { Hono } from "hono";
 import type { AgentConfig } from "../config/agent-config.ts";
 import { OperationalError } from "../types/error.ts";
@@ -30,22 +30,22 @@ import type { Consistency, SharedRead } from "../rpc/authority.ts";
 import { canonicalTarget, collapsedTarget, redacted, Retargeted } from "./target.ts";
 import { WebRequest } from "./web-request.ts";
 
-/** Replies that were given to a GET and may be given again while what they show has not changed. */
+/** A cached reply to a GET. It can be reused until its data changes. */
 interface KeptReply {
   readonly reply: Reply;
   readonly shared: SharedRead<unknown>;
-  /** As it was read: what has to be certain before it is given again. */
+  /** The read's consistency mode, which must be satisfied again before each reuse. */
   readonly consistency: Consistency;
   readonly times: Sample;
-  /** Worth compressing for who takes that. */
+  /** Large enough to compress for clients that accept gzip. */
   readonly large: boolean;
 }
 const KEPT_REPLIES_MAX = 8192;
-/** A reply counts for one more with every so many bytes. */
+/** A reply takes one cache slot, plus one per this many bytes. */
 const KEPT_REPLY_BYTES = 16 * 1024;
 const weigh = ({ reply: { body } }: KeptReply): number =>
   1 + (typeof body === "string" || body instanceof Uint8Array ? body.length : 0) / KEPT_REPLY_BYTES;
-/** Longer targets are not worth a place among the kept ones. */
+/** Replies to longer targets are not cached. */
 const KEPT_TARGET_LENGTH_MAX = 512;
 
 export class HttpApp {
@@ -54,7 +54,7 @@ export class HttpApp {
   readonly #kept = new TwoGenerationCache<string, KeptReply>(KEPT_REPLIES_MAX, undefined, weigh);
   readonly #guard: Guard;
   #limit: RateLimit | null;
-  /** `http_config.response_headers`: on every reply. */
+  /** `http_config.response_headers`, added to every reply. */
   readonly #headers: readonly string[];
   readonly #cors: Cors;
   readonly #dressed = new WeakMap<Reply, Reply>();
@@ -72,13 +72,13 @@ export class HttpApp {
         servers.length === 1
           ? (servers[0] as PathServer).serve
           : longestMatch(servers, (request) => this.#dress(notFound(request)));
-      // Hono hands over what it was given and gives back what the handler returns: neither is touched on the way.
+      // The casts are safe because Hono passes the request and the reply through untouched.
       this.#hono.all(path, (c) => serve(c.req.raw as unknown as HttpRequest) as unknown as Response);
     }
     this.#hono.notFound((c) => this.#dress(notFound(c.req.raw as unknown as HttpRequest)) as unknown as Response);
   }
 
-  /** Takes over what a reload may change. */
+  /** Applies the reloadable settings. */
   reload(config: AgentConfig): void {
     this.#limit = this.#limitOf(config);
   }
@@ -87,7 +87,7 @@ export class HttpApp {
     return RateLimit.of(config, () => this.#agent.platform.now(), this.#agent.logs.logger("agent.http"));
   }
 
-  /** Answers a request; synchronous when the answer is at hand. Never throws or rejects. */
+  /** Handles a request, synchronously if the reply is ready. Never throws or rejects. */
   handle(request: HttpRequest): Reply | Promise<Reply> {
     if (request.method === "GET") {
       const kept = this.#kept.get(request.target);
@@ -103,12 +103,12 @@ export class HttpApp {
     return this.#route(request);
   }
 
-  /** Gives a kept reply, which is what would be answered now. */
+  /** Serves a cached reply that is known to be current. */
   #again(kept: KeptReply, request: HttpRequest): Reply | Promise<Reply> {
     const refusal =
       this.#guard.foreignPage(request, false) ?? this.#limit?.refusal("GET", pathOf(request.target)) ?? null;
     if (refusal !== null) return this.#dress(refusal);
-    // Given again in less time than two looks at the clock would take.
+    // Record 0 ms: a cache hit takes less time than reading the clock twice.
     kept.times.add(0);
     const whole = kept.large && acceptsGzip(request) ? gzipped(kept.reply) : kept.reply;
     if (kept.consistency !== "stale") return whole;
@@ -118,7 +118,7 @@ export class HttpApp {
       : agedReply(whole, lastContactMs);
   }
 
-  /** Brings the target into its one form, refuses what is to be refused, and hands the rest to its row. */
+  /** Canonicalises the target, applies the guard and the rate limit, and dispatches to the route. */
   #route(request: HttpRequest): Reply | Promise<Reply> {
     const { method } = request;
     let target: string;
@@ -129,16 +129,16 @@ export class HttpApp {
     }
     const elsewhere = collapsedTarget(target);
     if (elsewhere !== null) {
-      // A client that follows a 301 asks with GET, or without the body: its write would be lost.
+      // Use 307. After a 301, clients switch to GET or drop the body, which would lose a write.
       if (method !== "OPTIONS") return this.#dress(textReply(307, "Temporary Redirect\n", ["Location", elsewhere]));
-      // A browser that asks whether a page may write takes no redirect for an answer.
+      // Browsers do not follow redirects for a CORS preflight.
       target = elsewhere;
     }
     const asked = target === request.target ? request : new Retargeted(request, target);
     const path = pathOf(target);
     const refusal = this.#guard.refusal(asked, path) ?? this.#limit?.refusal(method, path) ?? null;
     if (refusal !== null) return this.#dress(refusal);
-    // Consul's routes allow no HEAD; Hono would answer it as a GET.
+    // Consul's routes do not allow HEAD, but Hono would treat it as a GET.
     if (method === "HEAD") return this.#dress(textReply(405, "method HEAD not allowed"));
     return this.#hono.fetch(asked as unknown as Request) as unknown as Reply | Promise<Reply>;
   }
@@ -148,12 +148,12 @@ export class HttpApp {
   }
 
   /**
-   * The paths that Hono is given, each with the rows' paths that it covers. No two overlap: Hono runs every handler that
-   * matches, one after the other, where one alone is called as it is.
+   * Groups the routes under paths that do not overlap. Hono calls a single matching handler directly, but runs several
+   * matches as a chain.
    */
   #groups(rows: readonly RouteRow[]): Map<string, PathServer[]> {
     const groups = new Map<string, PathServer[]>();
-    // A wildcard sorts before all that it covers.
+    // A wildcard sorts before the paths it covers.
     for (const [path, methods] of [...byPath(rows)].sort(([a], [b]) => (stem(a) < stem(b) ? -1 : 1))) {
       const server: PathServer = { path, serve: this.#server(path, methods) };
       const root = [...groups.keys()].find((group) => group.endsWith("/*") && path.startsWith(stem(group)));
@@ -203,7 +203,7 @@ export class HttpApp {
     };
   }
 
-  /** Where the times of a row's requests go; what the path names is an underscore, as in Consul's labels. */
+  /** The latency metric for a route. As in Consul's labels, an underscore replaces the path argument. */
   #times({ method, path }: RouteRow): Sample {
     return this.#agent.metrics.sample("api.http", "Time it takes to answer an API request, by method and path", [
       ["method", method],
@@ -235,7 +235,7 @@ export class HttpApp {
     return this.#dress(answer);
   }
 
-  /** The reply with the headers that the operator wants on all of them. */
+  /** Adds the configured response headers. */
   #dress(answer: Reply): Reply {
     if (this.#headers.length === 0) return answer;
     if (answer instanceof AgedReply) return answer.on(this.#dress(answer.origin));
@@ -254,10 +254,10 @@ interface PathServer {
   readonly serve: Serve;
 }
 
-/** A path up to and with the slash before its wildcard. */
+/** Strips a trailing wildcard but keeps the slash before it. */
 const stem = (path: string): string => (path.endsWith("/*") ? path.slice(0, -1) : path);
 
-/** An exact path before a wildcard, a longer wildcard before a shorter one, as Go's mux has it. */
+/** Prefers an exact path, then the longest wildcard, as Go's mux does. */
 function longestMatch(servers: readonly PathServer[], otherwise: Serve): Serve {
   const exact = new Map(servers.filter(({ path }) => !path.endsWith("/*")).map(({ path, serve }) => [path, serve]));
   const wildcards = servers
@@ -297,11 +297,11 @@ function byPath(rows: readonly RouteRow[]): Map<string, Map<Method, RouteRow>> {
 
 const HEADER_NAME = /^[!#$%&'*+.^_`|~\dA-Za-z-]+$/;
 
-/** A header that an operator wrote; not at all when its name is none. */
+/** Encodes a configured header, or drops it if its name is invalid. */
 const wireHeader = ([name, value]: [string, string]): string[] =>
   HEADER_NAME.test(name) ? [name, headerValue(value)] : [];
 
-/** What is no route: it is not the API that answers, so the API's headers are not there. */
+/** The reply for an unknown path. It does not come from the API, so it lacks the API's headers. */
 function notFound(request: HttpRequest): Reply {
   const { target } = request;
   if (pathOf(target) === "/") return plainText(200, NO_UI);
@@ -320,7 +320,7 @@ const plainText = (status: number, body: string): Reply => ({
   body,
 });
 
-/** Namespaces and partitions are refused by name, never ignored. */
+/** Refuses namespaces and partitions explicitly, instead of ignoring them. */
 function refuseEnterprise(context: Context): void {
   for (const [name, header, what] of ENTERPRISE) {
     if (context.request.header(header) !== null && context.request.header(header) !== "")

@@ -1,4 +1,4 @@
-// `?cached`: which kept answers will do, and how a reply says what it was: https://developer.hashicorp.com/consul/api-docs/features/caching.
+// The request and reply headers for `?cached`: https://developer.hashicorp.com/consul/api-docs/features/caching.
 import { ANY_AGE, type Answer, type CacheUse } from "../rpc/authority.ts";
 import { OperationalError } from "../types/error.ts";
 import type { Reply } from "./reply.ts";
@@ -7,14 +7,14 @@ const MS_PER_SECOND = 1000;
 const DIRECTIVE = /^(max-age|stale-if-error)=(.*)$/;
 
 /**
- * What a request's `Cache-Control` allows; its other directives say nothing here.
- * @throws OperationalError with Consul's text for one that cannot be read.
+ * Parses a request's `Cache-Control` header, ignoring unknown directives.
+ * @throws OperationalError with Consul's message if it is malformed.
  */
 export function cacheUse(header: string | null): CacheUse {
   if (header === null) return ANY_AGE;
   let maxAgeMs = Infinity;
   let staleIfErrorMs = -1;
-  // Consul's documentation has spaces between them, HTTP has commas.
+  // Consul's documentation separates directives with spaces, while HTTP uses commas.
   for (const directive of header.toLowerCase().split(/[\s,]+/)) {
     if (directive === "must-revalidate") maxAgeMs = 0;
     const [, name, seconds = ""] = DIRECTIVE.exec(directive) ?? [];
@@ -27,10 +27,7 @@ export function cacheUse(header: string | null): CacheUse {
   return { maxAgeMs, staleIfErrorMs };
 }
 
-/**
- * The reply with what it says of a kept answer.
- * @param wasAsked it was given before, and is what the servers would say now.
- */
+/** Adds the `X-Cache` and `Age` headers. @param wasAsked true if the answer was served before and is still current. */
 export function cachedReply(reply: Reply, { ageMs }: Pick<Answer<unknown>, "ageMs">, wasAsked: boolean): Reply {
   const isHit = ageMs !== undefined || wasAsked;
   const age = String(Math.floor((ageMs ?? 0) / MS_PER_SECOND));

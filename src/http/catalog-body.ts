@@ -1,4 +1,4 @@
-// Nodes, services and checks as clients send them to the catalog and in transactions, and the records that become of them.
+// Decodes the nodes, services and checks in catalog and transaction requests, and converts them to stored records.
 import { isCheckStatus } from "../check/status.ts";
 import { checkFields } from "../config/definitions/check-definition.ts";
 import { proxy, type ProxyDefinition, proxyRecord, typedUpstreams } from "../config/definitions/proxy-definition.ts";
@@ -24,7 +24,7 @@ import { toUserMap, userMap } from "../util/user-map.ts";
 import { indexes, noPeer, record, tenancy } from "./body.ts";
 import { checkDefinition } from "./catalog-check-body.ts";
 
-/** A node as it is sent; `ModifyIndex` is what conditional operations compare with. */
+/** A node in a request. CAS operations compare against `ModifyIndex`. */
 export interface NodeBody {
   ID: string;
   Node: string;
@@ -57,7 +57,7 @@ type ServiceBody = Omit<
   ModifyIndex: Uint64;
 };
 
-/** What of it is there. Unknown fields are let through, as in Consul. */
+/** Keeps only the fields that are set. Unknown fields are ignored, as in Consul. */
 const connect: Decoder<UserMap<unknown>> = mapped(
   object({ Native: bool, SidecarService: raw, PeerMeta: raw }),
   (given) => toUserMap(Object.entries(given).filter(([, value]) => Boolean(value))),
@@ -155,10 +155,10 @@ export function nodeOf(body: NodeBody): Unindexed<Node> {
   return node;
 }
 
-/** Go's clients send zeros for weights that nobody has set, and balancers would send nothing to a weight of zero. */
+/** Go clients send zeros for unset weights. Use the defaults then, because a zero weight would get no traffic. */
 const weightsOf = ({ Weights: given }: ServiceBody): Weights => (given?.Passing ? given : { Passing: 1, Warning: 1 });
 
-/** Why a service cannot be registered, in Consul's words; null when it can. Its name and address are judged later. */
+/** Returns Consul's error message for an invalid service, or null. Its name and address are validated later. */
 export function serviceFault(body: ServiceBody, node: string): string | null {
   const { Proxy, Connect, Locality } = body;
   return catalogServiceFault(node, {
@@ -176,7 +176,7 @@ export function serviceFault(body: ServiceBody, node: string): string | null {
   });
 }
 
-/** A service as it is stored. */
+/** Converts a service to its stored form. */
 export function serviceOf(body: ServiceBody, node: string): Unindexed<NodeService> {
   return {
     Node: node,
@@ -199,25 +199,25 @@ export function serviceOf(body: ServiceBody, node: string): Unindexed<NodeServic
   };
 }
 
-/** The same, once it was judged. @throws OperationalError for one that cannot be. */
+/** Validates a service and converts it to its stored form. @throws OperationalError if it is invalid. */
 export function judgedServiceOf(body: ServiceBody, node: string): Unindexed<NodeService> {
   const fault = serviceFault(body, node);
   if (fault !== null) throw new OperationalError("refused", fault);
   return serviceOf(body, node);
 }
 
-/** Why a check cannot be registered; null when it can. Any other status would count as healthy for some readers. */
+/** Returns the error for an invalid check, or null. Some readers would treat an unknown status as healthy. */
 export const checkFault = ({ Status }: CheckBody): string | null =>
   Status === "" || isCheckStatus(Status) ? null : "Status for checks must 'passing', 'warning', 'critical'";
 
-/** The same, once it was judged. @throws OperationalError for one that cannot be. */
+/** Validates a check and converts it to its stored form. @throws OperationalError if it is invalid. */
 export function judgedCheckOf(body: CheckBody, node: string): Unindexed<HealthCheck> {
   const fault = checkFault(body);
   if (fault !== null) throw new OperationalError("invalid-request", fault);
   return checkOf(body, node);
 }
 
-/** A check as it is stored. */
+/** Converts a check to its stored form. */
 export function checkOf(body: CheckBody, node: string): Unindexed<HealthCheck> {
   const { SessionName: _session, ...definition } = body.Definition;
   return {

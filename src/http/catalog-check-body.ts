@@ -1,5 +1,6 @@
-// The definition of a check in the catalog: what somebody else who runs it (consul-esm) is told. It is kept by Consul's names
-// and without what is zero, as Consul shows it. One of another form is refused: a client in Go could not read any list with it.
+// The `Definition` of a catalog check, which external runners such as consul-esm read. It is stored as Consul returns
+// it, under Consul's names and without zero values. A malformed one is refused, because Go clients could not decode any
+// list that contained it.
 import type { UserMap } from "../types/records.ts";
 import { bool, type Decoder, duration, int, list, map, mapped, object, string } from "../util/decode.ts";
 import { formatDuration } from "../util/duration.ts";
@@ -39,7 +40,7 @@ const fields = object({
 const isZero = (value: unknown): boolean =>
   typeof value === "object" ? Object.keys(value as object).length === 0 : !value;
 
-/** A definition as it is sent; empty when absent. */
+/** Decodes a check definition. An absent one becomes an empty map. */
 export const checkDefinition: Decoder<UserMap<unknown>> = mapped(fields, (given) =>
   toUserMap(Object.entries(given).filter(([, value]) => !isZero(value))),
 );

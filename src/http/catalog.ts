@@ -27,7 +27,7 @@ export const catalogRoutes: readonly RouteRow[] = [
     path: "/v1/catalog/register",
     params: [],
     permission: ["node:write", "service:write"],
-    summary: "Registers a node, a service on it and checks",
+    summary: "Registers a node, optionally with a service and checks",
     handle: register,
   },
   {
@@ -77,7 +77,7 @@ export const catalogRoutes: readonly RouteRow[] = [
     tail: "service",
     params: ["tag", "peer", "merge-central-config", ...LIST_PARAMS],
     permission: ["node:read", "service:read"],
-    summary: "Lists the instances through which a service can be reached in a mesh",
+    summary: "Lists the mesh-capable instances of a service",
     handle: (c) => serviceNodes(c, true),
   },
   {
@@ -101,7 +101,7 @@ export const catalogRoutes: readonly RouteRow[] = [
     tail: "gateway",
     params: [],
     permission: "service:read",
-    summary: "Lists the services that are reached through a gateway",
+    summary: "Lists the services behind a gateway",
     handle: (c) => c.read(catalogGatewayServices, c.requireTail("Missing gateway name"), asIs(c.pretty)),
   },
   {

@@ -1,61 +1,64 @@
-// What a watch says, as a sequence of messages: first how things are, then each change, nothing missed and nothing twice, every
-// message with a place from which a later watch goes on. It is pulled: who reads slowly is told less often, of more at once,
-// and nothing is kept for him meanwhile. The waiting is that of blocking queries, so it is the same on every agent.
+// A watch as a sequence of messages: the current state, then each change, with no gaps or duplicates. Messages carry a
+// position (`Place`) from which a later watch can resume. The feed is pull-based: a slow reader gets fewer, larger
+// messages, and nothing is buffered for it. It waits with blocking queries, so it works the same on every agent.
 import { unlessAborted } from "../host/unless-aborted.ts";
 import { OperationalError } from "../types/error.ts";
 import { stringifyJson } from "../util/json.ts";
 
-/** `compacted`: what changed since the place that was asked for is not known any more; a `state` follows. */
+/** `compacted` means that the changes since the requested position are no longer available. A `state` follows. */
 export type FeedEvent = "state" | "change" | "progress" | "compacted" | "end";
 
 /** One message. */
 export interface FeedMessage {
   readonly event: FeedEvent;
-  /** Names the place; "" where a watch cannot go on from: in the middle of a state. */
+  /** The position to resume from, or "" where resuming is impossible, such as partway through a state. */
   readonly id: string;
-  /** All of it as JSON, one line. */
+  /** The whole message as one line of JSON. */
   readonly text: string;
 }
 
-/** A watch; returning from it ends what it waits for. */
+/** The messages of a watch. Closing the generator ends the watch. */
 export type Feed = AsyncGenerator<FeedMessage, void, undefined>;
 
-/** How far a reader has come, and in which history. */
+/** A reader's position: an index, and the identity of the store history that it belongs to. */
 export interface Place {
   readonly identity: string;
   readonly index: number;
 }
 
-/** What has changed since a place: JSON of `{ Op, Key, … }` each. Null: that is not known, and all of it must be told. */
+/** The changes since a position, each as `{ Op, Key, … }` in JSON. `rows` is null if the full state must be resent. */
 export interface FeedStep {
   readonly place: Place;
   readonly rows: readonly string[] | null;
 }
 
-/** What is watched. */
+/** The data source of a watch. */
 export interface Followed {
-  /** Since the server that answered last heard of the leader; 0 of the leader itself. */
+  /** Time since the answering server last heard from the leader, or 0 if it is the leader. */
   readonly lastContactMs: number;
-  /** All of it. */
+  /** Reads the full state. */
   state(signal: AbortSignal): Promise<FeedStep>;
-  /** What changed since, at once. */
+  /** Returns the changes since `place`, without waiting for new ones. */
   resume(place: Place, signal: AbortSignal): Promise<FeedStep>;
-  /** Waits for something to have changed since, or for the time of a sign of life. */
+  /** Waits until something changes after `place`, or until a progress message is due. */
   next(place: Place, signal: AbortSignal): Promise<FeedStep>;
 }
 
-/** The row of something that is there. */
+/** The row for a created or updated item. */
 export const putRow = (key: string, index: number, value: string): string =>
   `{"Op":"put","Key":${stringifyJson(key, false)},"Index":${index},"Value":${value}}`;
 
-/** The row of something that is there no more. */
+/** The row for a deleted item. */
 export const deleteRow = (key: string, index: number): string =>
   `{"Op":"delete","Key":${stringifyJson(key, false)},"Index":${index}}`;
 
-/** A state is told in parts of about so many characters. */
+/** A state is sent in parts of about this many characters. */
 const PART_CHARS = 256 * 1024;
 
-/** The messages of a watch. @throws OperationalError when not even the first one can be given; later errors are an `end`. */
+/**
+ * Yields the messages of a watch.
+ * @throws OperationalError if the first read fails. Later failures produce an `end` message.
+ */
 export async function* changeFeed(followed: Followed, since: Place | null, signal: AbortSignal): Feed {
   let place = since;
   let isFirst = true;
@@ -67,7 +70,7 @@ export async function* changeFeed(followed: Followed, since: Place | null, signa
       if (place === null) step = await asked(followed.state(signal));
       else step = await asked(isFirst ? followed.resume(place, signal) : followed.next(place, signal));
       if (step.rows === null && place !== null) {
-        yield message("compacted", "", `"Reason":"what has changed since ${place.index} is not known any more"`);
+        yield message("compacted", "", `"Reason":"the changes since ${place.index} are no longer available"`);
         isState = true;
         step = await asked(followed.state(signal));
       }
@@ -112,16 +115,16 @@ const message = (event: FeedEvent, id: string, body: string): FeedMessage => ({
   text: `{"Event":"${event}","ID":"${id}",${body}}`,
 });
 
-/** A place as clients keep it; "" when its history has no name, so that nobody goes on in another one. */
+/** Formats a position for clients. Returns "" if the history has no ID, to prevent resuming in a different one. */
 const placeText = ({ identity, index }: Place): string => (identity === "" ? "" : `${index}.${identity}`);
 
-/** The place that a client names. @throws OperationalError */
+/** Parses a position sent by a client. @throws OperationalError */
 export function parsePlace(text: string): Place {
   const [, index, identity] = /^(\d{1,16})\.([0-9a-f-]{36}\.\d{1,16})$/.exec(text) ?? [];
   if (index === undefined || identity === undefined || Number(index) > Number.MAX_SAFE_INTEGER)
     throw new OperationalError(
       "invalid-request",
-      "Invalid Last-Event-ID (or ?since): it is not one that a watch has given",
+      "Invalid Last-Event-ID (or ?since): use an ID from an earlier watch event",
     );
   return { identity, index: Number(index) };
 }

@@ -33,7 +33,7 @@ export const configRoutes: readonly RouteRow[] = [
     tail: "entry",
     params: ["filter", ...READ_PARAMS],
     permission: ["mesh:read", "operator:read", "service:read"],
-    summary: "Reads the configuration entry kind/name, or lists those of a kind",
+    summary: "Reads a configuration entry by kind/name, or lists the entries of a kind",
     handle: get,
   },
   {
@@ -42,7 +42,7 @@ export const configRoutes: readonly RouteRow[] = [
     tail: "entry",
     params: ["cas"],
     permission: ["mesh:write", "operator:write", "service:write"],
-    summary: "Deletes the configuration entry kind/name",
+    summary: "Deletes a configuration entry by kind/name",
     handle: remove,
   },
 ];
@@ -52,13 +52,13 @@ async function apply(c: Context): Promise<Reply> {
   return boolReply(await c.command(configEntrySet, { entry, cas: casOf(c) }));
 }
 
-/** Null without `?cas`, which counts as absent when it is empty. */
+/** The value of `?cas`, or null if it is absent or empty. */
 function casOf(c: Context): Uint64 | null {
   const cas = c.query.get("cas");
   return cas === null || cas === "" ? null : parseUint64(cas);
 }
 
-/** Kind and name, parted at the first slash; name null when there is no slash. */
+/** Splits kind and name at the first slash. Without a slash, the name is null. */
 function parts(tail: string): { kind: string; name: string | null } {
   const slash = tail.indexOf("/");
   return slash < 0 ? { kind: tail, name: null } : { kind: tail.slice(0, slash), name: tail.slice(slash + 1) };
@@ -66,7 +66,7 @@ function parts(tail: string): { kind: string; name: string | null } {
 
 function get(c: Context): Reply | Promise<Reply> {
   const { kind, name } = parts(c.tail);
-  // Refused before it is a read: this answer has none of a read's headers.
+  // Validate before reading, because this error must not carry the headers of a read.
   if (kind !== "" || name !== null) requireKind(kind);
   if (name !== null) return c.read(configEntryGet, { kind, name }, one(kind, name, c.pretty));
   return c.read(configEntryList, { kind, filter: c.query.get("filter") ?? "" }, all(c.pretty));

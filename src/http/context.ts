@@ -1,5 +1,5 @@
-// One request on its way through a handler: what was asked, and the few things handlers do with it. Errors are thrown as
-// `OperationalError` and rendered once, in `app.ts`.
+// The context that a route handler receives: the request, and helpers to decode it, run it and reply. Handlers throw
+// `OperationalError`, which `app.ts` turns into a reply.
 import type { CommandEndpoint, QueryEndpoint } from "../endpoint/endpoint.ts";
 import { ANY_AGE, type Answer, type Consistency, type QueryOptions, type SharedRead } from "../rpc/authority.ts";
 import { enterpriseSuffix } from "../config/definitions/definition-decoder.ts";
@@ -17,7 +17,7 @@ import { agedReply, jsonReply, LAST_CONTACT, type Reply, prepared, SharedReply }
 import type { HttpRequest } from "./request.ts";
 
 const NANOSECONDS_PER_MS = 1e6;
-/** What a JSON body may have at most, where a route sets no limit of its own. */
+/** The default size limit for a JSON body. */
 const BODY_BYTES_MAX = 512 * 1024;
 
 export class Context {
@@ -26,7 +26,7 @@ export class Context {
   readonly query: QueryString;
   /** The rest of the path after a row's `/*`, percent-decoded; "" for other rows. */
   readonly tail: string;
-  /** Set by a read whose reply may be given again to the same target, as soon as a read of this consistency may be: the app keeps it. */
+  /** Set by a read whose reply the app may cache by target. Each reuse must satisfy `consistency`. */
   kept: { readonly shared: SharedRead<unknown>; readonly consistency: Consistency } | null = null;
 
   constructor(agent: Agent, request: HttpRequest, query: QueryString, tail: string) {
@@ -36,7 +36,7 @@ export class Context {
     this.tail = tail;
   }
 
-  /** The datacenter asked for: `?datacenter=` before `?dc=`; "" for the agent's own. */
+  /** The requested datacenter, or "" for the local one. `?datacenter=` overrides `?dc=`. */
   get datacenter(): string {
     return this.query.text === "" ? "" : (this.query.get("datacenter") ?? this.query.get("dc") ?? "");
   }
@@ -57,8 +57,8 @@ export class Context {
   }
 
   /**
-   * The body as JSON, whatever its content type says, decoded as Go would.
-   * @throws OperationalError `invalid-request`, the message beginning with `failed` and going on in the decoder's words.
+   * Decodes the body as JSON by Go's rules, regardless of its content type.
+   * @throws OperationalError `invalid-request`. The message is `failed` followed by the decoder's error.
    */
   async json<T>(
     decoder: Decoder<T>,
@@ -73,7 +73,7 @@ export class Context {
     }
   }
 
-  /** The same, but an empty body is an absent value rather than an error. */
+  /** Like `json`, but treats an empty body as an absent value. */
   async optionalJson<T>(
     decoder: Decoder<T>,
     failed = "Request decode failed",
@@ -102,7 +102,7 @@ export class Context {
     return this.readFrom((asked) => this.agent.route.query(endpoint, args, asked, this.datacenter), encoding, options);
   }
 
-  /** The same with a read that takes more than one endpoint. */
+  /** Like `read`, for a read that involves several endpoints. */
   readFrom<R>(
     ask: (options: QueryOptions) => Answer<R> | Promise<Answer<R>>,
     encoding: Encoding<R>,
@@ -128,17 +128,17 @@ export class Context {
     return this.agent.route.command(endpoint, args, this.datacenter);
   }
 
-  /** The same in the datacenter that the body names, if it names one. */
+  /** Like `command`, but a non-empty `datacenter` from the body overrides the query string. */
   commandIn<A, R>(datacenter: string, endpoint: CommandEndpoint<A, R>, args: A): R | Promise<R> {
     return this.agent.route.command(endpoint, args, datacenter === "" ? this.datacenter : datacenter);
   }
 
-  /** True for `?cached`, where the operator lets it count. */
+  /** True if the request has `?cached` and `http_config.use_cache` is on. */
   get #isCached(): boolean {
     return this.query.text !== "" && this.query.has("cached") && this.agent.config.httpConfig.useCache;
   }
 
-  /** How to read, from kept answers too where the request says so. @throws OperationalError with Consul's texts. */
+  /** The query options, including cache use. @throws OperationalError with Consul's message. */
   #readOptions({ effectiveConsistency, cacheControl }: ReadOptions): QueryOptions {
     const options = this.queryOptions();
     if (effectiveConsistency !== true || !this.#isCached) return options;
@@ -146,7 +146,7 @@ export class Context {
     return { ...options, cache: cacheControl === true ? use : ANY_AGE };
   }
 
-  /** Replies with what only servers know and nobody can wait for, kept where the request takes that. */
+  /** Replies with a value that comes from the servers and does not support blocking. Honours `?cached`. */
   async readSimple(name: string, ask: () => Promise<unknown>): Promise<Reply> {
     if (!this.#isCached) return this.reply(await ask());
     const options = this.#readOptions({ effectiveConsistency: true, cacheControl: true });
@@ -158,7 +158,7 @@ export class Context {
     return cachedReply(this.reply(answer.shared.read.value), answer, false);
   }
 
-  /** `index`, `wait` and the consistency mode. @throws OperationalError with Consul's texts. */
+  /** Parses `index`, `wait` and the consistency mode. @throws OperationalError with Consul's message. */
   queryOptions(): QueryOptions {
     const { query } = this;
     if (query.text === "" && this.#discoveryMaxStaleMs === 0) return this.agent.defaultQuery;
@@ -170,13 +170,13 @@ export class Context {
       : { consistency, index, waitMs, ...bound, onGone: (gone) => this.request.onGone(gone) };
   }
 
-  /** `wait` of a list whose index is any 64-bit number. @throws OperationalError with Consul's texts. */
+  /** Parses `wait` for a list whose index can be any uint64. @throws OperationalError with Consul's message. */
   eventWait(index: string): { waitMs: number } {
     if (index !== "" && !/^\d{1,20}$/.test(index)) throw new OperationalError("invalid-request", "Invalid index");
     return { waitMs: this.#waitMs(this.query.get("wait")) };
   }
 
-  /** `discovery_max_stale`, where it counts; 0 elsewhere. */
+  /** `discovery_max_stale` for catalog and health routes, and 0 for all others. */
   get #discoveryMaxStaleMs(): number {
     const { discoveryMaxStaleMs } = this.agent.config;
     if (discoveryMaxStaleMs <= 0) return 0;
@@ -218,7 +218,7 @@ export class Context {
     if (asked.cache === undefined) return this.#plain(answer, encoding, asked, options);
     const wasAsked = answer.shared.encodings.size > 0;
     const reply = cachedReply(this.#plain(answer, encoding, asked, options), answer, wasAsked);
-    // Its age is another the next time.
+    // Do not cache the reply, because its `Age` header changes.
     this.kept = null;
     return reply;
   }
@@ -230,7 +230,7 @@ export class Context {
       return encoding.encode(answer.shared.read.value, answerHeaders(answer, consistency, effective));
     const form = `${encoding.form}:${consistency === "default" ? "" : consistency}:${effective ? "e" : ""}`;
     const { encodings } = answer.shared;
-    // What the leader itself would say has a last contact of 0, always: only then can whole replies be shared.
+    // A whole reply can be shared only if its last contact is 0, as it always is for the leader's answers.
     if (answer.lastContactMs !== 0) {
       const aged = `${form}:aged`;
       const before = encodings.get(aged) as Reply | undefined;
@@ -239,7 +239,7 @@ export class Context {
           ? prepared(encoding.encode(answer.shared.read.value, answerHeaders(answer, consistency, effective)))
           : agedReply(before, answer.lastContactMs);
       if (now !== before) encodings.set(aged, now);
-      // One that must not be too old is looked at each time.
+      // A read with a staleness limit must be checked every time.
       if (asked.maxStaleMs === undefined) this.kept = { shared: answer.shared, consistency };
       return now;
     }
@@ -257,7 +257,7 @@ export class Context {
 const undecodable = ({ message }: Error, failed: string): OperationalError =>
   new OperationalError("invalid-request", `${failed}: ${message}${enterpriseSuffix(message)}`);
 
-/** A read that its endpoint refuses (a bad filter, an unknown query) still has the headers of a read, all of them zero. */
+/** Adds zeroed read headers when an endpoint refuses a read, for example for a bad filter or an unknown query. */
 function refusedRead(error: unknown): never {
   if (error instanceof OperationalError && (error.code === "refused" || error.code === "not-found"))
     throw new HttpError(error, ["X-Consul-Index", "1", "X-Consul-Knownleader", "false", "X-Consul-Lastcontact", "0"]);
@@ -265,15 +265,15 @@ function refusedRead(error: unknown): never {
 }
 
 export interface ReadOptions {
-  /** Catalog, health and prepared queries say which consistency they had. */
+  /** Report the consistency mode that was used, as catalog, health and prepared query routes do. */
   readonly effectiveConsistency?: boolean;
-  /** False when every answer is made anew, even from the same value. */
+  /** False if each reply must be encoded separately, even for the same value. */
   readonly shared?: boolean;
-  /** With `?cached` the request's `Cache-Control` counts: nobody keeps the answer up to date. */
+  /** Honour `Cache-Control` with `?cached`. For answers that are not refreshed in the background. */
   readonly cacheControl?: boolean;
 }
 
-/** The headers that every read of replicated state carries (wire rules W2, W5 and W16). */
+/** The headers that every read of replicated state carries. */
 function answerHeaders(answer: Answer<unknown>, consistency: Consistency, effective: boolean): string[] {
   const headers = [
     "X-Consul-Index",
@@ -289,7 +289,7 @@ function answerHeaders(answer: Answer<unknown>, consistency: Consistency, effect
   return headers;
 }
 
-/** Milliseconds; 0 when absent. @throws OperationalError with Consul's text. */
+/** Parses `max_stale` into milliseconds, or 0 if absent. @throws OperationalError with Consul's message. */
 function maxStale(value: string | null): number {
   if (value === null || value === "") return 0;
   try {
@@ -299,7 +299,7 @@ function maxStale(value: string | null): number {
   }
 }
 
-/** An index as clients send it; beyond 2^53 it is larger than any index there will be. */
+/** Parses `index`. Values above 2^53 are clamped, since no real index gets that high. */
 function parseIndex(value: string | null): number {
   if (value === null || value === "") return 0;
   if (!/^\d{1,20}$/.test(value)) throw new OperationalError("invalid-request", "Invalid index");

@@ -15,7 +15,7 @@ export const coordinateRoutes: readonly RouteRow[] = [
     path: "/v1/coordinate/datacenters",
     params: [],
     permission: "none",
-    summary: "The coordinates of the servers of each known datacenter",
+    summary: "Lists the server coordinates in each known datacenter",
     handle: async (c) => c.reply(await c.agent.calls.coordinates()),
   },
   {
@@ -23,7 +23,7 @@ export const coordinateRoutes: readonly RouteRow[] = [
     path: "/v1/coordinate/nodes",
     params: ["segment", ...READ_PARAMS],
     permission: "node:read",
-    summary: "The coordinates of all nodes",
+    summary: "Lists the coordinates of all nodes",
     handle: (c) => c.readJson(coordinateNodes, c.query.get("segment") ?? ""),
   },
   {
@@ -32,7 +32,7 @@ export const coordinateRoutes: readonly RouteRow[] = [
     tail: "node",
     params: ["segment", ...READ_PARAMS],
     permission: "node:read",
-    summary: "The coordinates of a node",
+    summary: "Reads the coordinates of a node",
     handle: (c) => c.read(coordinateNode, c.requireTail("Missing node name"), ofNode(c.pretty)),
   },
   {

@@ -1,6 +1,6 @@
-// What a browser asks for before a page of another origin may use the API (https://fetch.spec.whatwg.org/#http-cors-protocol). The operator
-// names that origin in `http_config.response_headers`, as `Access-Control-Allow-Origin`. What the page's requests need besides is
-// added here, but for headers that the operator has configured himself; without that origin nothing is.
+// CORS: https://fetch.spec.whatwg.org/#http-cors-protocol. The operator enables it by setting
+// `Access-Control-Allow-Origin` in `http_config.response_headers`. This file then adds the other headers that browsers
+// need, unless the operator has set them too.
 import type { HttpRequest } from "./request.ts";
 
 /** The headers that clients read. */
@@ -15,13 +15,13 @@ const EXPOSED = [
   "X-Consul-Reason",
   "X-Consul-Results-Filtered-By-ACLs",
 ].join(", ");
-/** How long a browser may remember what it was told. */
+/** How long a browser may cache a preflight reply. */
 const REMEMBERED_SECONDS = "600";
 const HEADER_NAMES = /^[\w\-, ]+$/;
 
-/** The headers for browsers that go with an agent's configuration. */
+/** The CORS headers for an agent's configuration. */
 export class Cors {
-  /** For every reply. */
+  /** Added to every reply. */
   readonly headers: readonly string[];
   readonly #configured: ReadonlySet<string>;
 
@@ -31,7 +31,7 @@ export class Cors {
     this.headers = this.#unlessConfigured(["Access-Control-Expose-Headers", EXPOSED]);
   }
 
-  /** What is said to a browser that asks whether a page may send a request. @param methods of the path */
+  /** The headers of a preflight reply. @param methods the methods that the path allows. */
   preflight(request: HttpRequest, methods: string): string[] {
     if (request.header("access-control-request-method") === null) return [];
     const names = request.header("access-control-request-headers") ?? "";

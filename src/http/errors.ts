@@ -1,8 +1,8 @@
-// The one place that says an operational error as Consul's HTTP API would: status by code, the message as the body.
+// Converts errors to replies in Consul's format: the error code selects the status, and the message is the body.
 import { type ErrorCode, OperationalError } from "../types/error.ts";
 import { type Reply, textReply } from "./reply.ts";
 
-/** Consul answers most refusals with 500 and the bare message; the codes that have a status of their own are here. */
+/** The codes that have a specific status. All others get 500, like most errors in Consul. */
 const STATUS: Partial<Record<ErrorCode, number>> = {
   "invalid-request": 400,
   "not-found": 404,
@@ -14,7 +14,7 @@ const STATUS: Partial<Record<ErrorCode, number>> = {
   "shutting-down": 503,
 };
 
-/** An operational error that is answered with headers of its own. */
+/** An operational error with extra reply headers. */
 export class HttpError extends OperationalError {
   readonly headers: readonly string[];
   constructor(error: OperationalError, headers: readonly string[]) {
@@ -23,10 +23,10 @@ export class HttpError extends OperationalError {
   }
 }
 
-/** The status that `error` is answered with. */
+/** The HTTP status for an error. */
 const statusOf = (error: OperationalError): number => error.status ?? STATUS[error.code] ?? 500;
 
-/** The answer for anything thrown while handling a request. Bugs are answered with 500 too, and told to `report`. */
+/** The reply for anything that a handler throws. Unexpected errors get a 500 and are passed to `report`. */
 export function errorReply(error: unknown, report: (error: unknown) => void): Reply {
   if (error instanceof OperationalError)
     return textReply(statusOf(error), error.message, error instanceof HttpError ? error.headers : []);

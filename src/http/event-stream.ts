@@ -5,9 +5,9 @@ import { reply, type Reply } from "./reply.ts";
 
 type Chunk = Uint8Array<ArrayBuffer>;
 
-/** The type of such a body. */
+/** The content type of an event stream. */
 export const EVENT_STREAM = "text/event-stream";
-/** Nobody between may keep it, change it or hold it back. */
+/** Stops proxies from caching, transforming or buffering the stream. */
 const HEADERS: readonly string[] = [
   "Content-Type",
   EVENT_STREAM,
@@ -17,14 +17,14 @@ const HEADERS: readonly string[] = [
   "no",
 ];
 
-/** The feeds of bodies that nobody has begun to read. */
+/** The feed behind each stream body, for `feedOf`. */
 const feeds = new WeakMap<object, Feed>();
 
-/** One message as it goes on the wire. */
+/** One message in wire format. */
 export const eventText = ({ event, id, text }: FeedMessage): string =>
   `event: ${event}\n${id === "" ? "" : `id: ${id}\n`}data: ${text}\n\n`;
 
-/** The messages as a reply: each is asked for when the reader has taken the one before. */
+/** Streams a feed as a reply. A message is pulled only after the client has read the previous one. */
 export function eventStream(feed: Feed, gone: () => void): Reply {
   const body = new ReadableStream<Chunk>(
     {
@@ -45,7 +45,7 @@ export function eventStream(feed: Feed, gone: () => void): Reply {
   return reply(200, HEADERS, body);
 }
 
-/** The messages of a reply that is a watch, for who sends them another way; its body must not be read then. */
+/** The feed behind a watch reply, for use over another transport. The caller must not also read the body. */
 export function feedOf({ body }: Reply): Feed | null {
   return body instanceof ReadableStream ? (feeds.get(body) ?? null) : null;
 }

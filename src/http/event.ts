@@ -28,7 +28,7 @@ export const eventRoutes: readonly RouteRow[] = [
   },
 ];
 
-/** What one gossip message can carry beside the filters. */
+/** The payload size that fits in one gossip message along with the filters. */
 const PAYLOAD_BYTES_MAX = 300;
 
 async function fire(c: Context): Promise<Reply> {
@@ -70,8 +70,8 @@ function checkPattern(what: string, pattern: string): void {
 }
 
 /**
- * The index of a list is not ordered: a list waits while its index equals the one asked with. Whom events were aimed at
- * narrows no list, though Consul's page says so: `node`, `service` and `tag` are taken and change nothing, as in Consul.
+ * The event index is not monotonic, so the request blocks while the index equals `?index`. The `node`, `service` and
+ * `tag` parameters are ignored. Consul ignores them too, although it documents them as filters.
  */
 function list(c: Context): Reply | Promise<Reply> {
   const { events } = c.agent;

@@ -1,5 +1,5 @@
-// What this datacenter takes over from others, and who the primary is: /v1/operator/replication, whose model is Consul's
-// /v1/acl/replication (https://developer.hashicorp.com/consul/api-docs/acl#check-acl-replication). Not in Consul.
+// /v1/operator/replication and /v1/operator/primary, which Consul does not have. The first is modelled on
+// /v1/acl/replication: https://developer.hashicorp.com/consul/api-docs/acl#check-acl-replication.
 import { federationStatus, type FederationStatus, type LinkStatus } from "../endpoint/federation.ts";
 import {
   movePrimary,
@@ -20,7 +20,7 @@ export const federationRoutes: readonly RouteRow[] = [
     path: "/v1/operator/replication",
     params: [],
     permission: "operator:read",
-    summary: "Says what is taken over from other datacenters and how that stands; not in Consul",
+    summary: "Reports the status of replication from other datacenters; not in Consul",
     handle: async (c) => c.reply(replicationShape(await c.command(federationStatus, null))),
   },
   {
@@ -28,7 +28,7 @@ export const federationRoutes: readonly RouteRow[] = [
     path: "/v1/operator/primary",
     params: ["to"],
     permission: "operator:read",
-    summary: "Says who the primary datacenter is, or with ?to what moving it there would mean; not in Consul",
+    summary: "Reports the primary datacenter, or previews a move with ?to; not in Consul",
     handle: getPrimary,
   },
   {
@@ -56,7 +56,7 @@ async function getPrimary(c: Context): Promise<Reply> {
 async function putPrimary(c: Context): Promise<Reply> {
   const to = c.query.get("to") ?? "";
   if (to === "")
-    throw new OperationalError("invalid-request", "Must specify ?to, the datacenter that is to be the primary");
+    throw new OperationalError("invalid-request", "Must specify ?to, the name of the new primary datacenter");
   const { plan, epoch, isTaken } = await movePrimary(c.agent, to, c.query.has("force"));
   return c.reply({ ...planShape(plan), PrimaryEpoch: epoch, TakenOver: isTaken });
 }
@@ -89,7 +89,7 @@ const replicationShape = ({ datacenter, primary, configured, known, links }: Fed
   Links: links.map(linkShape),
 });
 
-/** Consul's names where it has them. */
+/** Uses Consul's field names where they exist. */
 const linkShape = (link: LinkStatus): unknown => ({
   ReplicationType: link.kind,
   SourceDatacenter: link.source,
@@ -107,6 +107,6 @@ const linkShape = (link: LinkStatus): unknown => ({
   NextAttempt: time(link.nextAttemptMs),
 });
 
-/** Consul's zero time for never. */
+/** Formats a time. As in Consul, the zero time means never. */
 const time = (epochMs: number | null): string =>
   epochMs === null ? "0001-01-01T00:00:00Z" : new Date(epochMs).toISOString();

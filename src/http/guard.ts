@@ -1,10 +1,10 @@
-// Who may ask what, before anything is looked at: `http_config.block_endpoints` and `allow_write_http_from`, and what a web
-// page of another site must not do with an agent that its reader can reach.
+// Access checks that run before routing: `http_config.block_endpoints`, `allow_write_http_from`, and protection against
+// web pages that attack an agent through a visitor's browser.
 //
-// A browser says which page asks (`Origin`, `Sec-Fetch-Site`), or is known by its other headers; no other client is concerned. A page
-// of another origin may write only if the operator named its origin in `http_config.response_headers` as
-// `Access-Control-Allow-Origin`. And a page asks an agent over the loopback interface only under a name that is the
-// machine's own: a page whose own name was made to lead to 127.0.0.1 (DNS rebinding) has the origin of what it attacks.
+// Browsers are recognised by `Origin`, `Sec-Fetch-Site` or their other headers. Two rules apply only to them:
+// - A cross-origin page may write only if `Access-Control-Allow-Origin` in `http_config.response_headers` allows it.
+// - A request over loopback must use one of this machine's names. This stops DNS rebinding, where an attacker points a
+//   name at 127.0.0.1 so that the page and the agent share an origin.
 import type { AgentConfig } from "../config/agent-config.ts";
 import { type IpNetwork, networkContains, parseIp } from "../util/ip-address.ts";
 import { type Reply, textReply } from "./reply.ts";
@@ -15,7 +15,7 @@ const LOOPBACK = /^(?:127\.|::1$|::ffff:127\.)/i;
 export class Guard {
   readonly #blocked: readonly string[];
   readonly #writers: readonly IpNetwork[];
-  /** Origins that the operator lets in; `*` for all. */
+  /** The allowed origins. `*` allows all. */
   readonly #origins: ReadonlySet<string>;
   /** Names of this machine, in lower case. */
   readonly #names: ReadonlySet<string>;
@@ -36,7 +36,7 @@ export class Guard {
     ].filter((domain) => domain !== ".");
   }
 
-  /** The answer to a request that is refused, or null. @param path of the canonical target. */
+  /** Returns a refusal, or null if the request is allowed. @param path the canonical path. */
   refusal(request: HttpRequest, path: string): Reply | null {
     if (this.#isBlocked(path)) return forbidden("Endpoint is blocked by agent configuration");
     const { method } = request;
@@ -46,7 +46,7 @@ export class Guard {
     return this.foreignPage(request, unsafe);
   }
 
-  /** The answer to a web page that may not ask this, or null. Cheap: every request passes here. */
+  /** Applies the browser rules and returns a refusal or null. Runs for every request, so it must be cheap. */
   foreignPage(request: HttpRequest, unsafe: boolean): Reply | null {
     const site = request.header("sec-fetch-site");
     const origin = request.header("origin");
@@ -65,7 +65,10 @@ export class Guard {
     return null;
   }
 
-  /** As in Consul, by what the path says: any letter of it may have been sent percent-encoded. A watch is blocked with the read that it repeats. */
+  /**
+   * Compares the decoded path, as Consul does, because any character may be percent-encoded. Blocking a read also
+   * blocks its watch.
+   */
   #isBlocked(path: string): boolean {
     if (this.#blocked.length === 0) return false;
     const said = decodeURIComponent(path);
@@ -85,9 +88,9 @@ export class Guard {
 }
 
 /**
- * A page that reads from its own origin by plain HTTP: of that a browser says neither (https://www.w3.org/TR/fetch-metadata/), unless
- * the name is localhost. What no page can keep it from sending tells it from other clients: Node's fetch names a mode, Deno's takes no
- * deflate, and the rest have no language.
+ * Detects a browser's same-origin read over plain HTTP. Except on localhost, it has neither `Origin` nor
+ * `Sec-Fetch-Site` (https://www.w3.org/TR/fetch-metadata/), so the test uses headers that a page cannot remove. Other
+ * clients differ: Node's fetch sends a mode, Deno's does not accept deflate, and the rest send no language.
  */
 const isQuietPage = (request: HttpRequest): boolean =>
   request.header("accept-language") !== null &&

@@ -1,8 +1,8 @@
-// Compression of replies for clients that ask for it. A reply that many are given is compressed once.
+// Compresses replies for clients that accept gzip. A shared reply is compressed only once.
 import { AgedReply, type Reply } from "./reply.ts";
 import type { HttpRequest } from "./request.ts";
 
-/** Smaller bodies are sent as they are, as in Consul. */
+/** Smaller bodies are sent uncompressed, as in Consul. */
 const BYTES_MIN = 1400;
 
 /** True for a reply that is worth compressing. */
@@ -11,7 +11,7 @@ export const isLarge = ({ body, headers }: Reply): boolean =>
   body.length >= BYTES_MIN &&
   !headers.includes("Content-Encoding");
 
-/** True when the client takes gzip (RFC 9110, 12.5.3). */
+/** True if the client accepts gzip (RFC 9110, 12.5.3). */
 export function acceptsGzip(request: HttpRequest): boolean {
   const accepted = request.header("accept-encoding");
   if (accepted === null) return false;

@@ -55,7 +55,7 @@ export const healthRoutes: readonly RouteRow[] = [
     tail: "service",
     params: SERVICE_PARAMS,
     permission: ["node:read", "service:read"],
-    summary: "Lists the instances through which a service can be reached in a mesh, with their checks",
+    summary: "Lists the mesh-capable instances of a service, with their checks",
     handle: (c) => instances(c, true),
   },
   {
@@ -87,7 +87,7 @@ function checksArgs(c: Context, missing: string): ChecksArgs {
   return { of: c.requireTail(missing), ...narrowingOf(c) };
 }
 
-/** What a request for the instances of a service asks. */
+/** Parses the arguments of a service health request. */
 export function healthArgs(c: Context, connect: boolean): HealthServiceArgs {
   return { ...serviceArgs(c, connect), passing: passingOf(c) };
 }
@@ -96,7 +96,7 @@ function instances(c: Context, connect: boolean, of = healthService): Reply | Pr
   return c.read(of, healthArgs(c, connect), withWanAddresses(c, rows(c.pretty), instancesSeenFrom), HEALTH);
 }
 
-/** `?passing` may stand alone, or say true or false as Go reads a bool. */
+/** `?passing` takes either no value or a boolean in Go's syntax. */
 function passingOf(c: Context): boolean {
   const passing = c.query.text === "" ? null : c.query.get("passing");
   if (passing === null) return false;

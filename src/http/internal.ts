@@ -1,4 +1,4 @@
-// /v1/internal: what Consul's web page and its tools ask, by a contract that no document describes.
+// /v1/internal: the undocumented API that Consul's web UI and tools use.
 import { endpoints } from "../endpoint/registry.ts";
 import {
   type CatalogOverview,
@@ -64,7 +64,7 @@ export const internalRoutes: readonly RouteRow[] = [
     path: "/v1/internal/ui/exported-services",
     params: ["peer"],
     permission: "service:read",
-    summary: "Lists the services exported to a peer: none, as there are no peers",
+    summary: "Lists the services exported to a peer (always empty: peering is not supported)",
     handle: (c) => c.reply([]),
   },
   {
@@ -82,7 +82,7 @@ export const internalRoutes: readonly RouteRow[] = [
     tail: "gateway",
     params: READ_PARAMS,
     permission: "service:read",
-    summary: "Lists the intentions about the services of a gateway",
+    summary: "Lists the intentions for a gateway's services",
     handle: (c) => c.readJson(uiGatewayIntentions, c.requireTail("Missing gateway name")),
   },
   {
@@ -91,7 +91,7 @@ export const internalRoutes: readonly RouteRow[] = [
     tail: "service",
     params: ["kind", ...READ_PARAMS],
     permission: "service:read",
-    summary: "Lists what a service's proxies reach, and who reaches it",
+    summary: "Lists a service's upstreams and downstreams",
     handle: serviceTopology,
   },
   {
@@ -100,7 +100,7 @@ export const internalRoutes: readonly RouteRow[] = [
     tail: "path",
     params: [],
     permission: ["node:read", "service:read"],
-    summary: "Passes queries on to a metrics server, for the web page, which this build does not have",
+    summary: "Proxies the web UI's queries to a metrics server (not supported)",
     handle: () => {
       throw new OperationalError("not-found", "UI is not enabled");
     },
@@ -110,7 +110,7 @@ export const internalRoutes: readonly RouteRow[] = [
     path: "/v1/internal/rpc/methods",
     params: [],
     permission: "operator:read",
-    summary: "Lists what agents can ask of servers",
+    summary: "Lists the endpoints that agents can call on servers",
     handle: (c) => c.reply([...endpoints.keys()].sort()),
   },
   {
@@ -118,7 +118,7 @@ export const internalRoutes: readonly RouteRow[] = [
     path: "/v1/internal/federation-states",
     params: READ_PARAMS,
     permission: "operator:read",
-    summary: "Lists the states of federation through mesh gateways: none, as there is no mesh",
+    summary: "Lists mesh gateway federation states (always empty: the mesh is not supported)",
     handle: (c) => c.reply([]),
   },
   {
@@ -126,7 +126,7 @@ export const internalRoutes: readonly RouteRow[] = [
     path: "/v1/internal/federation-states/mesh-gateways",
     params: READ_PARAMS,
     permission: "operator:read",
-    summary: "Lists the mesh gateways of each datacenter: none, as there is no mesh",
+    summary: "Lists the mesh gateways of each datacenter (always empty: the mesh is not supported)",
     handle: (c) => c.reply({}),
   },
   {
@@ -135,7 +135,7 @@ export const internalRoutes: readonly RouteRow[] = [
     tail: "datacenter",
     params: READ_PARAMS,
     permission: "operator:read",
-    summary: "Reads the state of federation of a datacenter: never there, as there is no mesh",
+    summary: "Reads a datacenter's federation state (always 404: the mesh is not supported)",
     handle: (c) => {
       const datacenter = c.requireTail("Missing datacenter name");
       throw new OperationalError(
@@ -182,7 +182,7 @@ const topology = jsonEncoding<ServiceTopology>("topology", (value, pretty) =>
   ),
 );
 
-/** The services with the addresses under which an ingress gateway offers them. */
+/** Encodes a gateway's services, adding their ingress addresses. */
 function gatewayServices(c: Context): Encoding<GatewayServices> {
   const { config, datacenter } = c.agent;
   const domains = [config.domain, config.altDomain].filter((domain) => domain !== "");

@@ -1,17 +1,17 @@
-// How a read's value becomes a reply. An encoding has a form that names everything besides the value that the bytes depend
-// on, so that a reply can be kept beside the value and given to everybody who asks for that form.
+// An encoding turns a read's value into a reply. Its `form` identifies everything besides the value that affects the
+// bytes, so a reply can be cached with the value and shared by all requests for that form.
 import { stringifyJson } from "../util/json.ts";
 import { jsonReply, reply, type Reply } from "./reply.ts";
 
 export interface Encoding<R> {
   readonly form: string;
-  /** Makes the reply; `headers` are those of the answer (index, leader, contact, consistency) and go in as they are. */
+  /** Builds the reply. It must include `headers` (index, leader, last contact, consistency) unchanged. */
   encode(value: R, headers: readonly string[]): Reply;
 }
 
 /**
- * An encoding as JSON text and its indented twin; `pretty` picks one. What `isMissing` calls missing is a 404 without a
- * body, as Consul's key-value store and coordinates have it.
+ * Builds a compact and an indented JSON encoding, selected by `pretty`. If `isMissing` returns true, the reply is an
+ * empty 404, as in Consul's KV and coordinate routes.
  */
 export function jsonEncoding<R>(
   form: string,
@@ -27,5 +27,5 @@ export function jsonEncoding<R>(
   return (pretty) => (pretty ? indented : plain);
 }
 
-/** The value's own JSON. */
+/** Encodes the value as JSON without reshaping it. */
 export const asIs: (pretty: boolean) => Encoding<unknown> = jsonEncoding<unknown>("json", stringifyJson);

@@ -1,4 +1,4 @@
-// /v1/kv: https://developer.hashicorp.com/consul/api-docs/kv. Bad keys and numbers are 500 here, as Consul has it.
+// /v1/kv: https://developer.hashicorp.com/consul/api-docs/kv. As in Consul, invalid keys and numbers get a 500.
 import {
   type KvDeleteArgs,
   kvDelete,
@@ -35,7 +35,7 @@ export const kvRoutes: readonly RouteRow[] = [
     tail: "key",
     params: ["flags", "cas", "acquire", "release"],
     permission: "key:write",
-    summary: "Writes a key, also conditionally or under a lock",
+    summary: "Writes a key, optionally with check-and-set or a lock operation",
     handle: putKey,
   },
   {
@@ -120,7 +120,10 @@ async function valueOf(c: Context): Promise<Uint8Array> {
   }
 }
 
-/** Null for a good key; the warning to send along when bad keys are allowed. @throws OperationalError otherwise. */
+/**
+ * Returns null for a valid key, or a warning for an invalid key if validation is disabled.
+ * @throws OperationalError for an invalid key if validation is enabled.
+ */
 export function checkKey(c: Context, key: string): string | null {
   const problem = kvKeyProblem(key);
   if (problem === null || c.agent.config.disableKvKeyValidation) return problem;
@@ -173,7 +176,7 @@ const keysBelow = jsonEncoding<readonly string[]>(
 );
 const keysOfRoot = jsonEncoding<readonly string[]>("keys-of-root", (list, pretty) => stringifyJson(list, pretty));
 
-/** What Consul shows of an entry: an empty value is null, a session only when there is one. */
+/** An entry in Consul's format: an empty value is null, and `Session` is omitted if unset. */
 const shape = ({ LockIndex, Key, Flags, Value, Session, CreateIndex, ModifyIndex }: KVEntry): unknown => ({
   LockIndex,
   Key,
@@ -184,7 +187,7 @@ const shape = ({ LockIndex, Key, Flags, Value, Session, CreateIndex, ModifyIndex
   ModifyIndex,
 });
 
-/** The same as text, one line: this is the hottest encoding there is, and numbers must stay exact beyond 2^53. */
+/** Writes `shape` directly as one line of JSON. This is the hottest encoding, and numbers above 2^53 must be exact. */
 export function entryJson({ LockIndex, Key, Flags, Value, Session, CreateIndex, ModifyIndex }: KVEntry): string {
   const value = Value.length === 0 ? "null" : `"${encodeBase64(Value)}"`;
   const session = Session === undefined ? "" : `"Session":${stringifyJson(Session, false)},`;

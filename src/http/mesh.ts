@@ -1,5 +1,5 @@
-// /v1/connect, /v1/agent/connect, /v1/discovery-chain, /v1/peering and their neighbours: this build has no service mesh and no peering. The
-// routes of the mesh say what Consul says when `connect.enabled` is false; those of peering say what there is not.
+// /v1/connect, /v1/agent/connect, /v1/discovery-chain, /v1/peering and related routes. This build has no service mesh
+// or peering. Mesh routes reply as Consul does when `connect.enabled` is false, and peering routes return 501.
 import { OperationalError } from "../types/error.ts";
 import type { Reply } from "./reply.ts";
 import type { Method, Permission, RouteRow } from "./route-table.ts";
@@ -73,10 +73,10 @@ const rows = (absent: readonly Absent[], summary: string, handle: () => Reply): 
   );
 
 export const meshRoutes: readonly RouteRow[] = [
-  ...rows(MESH, "The service mesh, which this build does not have", () => {
+  ...rows(MESH, "Service mesh (not supported)", () => {
     throw new OperationalError("refused", "Connect must be enabled in order to use this endpoint");
   }),
-  ...rows(PEERING, "Peering between clusters, which this build does not have", () => {
+  ...rows(PEERING, "Cluster peering (not supported)", () => {
     throw new OperationalError("unsupported", "Peering between clusters is not supported in this build", {
       status: 501,
     });

@@ -6,14 +6,14 @@ import type { Context } from "./context.ts";
 import { JSON_TYPE, reply, type Reply } from "./reply.ts";
 import type { RouteRow } from "./route-table.ts";
 
-/** The routes of the metrics. */
+/** The metrics routes. */
 export const metricsRoutes: readonly RouteRow[] = [
   {
     method: "GET",
     path: "/v1/agent/metrics",
     params: ["format"],
     permission: "agent:read",
-    summary: "The metrics of the last ten seconds, or all of them for Prometheus",
+    summary: "Reads the last ten seconds of metrics, or all metrics in Prometheus format",
     handle: metrics,
   },
   {
@@ -26,7 +26,7 @@ export const metricsRoutes: readonly RouteRow[] = [
   },
 ];
 
-/** Consul serves Prometheus only with `prometheus_retention_time`; here that says how long a series without news stays. */
+/** Consul's Prometheus output requires `prometheus_retention_time`. Here it only sets when idle series expire. */
 function metrics(c: Context): Reply {
   const { metrics } = c.agent;
   if (wantsPrometheus(c)) return reply(200, ["Content-Type", PROMETHEUS_TYPE], prometheusText(metrics));
@@ -35,11 +35,11 @@ function metrics(c: Context): Reply {
 
 function wantsPrometheus(c: Context): boolean {
   if (c.query.get("format") === "prometheus") return true;
-  // Text of any kind is not enough: a browser and curl take that too.
+  // Accepting generic text is not enough, because browsers and curl do that too.
   return /application\/openmetrics-text|text\/plain; *version=0\.(4\.0|0\.4)/i.test(c.request.header("accept") ?? "");
 }
 
-/** How many intervals wait for a slow reader before the next ones are left out. */
+/** How many intervals are buffered for a slow reader before new ones are dropped. */
 const INTERVALS_MAX = 6;
 
 function stream(c: Context): Reply {

@@ -1,4 +1,4 @@
-// The parameters that narrow and order lists, read from a request.
+// Parses the query parameters that filter and sort lists.
 import type { ServiceArgs } from "../endpoint/catalog.ts";
 import type { Narrowing } from "../endpoint/narrowing.ts";
 import type { Context } from "./context.ts";
@@ -23,7 +23,7 @@ export function narrowingOf(c: Context): Narrowing {
 /** A tag that no instance can have. */
 const NO_TAG = "\u0000";
 
-/** The tail is a service; `?tag` may be repeated, and each must be there. Of a `?peer` there is nothing, as there are no peers. */
+/** Parses a service lookup. Every `?tag` must match. `?peer` matches nothing, since peering is not supported. */
 export function serviceArgs(c: Context, connect: boolean): ServiceArgs {
   const service = c.requireTail("Missing service name");
   const { query } = c;

@@ -31,7 +31,7 @@ import { emptyReply, jsonReply, type Reply, textReply, TRUE } from "./reply.ts";
 import { parseUint64 } from "./query-values.ts";
 import { READ_PARAMS, type RouteRow } from "./route-table.ts";
 
-/** The status of a member that answers. */
+/** The status code of a live member. */
 const ALIVE = 1;
 
 export const operatorRoutes: readonly RouteRow[] = [
@@ -56,7 +56,7 @@ export const operatorRoutes: readonly RouteRow[] = [
     path: "/v1/operator/raft/transfer-leader",
     params: ["id"],
     permission: "operator:write",
-    summary: "Hands leadership to another server",
+    summary: "Transfers leadership to another server",
     handle: transferLeader,
   },
   {
@@ -64,7 +64,7 @@ export const operatorRoutes: readonly RouteRow[] = [
     path: "/v1/operator/raft/recovery",
     params: [],
     permission: "operator:read",
-    summary: "Says what going on without the servers that are gone would mean, asked of any survivor; not in Consul",
+    summary: "Previews recovery from lost quorum, on any surviving server; not in Consul",
     handle: async (c) => {
       const group = ownGroup(c);
       return c.reply(recoveryShape(await group.recovery.plan(), group));
@@ -75,7 +75,7 @@ export const operatorRoutes: readonly RouteRow[] = [
     path: "/v1/operator/raft/recovery",
     params: ["lead", "index"],
     permission: "operator:write",
-    summary: "Goes on without the servers that are gone, as the plan said; not in Consul",
+    summary: "Carries out a recovery plan, removing the lost servers; not in Consul",
     handle: recover,
   },
   {
@@ -99,7 +99,7 @@ export const operatorRoutes: readonly RouteRow[] = [
     path: "/v1/operator/autopilot/health",
     params: [],
     permission: "operator:read",
-    summary: "Says how the servers are; 429 when one is not healthy",
+    summary: "Reports server health; returns 429 if any server is unhealthy",
     handle: getHealth,
   },
   {
@@ -107,7 +107,7 @@ export const operatorRoutes: readonly RouteRow[] = [
     path: "/v1/operator/autopilot/state",
     params: [],
     permission: "operator:read",
-    summary: "Says how the servers are and what each of them is",
+    summary: "Reports each server's health and role",
     handle: async (c) => c.reply(stateShape(await c.command(autopilotHealth, null))),
   },
   {
@@ -123,7 +123,7 @@ export const operatorRoutes: readonly RouteRow[] = [
     path: "/v1/operator/utilization",
     params: [],
     permission: "operator:read",
-    summary: "A report of Consul Enterprise, which this is not",
+    summary: "Consul Enterprise's utilization report (not supported)",
     handle: () => textReply(404, "operator utilization requires Consul Enterprise"),
   },
   {
@@ -147,7 +147,7 @@ export const operatorRoutes: readonly RouteRow[] = [
     path: "/v1/operator/keyring",
     params: ["relay-factor"],
     permission: "keyring:write",
-    summary: "Makes a gossip key the one to encrypt with",
+    summary: "Selects the gossip key used for encryption",
     handle: keyring,
   },
   {
@@ -164,7 +164,7 @@ export const operatorRoutes: readonly RouteRow[] = [
 
 async function getConfiguration(c: Context): Promise<Reply> {
   if (!c.query.has("stale")) return c.reply(await c.command(raftConfiguration, null));
-  // While there is no leader to ask, a server says what it knows.
+  // A server answers from its own state, so this works without a leader.
   return c.reply(await c.agent.route.local(raftConfiguration, null, c.datacenter));
 }
 
@@ -181,7 +181,7 @@ async function removePeer(c: Context): Promise<Reply> {
   return emptyReply();
 }
 
-/** The group that this agent is a server of. @throws OperationalError at a client: it names the servers to ask instead. */
+/** This server's group. @throws OperationalError on a client agent, listing the servers to ask instead. */
 function ownGroup({ agent }: Context): Server["group"] {
   if (agent.config.server) return agent.server.group;
   const servers = agent.members(false).filter(({ Tags }) => Tags["role"] === "consul");
@@ -193,7 +193,7 @@ function ownGroup({ agent }: Context): Server["group"] {
   );
 }
 
-/** The plan of a recovery, in the words of the API. */
+/** A recovery plan in the API's format. */
 function recoveryShape(plan: RecoveryPlan, group: ServerGroup): Record<string, unknown> {
   return {
     Servers: plan.servers.map(({ id, address, voter, status }) => ({
@@ -225,7 +225,7 @@ async function recover(c: Context): Promise<Reply> {
   if (lead === "" || !Number.isSafeInteger(index) || index < 1)
     throw new OperationalError(
       "invalid-request",
-      "Must specify ?lead and ?index, the server that is to lead and the end of its log, as the plan says",
+      "Must specify ?lead and ?index, the new leader and its last log index from the recovery plan",
     );
   const group = ownGroup(c);
   return c.reply(recoveryShape(await group.recovery.recover(lead, index), group));
@@ -246,7 +246,7 @@ async function getAutopilot(c: Context): Promise<Reply> {
   return c.reply(autopilotShape(config));
 }
 
-/** What is left out has Consul's default; so a misspelt field must be refused, or it would reset what it meant to set. */
+/** Omitted fields get Consul's defaults. Unknown fields are refused, or a typo would silently reset a setting. */
 const autopilotBody = record(
   {
     CleanupDeadServers: withDefault(bool, true),
@@ -300,7 +300,7 @@ async function getHealth(c: Context): Promise<Reply> {
 
 // ----------------------------------------------------------------------------------------------------- usage, keyring
 
-/** `?global` adds the counts of all other known datacenters, as they are when the asked one's are there. */
+/** `?global` adds the other known datacenters, which are read after the requested one has answered. */
 function getUsage(c: Context): Reply | Promise<Reply> {
   const datacenter = c.datacenter === "" ? c.agent.datacenter : c.datacenter;
   const effective = { effectiveConsistency: true };
@@ -323,10 +323,10 @@ function getUsage(c: Context): Reply | Promise<Reply> {
   );
 }
 
-/** A datacenter and its counts; absent where they are those of the answer. */
+/** A datacenter and its counts. If they are omitted, the counts of the main answer apply. */
 type Counts = [datacenter: string, usage?: Usage];
 
-/** The counts by datacenter, and, as Consul has it, what the headers say once more. */
+/** Encodes the counts by datacenter. As in Consul, the body repeats the read headers. */
 const usage = (counts: readonly Counts[], pretty: boolean): Encoding<Usage> => ({
   form: `usage:${pretty}`,
   encode: (value, headers) =>
@@ -356,7 +356,7 @@ const KEYRING_OPERATIONS: Readonly<Record<string, KeyringOperation>> = {
 };
 const keyringBody = record({ Key: string });
 
-/** The parameters are judged as Consul judges them. */
+/** Validates the parameters as Consul does. */
 async function keyring(c: Context): Promise<Reply> {
   const relayFactor = c.query.get("relay-factor") ?? "";
   if (relayFactor !== "") {

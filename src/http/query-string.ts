@@ -1,4 +1,4 @@
-// The query part of a target, parsed when first asked: most hot requests never ask.
+// A target's query string. It is parsed lazily, because most hot requests never need it.
 
 /** Parameters in order of appearance; a repeated one keeps all its values. */
 export class QueryString {
@@ -10,7 +10,7 @@ export class QueryString {
     this.text = text;
   }
 
-  /** The first value; "" when the parameter stands without one; null when absent. */
+  /** The first value: "" if the parameter has no value, and null if it is absent. */
   get(name: string): string | null {
     for (const [key, value] of this.pairs) if (key === name) return value;
     return null;
@@ -39,14 +39,14 @@ export class QueryString {
     return pairs;
   }
 
-  /** The text again with the parameters sorted by name, as Go's `url.Values.Encode` prints them. */
+  /** Re-encodes the parameters sorted by name, like Go's `url.Values.Encode`. */
   encode(): string {
     const sorted = [...this.pairs].sort(([a], [b]) => (a < b ? -1 : a > b ? 1 : 0));
     return sorted.map(([key, value]) => `${encodeURIComponent(key)}=${encodeURIComponent(value)}`).join("&");
   }
 }
 
-/** Percent-decoding that keeps what it cannot decode. */
+/** Percent-decodes a string, leaving it encoded if it is malformed. */
 function decode(text: string): string {
   const spaced = text.includes("+") ? text.replaceAll("+", " ") : text;
   if (!spaced.includes("%")) return spaced;

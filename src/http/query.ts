@@ -130,7 +130,7 @@ function get(c: Context): Reply | Promise<Reply> {
   return c.readJson(queryGet, tail, CATALOG);
 }
 
-/** What these two answers repeat of their headers. */
+/** The read metadata that execute and explain repeat in their bodies. */
 const META = {
   Index: 1,
   LastContact: 0,
@@ -149,9 +149,9 @@ function execute(c: Context, idOrName: string): Reply | Promise<Reply> {
   const limit = limitOf(c);
   const connect = boolOf(c, "connect");
   const args = { idOrName, near: c.query.get("near") ?? "", agent: c.agent.config.nodeName, connect };
-  // Every answer is shuffled anew, so none is kept; the instances it is made from are.
+  // Each reply is shuffled, so only the instances are cached, not the reply.
   return c.readFrom(
-    (options) => executeQuery(c.agent.route, args, options, c.datacenter, askerOf(c)),
+    (options) => executeQuery(c.agent.route, args, options, c.datacenter, clientAddress(c)),
     withWanAddresses<QueryExecution>(
       c,
       {
@@ -164,8 +164,8 @@ function execute(c: Context, idOrName: string): Reply | Promise<Reply> {
   );
 }
 
-/** The address of who asks; of who asks a proxy, where one says it. */
-const askerOf = ({ request }: Context): string =>
+/** The client's address, taken from `X-Forwarded-For` if present. */
+const clientAddress = ({ request }: Context): string =>
   plainAddress((request.header("x-forwarded-for")?.split(",")[0] || request.remoteAddress).trim());
 
 function executed(c: Context, { query, nodes, sorted, elsewhere }: QueryExecution, limit: number): unknown {

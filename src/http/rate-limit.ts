@@ -1,15 +1,15 @@
-// `limits.request_limits`: how many reads and writes a second the servers take from all clients together, and
-// `limits.rpc_rate`: how many requests a client agent passes on to servers
-// (https://developer.hashicorp.com/consul/docs/manage/rate-limit). Bursts of ten seconds' worth go through.
+// Rate limits: https://developer.hashicorp.com/consul/docs/manage/rate-limit. `limits.request_limits` caps the reads
+// and writes per second that a server accepts from all clients combined, and allows bursts of ten seconds' worth.
+// `limits.rpc_rate` caps the requests that a client agent forwards to servers.
 import type { AgentConfig } from "../config/agent-config.ts";
 import type { Logger } from "../agent/telemetry/logs.ts";
 import { TokenBucket } from "../util/token-bucket.ts";
 import { type Reply, textReply } from "./reply.ts";
 
 const BURST_SECONDS = 10;
-/** What the agent answers itself, and what tells whether there is a leader, is never limited. */
+/** The agent's local routes and the leader status routes are never limited. */
 const EXEMPT = /^\/v1\/(?:agent|status)\//;
-/** At most one line in the log for each of these many milliseconds. */
+/** The minimum time between two log lines. */
 const LOG_INTERVAL_MS = 1000;
 
 interface Limit {
@@ -33,7 +33,7 @@ export class RateLimit {
     this.#log = log;
   }
 
-  /** The limit that the configuration sets, or null. */
+  /** The configured limit, or null if there is none. */
   static of({ server, limits }: AgentConfig, now: () => number, log: Logger): RateLimit | null {
     const limit = (rate: number, burst: number, reply: Reply): Limit | null =>
       Number.isFinite(rate) ? { bucket: new TokenBucket(rate, burst, now()), reply } : null;
@@ -48,16 +48,16 @@ export class RateLimit {
     return new RateLimit(read, write, mode === "enforcing", now, log);
   }
 
-  /** The answer to a request that is one too many, or null. */
+  /** Returns a refusal if the request exceeds the limit, or else null. */
   refusal(method: string, path: string): Reply | null {
     if (EXEMPT.test(path)) return null;
     const limit = method === "GET" ? this.#read : this.#write;
     if (limit === null || limit.bucket.take(this.#now())) return null;
-    this.#tell(method, path);
+    this.#logExceeded(method, path);
     return this.#enforcing ? limit.reply : null;
   }
 
-  #tell(method: string, path: string): void {
+  #logExceeded(method: string, path: string): void {
     const now = this.#now();
     if (now - this.#loggedAtMs < LOG_INTERVAL_MS) return;
     this.#loggedAtMs = now;

@@ -1,5 +1,4 @@
-// An HTTP answer as plain data, so that the same answer can be given to many clients and a runtime can write it without a
-// `Response` in between.
+// An HTTP reply as plain data, so that many clients can share it and a runtime can write it without a `Response`.
 import { utf8 } from "../util/bytes.ts";
 
 export type ReplyBody = string | Uint8Array<ArrayBuffer> | ReadableStream<Uint8Array<ArrayBuffer>> | null;
@@ -11,20 +10,20 @@ export interface Reply {
   readonly body: ReplyBody;
 }
 
-/** How long ago the server of an answer heard the leader, in milliseconds. */
+/** Milliseconds since the answering server last heard from the leader. */
 export const LAST_CONTACT = "X-Consul-Lastcontact";
 
-/** A text of this length is turned into bytes once for all who are given it; a short one goes out faster with its head. */
+/** Bodies at least this long are encoded once and shared. Shorter ones are faster to write along with the headers. */
 const SHARED_BYTES_MIN = 64 * 1024;
 
-/** A reply whose body is ready to be sent to many. */
+/** Encodes a large body in advance, for sending to many clients. */
 export function prepared(reply: Reply): Reply {
   const { status, headers, body } = reply;
   if (typeof body !== "string" || body.length < SHARED_BYTES_MIN) return reply;
   return { status, headers, body: utf8(body) as Uint8Array<ArrayBuffer> };
 }
 
-/** A reply that is given again and again: what a web `Response` takes of it is made once. */
+/** A reply that is sent many times. It builds its web `Headers` only once. */
 export class SharedReply implements Reply {
   readonly status: number;
   readonly headers: readonly string[];
@@ -42,7 +41,7 @@ export class SharedReply implements Reply {
   }
 }
 
-/** A reply with another last contact than the one that it was made from: who writes it need not make the rest anew. */
+/** A copy of a reply that differs only in its last contact, so a runtime can reuse the rest of its encoding. */
 export class AgedReply implements Reply {
   readonly status: number;
   readonly headers: readonly string[];
@@ -60,23 +59,23 @@ export class AgedReply implements Reply {
     this.#at = at;
   }
 
-  /** What it was made from. */
+  /** The original reply. */
   get origin(): Reply {
     return this.#origin;
   }
 
-  /** Where in the headers the one value is that differs. */
+  /** The index of the changed value in `headers`. */
   get at(): number {
     return this.#at;
   }
 
-  /** The same last contact on another form of what it was made from, whose headers begin alike. */
+  /** Applies this last contact to a variant of the original reply, which must start with the same headers. */
   on(form: Reply): AgedReply {
     return new AgedReply(form, this.#at, this.headers[this.#at] as string);
   }
 }
 
-/** The same reply with another last contact; the very same within a millisecond. */
+/** Updates a reply's last contact. Returns the same object if the rounded value is unchanged. */
 export function agedReply(reply: Reply, lastContactMs: number): Reply {
   const at = reply.headers.indexOf(LAST_CONTACT) + 1;
   const value = String(Math.round(lastContactMs));
@@ -87,7 +86,10 @@ export function agedReply(reply: Reply, lastContactMs: number): Reply {
 export const TEXT = "text/plain; charset=utf-8";
 export const JSON_TYPE = "application/json";
 
-/** Anybody's text as a header's value, as Go sends it: in UTF-8, on one line. No runtime takes another, and Node's listener ends with it. */
+/**
+ * Encodes arbitrary text as a header value, as Go does: UTF-8 on one line. All runtimes reject invalid values, and one
+ * would crash the Node listener.
+ */
 export function headerValue(text: string): string {
   // In a header each character is a byte.
   let value = "";
@@ -95,10 +97,10 @@ export function headerValue(text: string): string {
   return value;
 }
 
-/** On every `/v1` answer, as Consul has it with ACLs off. */
+/** Sent with every `/v1` reply, as Consul does when ACLs are off. */
 const POLICY: readonly string[] = ["Vary", "Accept-Encoding", "X-Consul-Default-Acl-Policy", "allow"];
 
-/** A JSON body that is already text. */
+/** A reply with an already serialised JSON body. */
 export function jsonReply(body: string, headers: readonly string[] = [], status = 200): Reply {
   return { status, headers: ["Content-Type", JSON_TYPE, ...POLICY, ...headers], body };
 }
@@ -107,7 +109,7 @@ export function textReply(status: number, body: string, headers: readonly string
   return { status, headers: ["Content-Type", TEXT, "X-Content-Type-Options", "nosniff", ...POLICY, ...headers], body };
 }
 
-/** A 200 without a body, which Consul still calls JSON. */
+/** An empty 200. Consul still labels it as JSON. */
 export function emptyReply(headers: readonly string[] = []): Reply {
   return {
     status: 200,
@@ -116,7 +118,7 @@ export function emptyReply(headers: readonly string[] = []): Reply {
   };
 }
 
-/** Anything else: the status, the headers as given and the policy header. */
+/** A general reply with the given headers, plus the policy headers. */
 export function reply(status: number, headers: readonly string[], body: ReplyBody): Reply {
   return { status, headers: [...headers, ...POLICY], body };
 }

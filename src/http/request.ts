@@ -1,11 +1,11 @@
-// An HTTP request as the API sees it: the target exactly as it was sent, headers by name, a body with a hard limit. Node's
-// shim builds it from its own request without paying for a `Request`; `web-request.ts` builds it from a `Request`.
+// The API's view of an HTTP request: the raw target, headers by name, and a size-limited body. The Node runtime builds
+// it directly, avoiding the cost of a web `Request`. `web-request.ts` builds it from a `Request`.
 
 export interface HttpRequest {
   readonly method: string;
   /**
-   * Path and query as sent, not normalised: routing and permissions act on one path on every runtime. What is not ASCII may be
-   * percent-encoded, or text; never a character for each byte.
+   * The path and query as sent. The app normalises it, so routing and permissions see the same path on every runtime.
+   * Non-ASCII characters are either percent-encoded or decoded text, never one character per byte.
    */
   readonly target: string;
   /** The client's address without port; "" when the runtime cannot tell. */
@@ -14,9 +14,9 @@ export interface HttpRequest {
   header(name: string): string | null;
   /**
    * Reads the whole body.
-   * @throws OperationalError `payload-too-large` as soon as more than `limitBytes` came, whatever Content-Length said.
+   * @throws OperationalError `payload-too-large` as soon as it exceeds `limitBytes`, regardless of Content-Length.
    */
   body(limitBytes: number): Promise<Uint8Array>;
-  /** Calls `gone` once if the client goes away before it has its answer. Returns how to forget it. */
+  /** Calls `gone` once if the client disconnects before the reply. Returns a function that unsubscribes. */
   onGone(gone: () => void): () => void;
 }

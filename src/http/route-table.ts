@@ -1,20 +1,19 @@
-// Every route of the API is one row here: authorisation and the description of the API are made from the same rows that
-// are served.
+// The row type of the route table. Each API route is one row, with its handler and its description.
 import type { Context } from "./context.ts";
 import type { Reply } from "./reply.ts";
 
 export type Method = "GET" | "PUT" | "POST" | "DELETE";
 
-/** The permission a route will need, in the words of Consul's rule language; "none" for open routes. */
+/** The permission a route will need, in Consul's ACL rule language. "none" marks an open route. */
 export type Permission =
   | "none"
   | `${"acl" | "agent" | "event" | "key" | "keyring" | "mesh" | "node" | "operator" | "query" | "service" | "session"}:${"read" | "write" | "list"}`;
 
 export interface RouteRow {
   readonly method: Method;
-  /** The path; one that ends in `/*` matches everything below it, and the rest of the path is the row's argument. */
+  /** A path that ends in `/*` matches everything below it, and the remainder is the route's argument. */
   readonly path: string;
-  /** What the rest of the path names, for rows that end in `/*`. */
+  /** The name of the argument, for paths that end in `/*`. */
   readonly tail?: string;
   /** Query parameters the route reads, besides `dc`, `token` and `pretty`. */
   readonly params: readonly string[];
@@ -26,5 +25,5 @@ export interface RouteRow {
 
 /** The parameters that every read of replicated state takes. */
 export const READ_PARAMS: readonly string[] = ["index", "wait", "stale", "consistent", "leader", "cached", "max_stale"];
-/** What lists of the catalog and of health take besides. */
+/** The parameters that catalog and health lists take. */
 export const LIST_PARAMS: readonly string[] = ["near", "node-meta", "filter", ...READ_PARAMS];

@@ -1,4 +1,4 @@
-// All routes of the API, area by area.
+// All API routes, grouped by area.
 import { aclRoutes } from "./acl.ts";
 import { agentRoutes } from "./agent.ts";
 import { agentCheckRoutes } from "./agent-checks.ts";

@@ -1,4 +1,4 @@
-// A whole agent: the API on top of it, and the doors that a runtime calls.
+// Combines an agent with its HTTP API and exposes the entry points that a runtime calls.
 import { Agent, type AgentOptions } from "../agent/agent.ts";
 import type { PoolConstructors } from "../agent/pool/pool-constructors.ts";
 import { bootstrapEntries } from "../agent/serving/bootstrap-config-entries.ts";
@@ -9,44 +9,44 @@ import type { Reply } from "./reply.ts";
 import type { HttpRequest } from "./request.ts";
 import { routes } from "./routes.ts";
 
-/** A whole agent. Its doors are what a runtime calls; everything else is the agent's own business. */
+/** A started agent, as a runtime sees it. */
 export interface RunningAgent {
   readonly agent: Agent;
-  /** Answers one API request with plain data; synchronous when the answer is at hand. */
+  /** Handles one API request as plain data, synchronously if the reply is ready. */
   handle(request: HttpRequest): Reply | Promise<Reply>;
-  /** The same for web requests. */
+  /** Like `handle`, for a web `Request`. */
   fetch(request: Request, remoteAddress?: string): Promise<Response>;
-  /** Answers one DNS message; null when there is nothing to answer. `from` is the asker's address. */
+  /** Answers one DNS message. Returns null if no response should be sent. `from` is the client's address. */
   dns(packet: Uint8Array, transport: "udp" | "tcp", from: string): Uint8Array | null | Promise<Uint8Array | null>;
   /**
-   * Answers one call of another agent, as `Peers.call` of its platform sent it. Errors are answers too: it never rejects.
-   * @param from the IP address that the call comes from.
+   * Handles a call that another agent sent with `Peers.call`. Never rejects: errors are encoded in the reply.
+   * @param from the caller's IP address.
    */
   peer(path: string, bytes: Uint8Array, from: string): Promise<Uint8Array>;
-  /** Where datacenters call that know this one by one address alone: says who may come in, and answers. */
+  /** Authorises and handles calls from datacenters that reach this one through a single address. */
   readonly gateway: Agent["gateway"];
-  /** The platform's timer has gone off. */
+  /** Called when the platform's timer fires. */
   wake(): void;
-  /** Takes over what a reload may change. @throws OperationalError for a definition that cannot be. */
+  /** Applies the reloadable settings. @throws OperationalError for an invalid definition. */
   reload(config: AgentConfig): void;
-  /** Has another server lead, if this one does: for one that ends without leaving; `stop` comes after. */
+  /** Transfers leadership if this server has it. Call it before `stop` when shutting down without leaving. */
   handOver(): Promise<void>;
-  /** Leaves the datacenter gracefully; `stop` comes after. */
+  /** Leaves the datacenter gracefully. Call `stop` afterwards. */
   leave(): Promise<void>;
-  /** Ends everything at once; what was acknowledged is durable. */
+  /** Stops immediately. Acknowledged writes are durable. */
   stop(): Promise<void>;
 }
 
 /**
- * Makes an agent and starts it.
- * @param ways how it can be in pools; null for one that is alone but for the sockets that its platform keeps
- * @throws OperationalError that says what is wrong and what to do.
+ * Creates and starts an agent.
+ * @param pools the gossip pool constructors, or null if the agent's only links are the sockets its platform holds.
+ * @throws OperationalError that explains the problem and how to fix it.
  */
-export async function startAgent(options: AgentOptions, ways: PoolConstructors | null): Promise<RunningAgent> {
+export async function startAgent(options: AgentOptions, pools: PoolConstructors | null): Promise<RunningAgent> {
   refuseUnsupported(options.config);
-  // Servers write them; others are told as well what is wrong with their files.
+  // Only servers write these entries, but client agents validate them too.
   if (!options.config.server) bootstrapEntries(options.config);
-  const agent = new Agent(options, ways);
+  const agent = new Agent(options, pools);
   const app = new HttpApp(agent, routes);
   await agent.start();
   return {

@@ -31,7 +31,7 @@ export const sessionRoutes: readonly RouteRow[] = [
     tail: "session",
     params: [],
     permission: "session:write",
-    summary: "Ends a session",
+    summary: "Destroys a session",
     handle: destroy,
   },
   {
@@ -40,7 +40,7 @@ export const sessionRoutes: readonly RouteRow[] = [
     tail: "session",
     params: [],
     permission: "session:write",
-    summary: "Starts a session's TTL anew",
+    summary: "Renews a session's TTL",
     handle: renew,
   },
   {
@@ -71,7 +71,7 @@ export const sessionRoutes: readonly RouteRow[] = [
   },
 ];
 
-/** Numbers below this many nanoseconds can only have meant seconds. */
+/** A lock delay below this value is read as seconds instead of nanoseconds. */
 const SECONDS_BELOW_NS = 1000;
 const LOCK_DELAY_DEFAULT_NS = 15e9;
 
@@ -79,7 +79,7 @@ const lockDelay: Decoder<number | undefined> = optional(
   mapped(duration, (ns) => (ns > 0 && ns < SECONDS_BELOW_NS ? ns * 1e9 : ns)),
 );
 
-/** Unknown fields are let through, as in Consul. */
+/** Unknown fields are ignored, as in Consul. */
 const sessionBody = object({
   Name: string,
   Node: string,
@@ -94,11 +94,11 @@ const sessionBody = object({
 async function create(c: Context): Promise<Reply> {
   const body = await c.optionalJson(sessionBody);
   const { Checks } = body;
-  // An empty list in the old way asks for no check at all; another one leaves the default beside it.
+  // An empty legacy `Checks` list disables the default check. A non-empty one adds to it.
   const NodeChecks = body.NodeChecks ?? (Checks !== null && Checks.length === 0 ? [] : [SERF_HEALTH]);
   const draft: SessionDraft = {
     Name: body.Name,
-    Node: body.Node === "" ? await homeOf(c) : body.Node,
+    Node: body.Node === "" ? await defaultNode(c) : body.Node,
     LockDelay: body.LockDelay ?? LOCK_DELAY_DEFAULT_NS,
     Behavior: body.Behavior,
     TTL: body.TTL,
@@ -109,8 +109,8 @@ async function create(c: Context): Promise<Reply> {
   return c.reply({ ID: await c.command(sessionCreate, draft) });
 }
 
-/** The node of a session that names none: the agent's own; in another datacenter, which has not that, one of its servers. */
-async function homeOf(c: Context): Promise<string> {
+/** A session's default node: this agent's node, or in another datacenter one of that datacenter's servers. */
+async function defaultNode(c: Context): Promise<string> {
   const { config, route, datacenter: own } = c.agent;
   if (c.datacenter === "" || c.datacenter === own) return config.nodeName;
   const args = { service: "consul", tags: [], connect: false, passing: true, nodeMeta: [], filter: "", near: "" };

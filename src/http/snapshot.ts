@@ -1,5 +1,5 @@
-// /v1/snapshot: https://developer.hashicorp.com/consul/api-docs/snapshot. Streams of gzip around the archive of
-// util/snapshot-archive.ts.
+// /v1/snapshot: https://developer.hashicorp.com/consul/api-docs/snapshot. The body is a gzipped archive, in the format
+// of util/snapshot-archive.ts.
 import { startsAsFrames } from "../codec/frame.ts";
 import { OperationalError } from "../types/error.ts";
 import { concat } from "../util/bytes.ts";
@@ -14,7 +14,7 @@ export const snapshotRoutes: readonly RouteRow[] = [
     path: "/v1/snapshot",
     params: ["stale"],
     permission: "acl:write",
-    summary: "Reads the whole state as a compressed archive",
+    summary: "Saves the whole state as a compressed archive",
     handle: save,
   },
   {
@@ -22,20 +22,20 @@ export const snapshotRoutes: readonly RouteRow[] = [
     path: "/v1/snapshot",
     params: [],
     permission: "acl:write",
-    summary: "Puts the state of an archive in place of the present one",
+    summary: "Replaces the whole state with the contents of an archive",
     handle: restore,
   },
 ];
 
-/** What an archive may have at most, as it is sent. */
+/** The size limit for a compressed archive. */
 const ARCHIVE_BYTES_MAX = 1024 * 1024 * 1024;
-/** What its state may come to: an archive that grows beyond it was made to fill the memory. */
+/** The size limit for the decompressed state, which guards against decompression bombs. */
 const STATE_BYTES_MAX = 2 * 1024 * 1024 * 1024;
 
-/** The archive is whole, but its state is in another program's form. */
-const CONSULS =
-  "failed to restore from snapshot: it is one of Consul, whose records cannot be read here. Take the keys over by " +
-  '"consul kv export > kv.json" there and "proconsul kv import @kv.json" here; agents register their services themselves';
+/** The error for an intact archive whose state is in Consul's format. */
+const CONSUL_SNAPSHOT_ERROR =
+  "failed to restore from snapshot: Proconsul cannot read Consul snapshots. To migrate the keys, run " +
+  '"consul kv export > kv.json" and then "proconsul kv import @kv.json"; agents register their services themselves';
 
 async function save(c: Context): Promise<Reply> {
   const backup = await c.agent.backups.open(c.query.has("stale"), c.datacenter);
@@ -55,14 +55,14 @@ async function save(c: Context): Promise<Reply> {
   return reply(200, headers, archive.pipeThrough(gzip()));
 }
 
-// The types of compression streams and those of byte streams differ in what they say of shared memory.
+// The casts are needed because the types of compression streams and byte streams disagree about shared memory.
 type Bytes = Uint8Array<ArrayBuffer>;
 const gzip = (): ReadableWritablePair<Bytes, Uint8Array> =>
   new CompressionStream("gzip") as unknown as ReadableWritablePair<Bytes, Uint8Array>;
 const gunzip = (): ReadableWritablePair<Bytes, Uint8Array> =>
   new DecompressionStream("gzip") as unknown as ReadableWritablePair<Bytes, Uint8Array>;
 
-/** The chunks as a stream; `done` is called once it has ended, failed, or was given up. */
+/** Wraps the chunks in a stream. Calls `done` when it ends, fails or is cancelled. */
 function readable(chunks: AsyncGenerator<Uint8Array>, done: () => void): ReadableStream<Uint8Array> {
   return new ReadableStream<Uint8Array>({
     async pull(controller) {
@@ -97,14 +97,14 @@ async function restore(c: Context): Promise<Reply> {
   return emptyReply();
 }
 
-/** `state.bin` of a whole and undamaged archive. @throws OperationalError that says what is wrong with it. */
+/** Verifies an archive and extracts `state.bin`. @throws OperationalError if it is incomplete or corrupt. */
 async function stateOf(body: Uint8Array): Promise<Uint8Array> {
   const reader = new SnapshotArchiveReader();
   const pieces: Uint8Array[] = [];
   try {
     const bytes = new Blob([body as Bytes]).stream().pipeThrough(gunzip());
     for await (const chunk of bytes) {
-      // What the reader gives lies in the chunk, which nobody else keeps.
+      // The reader returns views into the chunk. They need no copy, because the chunk is not reused.
       pieces.push(...reader.push(chunk));
       if (reader.stateBytes > STATE_BYTES_MAX)
         throw new OperationalError("payload-too-large", `the state is larger than ${STATE_BYTES_MAX} bytes`);
@@ -113,10 +113,10 @@ async function stateOf(body: Uint8Array): Promise<Uint8Array> {
   } catch (error) {
     if (error instanceof OperationalError && error.code === "payload-too-large") throw error;
     const why =
-      error instanceof OperationalError ? error.message : "it is not compressed by gzip, or it is cut or damaged";
+      error instanceof OperationalError ? error.message : "it is not a gzip file, or it is truncated or corrupt";
     throw new OperationalError("refused", `failed to read snapshot file: ${why}`, { cause: error });
   }
   const state = concat(pieces);
-  if (state.length > 0 && !startsAsFrames(state)) throw new OperationalError("refused", CONSULS);
+  if (state.length > 0 && !startsAsFrames(state)) throw new OperationalError("refused", CONSUL_SNAPSHOT_ERROR);
   return state;
 }

@@ -1,5 +1,5 @@
-// /v1/status: https://developer.hashicorp.com/consul/api-docs/status. Answered from what this agent's server
-// knows; open to all.
+// /v1/status: https://developer.hashicorp.com/consul/api-docs/status. Answered from the local state of this agent's
+// server. No permission is required.
 import type { GroupStatus } from "../agent/serving/datacenter-calls.ts";
 import type { Context } from "./context.ts";
 import type { Reply } from "./reply.ts";
@@ -11,7 +11,7 @@ export const statusRoutes: readonly RouteRow[] = [
     path: "/v1/status/leader",
     params: [],
     permission: "none",
-    summary: "The leader's address, or an empty string",
+    summary: "Reads the leader's address, or an empty string if there is no leader",
     handle: (c) => replyOf(c, ({ leader }) => leader),
   },
   {
@@ -19,7 +19,7 @@ export const statusRoutes: readonly RouteRow[] = [
     path: "/v1/status/peers",
     params: [],
     permission: "none",
-    summary: "The addresses of the voters",
+    summary: "Lists the voters' addresses",
     handle: (c) => replyOf(c, ({ voters }) => voters),
   },
 ];

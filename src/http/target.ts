@@ -1,22 +1,22 @@
-// The one path of a request. What a client sent reaches us as it is on Node, and rewritten by the URL parser of the web
-// elsewhere (https://url.spec.whatwg.org/#path-state): so Node's is rewritten in the same way, and routing, permissions
-// and keys see one path on every runtime. What Go's mux would redirect is redirected, and what it refuses is refused.
+// Canonicalises request paths. Node delivers the target as sent, while other runtimes rewrite it with the web's URL
+// parser (https://url.spec.whatwg.org/#path-state). This file applies the same rewrite, so routing, permissions and
+// keys see the same path on every runtime. Redirects and refusals match Go's mux.
 import { OperationalError } from "../types/error.ts";
 import type { HttpRequest } from "./request.ts";
 
-/** Targets that need no second look: segments that do not begin with a dot, and nothing that is encoded or special. */
+/** Targets that are already canonical: no segment starts with a dot, and no character is encoded or special. */
 const PLAIN = /^(?=\/)(?:\/[A-Za-z0-9_~!$&'()*+,;=:@-][A-Za-z0-9._~!$&'()*+,;=:@-]*)*\/?(?:\?|$)/;
 const DOTS = /^(?:\.|%2e)$/i;
 const DOUBLE_DOTS = /^(?:\.|%2e){2}$/i;
-// oxlint-disable-next-line no-control-regex -- control characters are what is looked for
+// oxlint-disable-next-line no-control-regex -- matching control characters is the purpose
 const CONTROL = /[\u0000-\u001f\u007f]/;
-/** What Go's unicode.IsPrint denies; a blank is printable, other white space is not. */
+/** The characters that Go's unicode.IsPrint rejects, plus the ASCII space, which the caller removes first. */
 const UNPRINTABLE = /[\p{C}\p{Z}]/u;
 
 /**
- * The target with its path in the one form, the query as it was: the same text when it is in that form already.
- * @param anyCharacter true lets characters through that cannot be printed, but for control characters.
- * @throws OperationalError `invalid-request` for a target that names no path, or that has characters no path may have.
+ * Returns the target with a canonical path. The query is unchanged.
+ * @param anyCharacter allows unprintable characters, except control characters.
+ * @throws OperationalError `invalid-request` if the target has no path or contains forbidden characters.
  */
 export function canonicalTarget(target: string, anyCharacter: boolean): string {
   if (PLAIN.test(target)) return target;
@@ -41,9 +41,9 @@ function originForm(target: string): string {
   return rest.startsWith("/") || rest.startsWith("\\") ? rest : `/${rest}`;
 }
 
-/** Deno leaves characters above ASCII as they were sent. */
+/** Percent-encodes non-ASCII characters, which Deno leaves as they were sent. */
 const encodeHigh = (path: string): string =>
-  // oxlint-disable-next-line no-control-regex -- all but ASCII
+  // oxlint-disable-next-line no-control-regex -- matches non-ASCII characters
   path.replace(/[^\u0000-\u007f]/gu, (char) => encodeURIComponent(/[\ud800-\udfff]/u.test(char) ? "\ufffd" : char));
 
 function resolveDots(path: string): string {
@@ -71,7 +71,7 @@ function checkCharacters(path: string, anyCharacter: boolean): void {
     throw invalid("it has a character that cannot be printed");
 }
 
-/** Where a path with `//` in it is to be looked for instead; null when it has none. */
+/** The redirect target for a path that contains `//`, or null for any other path. */
 export function collapsedTarget(target: string): string | null {
   const question = target.indexOf("?");
   const path = question < 0 ? target : target.slice(0, question);
@@ -79,10 +79,10 @@ export function collapsedTarget(target: string): string | null {
   return path.replace(/\/{2,}/g, "/") + (question < 0 ? "" : target.slice(question));
 }
 
-/** The target as a log may have it: without the secrets that a query can carry. */
+/** Hides secrets in the query string, so that the target can be logged. */
 export const redacted = (target: string): string => target.replace(/([?&](?:token|secret)=)[^&]*/gi, "$1<hidden>");
 
-/** A request under its canonical target. */
+/** A request with its target replaced by the canonical one. */
 export class Retargeted implements HttpRequest {
   readonly method: string;
   readonly target: string;

@@ -26,13 +26,13 @@ export const txnRoutes: readonly RouteRow[] = [
     path: "/v1/txn",
     params: ["stale", "consistent"],
     permission: ["key:write", "node:write", "service:write"],
-    summary: "Runs up to 128 operations, all or none",
+    summary: "Runs up to 128 operations atomically",
     handle: run,
   },
 ];
 
 const OPERATIONS_MAX = 128;
-/** JSON takes a third more for base64, and then some for names. */
+/** Leaves room for base64, which adds a third, and for field names. */
 const BODY_FACTOR = 2;
 
 const operationBody = record({
@@ -63,7 +63,7 @@ async function run(c: Context): Promise<Reply> {
   if (!txnIsRead(operations)) return outcomeReply(c, await c.command(txnApply, operations));
   const Errors = txnFaults(operations);
   if (Errors.length > 0) return readReply(c, { Results: null, Errors }, UNREAD);
-  // There is nothing that a transaction could wait for, whatever options its client gives with all it asks.
+  // A transaction never blocks, even if the client sends `?index` with every request.
   const answer = await c.agent.route.query(txnRead, operations, { ...c.queryOptions(), index: 0 }, c.datacenter);
   return readReply(c, answer.shared.read.value, {
     Index: 1,
@@ -76,7 +76,7 @@ type OperationBody = Decoded<typeof operationBody>;
 
 const writes = ({ Verb }: { Verb: string }): boolean => Verb === "set" || Verb === "cas";
 
-/** What the catalog refuses of the services and checks that are to be written. */
+/** Validates the services and checks that the transaction writes. */
 function catalogFaults(operations: readonly OperationBody[]): TxnError[] {
   const faults: TxnError[] = [];
   for (const [OpIndex, { Service, Check }] of operations.entries()) {
@@ -93,7 +93,7 @@ function operationOf(operation: OperationBody, valueBytesMax: number): TxnOperat
   if ([KV, Node, Service, Check].filter((part) => part !== null).length > 1)
     throw new OperationalError(
       "invalid-request",
-      "Failed to parse body: an operation has more than one of KV, Node, Service and Check: make it several",
+      "Failed to parse body: an operation has more than one of KV, Node, Service and Check: split it into separate operations",
     );
   if (KV !== null) {
     const problem = KV.Key === "" ? "empty key name is not allowed" : kvKeyProblem(KV.Key);
@@ -140,10 +140,10 @@ interface ReadMeta {
   KnownLeader: boolean;
   LastContact: number;
 }
-/** What a transaction says that was refused before anybody was asked. */
+/** The read metadata for a transaction that was refused before it ran. */
 const UNREAD: ReadMeta = { Index: 0, KnownLeader: false, LastContact: 0 };
 
-/** A read-only transaction also says how it was read, in headers and, as Consul does, in its body. */
+/** As in Consul, a read-only transaction returns its read metadata in both the headers and the body. */
 function readReply(c: Context, outcome: TxnOutcome, meta: ReadMeta): Reply {
   const headers = ["X-Consul-Knownleader", String(meta.KnownLeader), "X-Consul-Lastcontact", String(meta.LastContact)];
   const more = { ...meta, ConsistencyLevel: "", NotModified: false, Backend: 0, ResultsFilteredByACLs: false };

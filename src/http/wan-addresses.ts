@@ -1,15 +1,16 @@
-// `translate_wan_addrs` in the API: what is in another datacenter is shown by its WAN addresses and ports, where it has such, and
-// a header says that it may be so: https://developer.hashicorp.com/consul/docs/reference/agent/configuration-file/general#translate_wan_addrs
+// With `translate_wan_addrs`, nodes and services in other datacenters are returned with their WAN addresses and ports,
+// if they have any. A header tells the client that translation is on. See
+// https://developer.hashicorp.com/consul/docs/reference/agent/configuration-file/general#translate_wan_addrs
 import type { NodeServices, ServiceInstance } from "../state/read.ts";
 import type { Node, NodeService } from "../types/records.ts";
 import type { Context } from "./context.ts";
 import type { Encoding } from "./json-encoding.ts";
 
-/** In this order: one that has no family, then by family. */
+/** The WAN address tags, in order of preference. */
 const TAGS = ["wan", "wan_ipv4", "wan_ipv6"] as const;
 const HEADER: readonly string[] = ["X-Consul-Translate-Addresses", "true"];
 
-/** The encoding with its value as it is to be seen from the agent's datacenter; the very same when nothing is translated. */
+/** Wraps an encoding so that it translates addresses. Returns it unchanged if translation is off. */
 export function withWanAddresses<R>(
   c: Context,
   encoding: Encoding<R>,
@@ -23,7 +24,7 @@ export function withWanAddresses<R>(
   };
 }
 
-/** A node as it is seen from a datacenter. */
+/** Translates a node's address for a client in `datacenter`. */
 function nodeSeenFrom(node: Node, datacenter: string): Node {
   const tag = node.Datacenter === datacenter ? undefined : TAGS.find((name) => node.TaggedAddresses?.[name]);
   return tag === undefined ? node : { ...node, Address: node.TaggedAddresses?.[tag] as string };
@@ -35,11 +36,11 @@ function serviceByWan(service: NodeService): NodeService {
   return at === undefined ? service : { ...service, Address: at.Address, Port: at.Port || service.Port };
 }
 
-/** Nodes as they are seen from a datacenter. */
+/** Translates node addresses for a client in `datacenter`. */
 export const nodesSeenFrom = (nodes: readonly Node[], datacenter: string): readonly Node[] =>
   nodes.map((node) => nodeSeenFrom(node, datacenter));
 
-/** Instances of a service, with or without their checks, as they are seen from a datacenter. */
+/** Translates the addresses of service instances for a client in `datacenter`. */
 export function instancesSeenFrom<T extends ServiceInstance>(
   instances: readonly T[],
   datacenter: string,
@@ -51,7 +52,7 @@ export function instancesSeenFrom<T extends ServiceInstance>(
   );
 }
 
-/** A node and its services as they are seen from a datacenter. */
+/** Translates the addresses of a node and its services for a client in `datacenter`. */
 export function nodeServicesSeenFrom(value: NodeServices | null, datacenter: string): NodeServices | null {
   if (value === null || value.Node.Datacenter === datacenter) return value;
   return { Node: nodeSeenFrom(value.Node, datacenter), Services: value.Services.map(serviceByWan) };

@@ -1,5 +1,5 @@
-// Watches as streams of changes: /v1/watch/ and the rest of the path of the read that is watched. Not in Consul, where each client
-// repeats a blocking query, is given everything whenever anything changes, and infers what is gone. docs/watching.md
+// Watches as change streams: /v1/watch/<path> follows the read at /v1/<path>. See docs/watching.md. Consul has no
+// equivalent: its clients repeat a blocking query, receive everything on each change, and must infer deletions.
 import { catalogNodes, catalogServices } from "../endpoint/catalog.ts";
 import type { QueryEndpoint } from "../endpoint/endpoint.ts";
 import { federationGet, federationIdentify } from "../endpoint/federation.ts";
@@ -22,19 +22,19 @@ import type { Reply } from "./reply.ts";
 import type { RouteRow } from "./route-table.ts";
 import { instancesSeenFrom, nodesSeenFrom } from "./wan-addresses.ts";
 
-/** A stream says at least this often that it lives, and how far it is: a sixteenth is added at random. */
+/** How often an idle stream sends a progress message. Up to 1/16 is added as jitter. */
 const PROGRESS_MS = 25_000;
 const PARAMS: readonly string[] = ["since", "stale", "consistent", "max_stale"];
 const NARROWING: readonly string[] = ["filter", "node-meta"];
-/** Of reads, and without a meaning here. */
+/** Read parameters that do not apply to streams, each with the reason. */
 const REFUSED: readonly (readonly [string, string])[] = [
-  ["index", "a stream goes on from ?since or Last-Event-ID"],
+  ["index", "a stream resumes from ?since or Last-Event-ID"],
   ["near", "a stream has no order"],
-  ["keys", "a stream tells entries"],
-  ["raw", "a stream tells entries"],
+  ["keys", "a stream always sends whole entries"],
+  ["raw", "a stream always sends whole entries"],
 ];
 
-/** The area's routes. */
+/** The watch routes. */
 export const watchRoutes: readonly RouteRow[] = [
   {
     method: "GET",
@@ -42,7 +42,7 @@ export const watchRoutes: readonly RouteRow[] = [
     tail: "key",
     params: ["recurse", ...PARAMS],
     permission: ["key:read", "key:list"],
-    summary: "Streams a key, or the keys below a prefix, and each change; not in Consul",
+    summary: "Streams a key, or the keys below a prefix, followed by every change; not in Consul",
     handle: watchKeys,
   },
   {
@@ -51,7 +51,7 @@ export const watchRoutes: readonly RouteRow[] = [
     tail: "service",
     params: ["passing", "tag", ...NARROWING, ...PARAMS],
     permission: ["node:read", "service:read"],
-    summary: "Streams the instances of a service with their checks, and each change; not in Consul",
+    summary: "Streams the instances of a service with their checks, followed by every change; not in Consul",
     handle: (c) => streamed(c, instancesOf(c)),
   },
   {
@@ -59,7 +59,7 @@ export const watchRoutes: readonly RouteRow[] = [
     path: "/v1/watch/catalog/nodes",
     params: [...NARROWING, ...PARAMS],
     permission: "node:read",
-    summary: "Streams the nodes, and each change; not in Consul",
+    summary: "Streams the nodes, followed by every change; not in Consul",
     handle: (c) => streamed(c, nodesOf(c)),
   },
   {
@@ -67,12 +67,12 @@ export const watchRoutes: readonly RouteRow[] = [
     path: "/v1/watch/catalog/services",
     params: [...NARROWING, ...PARAMS],
     permission: "service:read",
-    summary: "Streams the names of services with their tags, and each change; not in Consul",
+    summary: "Streams the names of services with their tags, followed by every change; not in Consul",
     handle: (c) => streamed(c, servicesOf(c)),
   },
 ];
 
-/** The reply once the first message is at hand: what cannot be answered at all is an error like any other. */
+/** Waits for the first message before replying, so that an early failure becomes an ordinary HTTP error. */
 async function streamed(c: Context, followed: Followed): Promise<Reply> {
   const { query, request } = c;
   for (const [name, why] of REFUSED)
@@ -94,11 +94,11 @@ async function streamed(c: Context, followed: Followed): Promise<Reply> {
   return eventStream(rest, () => over.abort());
 }
 
-/** Asks as the request says; with an index it waits, no longer than until the next sign of life. */
-class Asker {
+/** Runs queries in the request's consistency mode. With an index, blocks at most until a progress message is due. */
+class Querier {
   readonly #context: Context;
   readonly #options: Pick<QueryOptions, "consistency" | "maxStaleMs">;
-  /** Of the last answer. */
+  /** The last contact of the most recent answer. */
   lastContactMs = 0;
 
   /** @throws OperationalError */
@@ -125,13 +125,13 @@ class Asker {
   }
 }
 
-/** Gives the history a name, by which places in it are told from those in another; the first who watches does. */
-async function isNamed(c: Context): Promise<boolean> {
+/** Ensures that the store's history has an ID, which distinguishes its positions from those of other histories. */
+async function ensureHistoryId(c: Context): Promise<boolean> {
   try {
     await c.command(federationIdentify, null);
     return true;
   } catch {
-    // Without a leader nobody can go on from what he is told: he is told all the same.
+    // Without a leader the watch still works, but cannot be resumed.
     return false;
   }
 }
@@ -140,10 +140,10 @@ function watchKeys(c: Context): Promise<Reply> {
   const recurse = c.query.has("recurse");
   const key = recurse ? c.tail : c.requireTail("Missing key name");
   if (!recurse) checkKey(c, key);
-  const asker = new Asker(c);
+  const querier = new Querier(c);
   const since = async (place: Place, wait: boolean, signal: AbortSignal): Promise<FeedStep> => {
     const args = { key, recurse, index: place.index };
-    const answer = await asker.ask(kvSince, args, wait ? place.index : 0, signal);
+    const answer = await querier.ask(kvSince, args, wait ? place.index : 0, signal);
     const { Identity, Index, Known, Changes } = answer.shared.read.value;
     const isKnown = Known && Identity === place.identity && answer.shared.replaced !== true;
     return {
@@ -153,13 +153,13 @@ function watchKeys(c: Context): Promise<Reply> {
   };
   return streamed(c, {
     get lastContactMs() {
-      return asker.lastContactMs;
+      return querier.lastContactMs;
     },
     async state(signal) {
       const all = { key, recurse, index: 0 };
-      const asked = async (): Promise<KVSince> => (await asker.ask(kvSince, all, 0, signal)).shared.read.value;
+      const asked = async (): Promise<KVSince> => (await querier.ask(kvSince, all, 0, signal)).shared.read.value;
       let answer = await asked();
-      if (answer.Identity === "" && (await isNamed(c))) answer = await asked();
+      if (answer.Identity === "" && (await ensureHistoryId(c))) answer = await asked();
       return { place: { identity: answer.Identity, index: answer.Index }, rows: answer.Changes.map(changeRow) };
     },
     resume: (place, signal) => since(place, false, signal),
@@ -170,16 +170,19 @@ function watchKeys(c: Context): Promise<Reply> {
 const changeRow = ({ Key, Index, Entry }: KVChange): string =>
   Entry === null ? deleteRow(Key, Index) : putRow(Key, Index, entryJson(Entry));
 
-/** A row of a list as text, under the key by which it is told from the others. */
+/** A list item's unique key and its JSON. */
 type Row = readonly [key: string, text: string];
 type Rows = ReadonlyMap<string, string>;
 
-/** What was told before anything was. */
+/** The empty list that the first state is compared with. */
 const NOTHING: Rows = new Map();
-/** By the rows that there are, then by those that were told before. */
+/** Cached diffs, keyed by the new rows and then by the old rows. */
 const differences = new WeakMap<Rows, WeakMap<Rows, readonly string[]>>();
 
-/** What to tell of `after`, which came with `index`. Of the thousands who may watch a list nearly all have come equally far: it is found once for them. */
+/**
+ * The changes from `before` to `after`, which was read at `index`. Cached, because a list may have thousands of
+ * watchers and nearly all are at the same position.
+ */
 function changesBetween(before: Rows, after: Rows, index: number): readonly string[] {
   let found = differences.get(after);
   if (found === undefined) differences.set(after, (found = new WeakMap()));
@@ -196,12 +199,12 @@ function compared(before: Rows, after: Rows, index: number): readonly string[] {
 }
 
 /**
- * A list: what is told is the difference between two answers. What there was before the answer that a place is of is not kept
- * anywhere, so a watch goes on from a place only while the list is as it was there.
+ * Watches a list by diffing consecutive answers. Old answers are not stored, so a watch can resume from a position only
+ * if the list has not changed since.
  */
 function list<A, R>(c: Context, endpoint: QueryEndpoint<A, R>, args: A, rowsOf: (value: R) => Row[]): Followed {
-  const asker = new Asker(c);
-  let told = NOTHING;
+  const querier = new Querier(c);
+  let sent = NOTHING;
   const rows = ({ shared }: Answer<R>): Rows => {
     const { translateWanAddrs } = c.agent.config;
     const form = translateWanAddrs ? "rows-wan" : "rows";
@@ -210,37 +213,37 @@ function list<A, R>(c: Context, endpoint: QueryEndpoint<A, R>, args: A, rowsOf: 
     return made;
   };
   const identity = async (signal: AbortSignal): Promise<string> => {
-    const { value } = (await asker.ask(federationGet, null, 0, signal)).shared.read;
+    const { value } = (await querier.ask(federationGet, null, 0, signal)).shared.read;
     return value === null ? "" : identityOf(value);
   };
   const unknown = (place: Place): FeedStep => ({ place, rows: null });
   return {
     get lastContactMs() {
-      return asker.lastContactMs;
+      return querier.lastContactMs;
     },
     async state(signal) {
       let name = await identity(signal);
-      if (name === "" && (await isNamed(c))) name = await identity(signal);
-      const answer = await asker.ask(endpoint, args, 0, signal);
-      told = rows(answer);
-      return { place: { identity: name, index: answer.index }, rows: changesBetween(NOTHING, told, answer.index) };
+      if (name === "" && (await ensureHistoryId(c))) name = await identity(signal);
+      const answer = await querier.ask(endpoint, args, 0, signal);
+      sent = rows(answer);
+      return { place: { identity: name, index: answer.index }, rows: changesBetween(NOTHING, sent, answer.index) };
     },
     async resume(place, signal) {
       if ((await identity(signal)) !== place.identity) return unknown(place);
-      // A server that lags behind is waited for.
-      const answer = await asker.ask(endpoint, args, Math.max(0, place.index - 1), signal);
+      // Wait for a lagging server to catch up.
+      const answer = await querier.ask(endpoint, args, Math.max(0, place.index - 1), signal);
       if (answer.index !== place.index) return unknown(place);
-      told = rows(answer);
+      sent = rows(answer);
       return { place, rows: [] };
     },
     async next(place, signal) {
-      const answer = await asker.ask(endpoint, args, place.index, signal);
+      const answer = await querier.ask(endpoint, args, place.index, signal);
       if (answer.shared.replaced === true) return unknown(place);
       if (answer.index < place.index && (await identity(signal)) !== place.identity) return unknown(place);
       if (answer.index <= place.index) return { place, rows: [] };
-      const before = told;
-      told = rows(answer);
-      return { place: { ...place, index: answer.index }, rows: changesBetween(before, told, answer.index) };
+      const before = sent;
+      sent = rows(answer);
+      return { place: { ...place, index: answer.index }, rows: changesBetween(before, sent, answer.index) };
     },
   };
 }

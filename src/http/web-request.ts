@@ -1,4 +1,4 @@
-// A web `Request` (Bun, Deno, Workers, a browser, or anybody who calls `agent.fetch`) as the API's `HttpRequest`.
+// Adapts a web `Request` to `HttpRequest`. Used by Bun, Deno, Workers, browsers and any caller of `agent.fetch`.
 import { OperationalError } from "../types/error.ts";
 import type { HttpRequest } from "./request.ts";
 
@@ -9,8 +9,8 @@ export class WebRequest implements HttpRequest {
   readonly #address: () => string;
 
   /**
-   * @param address gives the client's address; asked only when somebody wants it.
-   * @param target as it came on the wire, where that is known
+   * @param address returns the client's address. It is called only when needed.
+   * @param target the raw target, if the runtime provides it.
    */
   constructor(request: Request, address: () => string = () => "", target: string = targetOf(request.url)) {
     this.#request = request;
@@ -33,11 +33,11 @@ export class WebRequest implements HttpRequest {
     const declared = Number(this.#request.headers.get("content-length") ?? Number.NaN);
     if (declared > limitBytes) throw tooLarge(declared, limitBytes);
     try {
-      // The runtime holds a body to its declared length, and reads a whole one much faster than its stream.
+      // The runtime enforces the declared length, and reading a whole body is much faster than streaming it.
       return declared >= 0 ? new Uint8Array(await this.#request.arrayBuffer()) : await this.#read(stream, limitBytes);
     } catch (error) {
       if (error instanceof OperationalError) throw error;
-      // Each runtime has its own error for a client that goes away, or whose chunks are none.
+      // Each runtime throws a different error for a disconnected client or malformed chunks.
       throw new OperationalError("invalid-request", `The request ended early: ${(error as Error).message}`, {
         cause: error,
       });
@@ -69,11 +69,11 @@ function targetOf(url: string): string {
   return slash < 0 ? "/" : url.slice(slash, hash < 0 ? undefined : hash);
 }
 
-/** The error for a body over its limit; an endpoint may say it in its own words. */
+/** The error for an oversized body. A route may substitute its own message. */
 export const tooLarge = (bytes: number, limitBytes: number): OperationalError =>
   new OperationalError("payload-too-large", `Request body(${bytes} bytes) too large, max size: ${limitBytes} bytes.`);
 
-/** One array of all chunks. */
+/** Concatenates the chunks. */
 export function joined(chunks: readonly Uint8Array[], total: number): Uint8Array {
   if (chunks.length === 1) return chunks[0] as Uint8Array;
   const bytes = new Uint8Array(total);

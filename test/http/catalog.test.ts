@@ -221,7 +221,7 @@ test("a record of a peer: is refused, since it would become one of this datacent
   ] as const) {
     const reply = await agent.fetch("PUT", path, body);
     assert.equal(reply.status, 400, reply.text);
-    assert.match(reply.text, /PeerName cannot be "east": there is no cluster peering here$/);
+    assert.match(reply.text, /PeerName cannot be "east": cluster peering is not supported$/);
   }
   assert.equal((await agent.fetch("GET", "/v1/catalog/node/n")).json(), null);
 });

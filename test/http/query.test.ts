@@ -64,7 +64,7 @@ test("a query for a peer's instances: is refused, and one that is stored finds n
   for (const more of refused) {
     const reply = await agent.fetch("POST", "/v1/query", { Name: "web", Service: { Service: "web", ...more } });
     assert.equal(reply.status, 400, reply.text);
-    assert.match(reply.text, /Peer cannot be "east": there is no cluster peering here$/);
+    assert.match(reply.text, /Peer cannot be "east": cluster peering is not supported$/);
   }
   await agent.fetch("POST", "/v1/query", { Name: "web", Service: { Service: "web" } });
   const [{ CreateIndex: _created, ModifyIndex: _modified, ...query }] = (await agent.fetch("GET", "/v1/query")).json();

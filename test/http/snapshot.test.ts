@@ -114,9 +114,9 @@ function forged(good: Uint8Array): Uint8Array {
 }
 
 const damaged: readonly [string, (good: Uint8Array) => Uint8Array, RegExp][] = [
-  ["no gzip", () => utf8("not a snapshot"), /not compressed by gzip/],
+  ["no gzip", () => utf8("not a snapshot"), /not a gzip file/],
   ["nothing", () => new Uint8Array(0), /^failed to read snapshot file/],
-  ["a piece", (good) => good.subarray(0, good.length >> 1), /cut or damaged/],
+  ["a piece", (good) => good.subarray(0, good.length >> 1), /truncated or corrupt/],
   ["gzip of something else", () => gzipSync(utf8("x".repeat(2000))), /^failed to read snapshot file/],
   [
     "a flipped bit",
@@ -186,7 +186,7 @@ test("a restore: a snapshot of Consul is refused, with the way to take its keys 
   assert.equal(status, 500);
   assert.match(
     text,
-    /^failed to restore from snapshot: it is one of Consul, .*"consul kv export > kv\.json" .* "proconsul kv import @kv\.json"/,
+    /^failed to restore from snapshot: Proconsul cannot read Consul snapshots\. .*"consul kv export > kv\.json" .* "proconsul kv import @kv\.json"/,
   );
   assert.equal(await value("a"), "1");
 });

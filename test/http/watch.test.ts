@@ -144,7 +144,7 @@ test("deletions that were forgotten: compacted, then the state", async () => {
   const again = await Events.open("kv/?recurse", { "last-event-id": events.id });
   const compacted = await again.next();
   assert.equal(compacted.event, "compacted");
-  assert.match(String(compacted.Reason), /not known any more/);
+  assert.match(String(compacted.Reason), /no longer available/);
   const state = await again.next();
   assert.deepEqual([state.event, ops(state)], ["state", ["b=1"]]);
   await again.close();
