@@ -130,7 +130,7 @@ test("gateway: one that is away is told of at once, is tried again at longer and
     const calls = cluster.calls;
     cluster.heal();
     await cluster.until(
-      () => /remote datacenter is reached[^]*cannot be reached[^]*is reached/.test(warnings(first)),
+      () => /remote datacenter is reachable[^]*cannot be reached[^]*is reachable/.test(warnings(first)),
       "it is back",
       90_000,
     );

@@ -51,7 +51,7 @@ test("reload: remote_datacenters come, go and change without a restart, and the 
     assert.equal((await ask(cluster, client, "PUT", "/v1/kv/a?dc=east", "x")).text, "true");
     assert.deepEqual(await names(), ["dc1", "east"]);
     await cluster.advance(2000);
-    assert.equal(times(first, "remote datacenter is reached"), 1);
+    assert.equal(times(first, "remote datacenter is reachable"), 1);
 
     // A blocking query is under way to the one while another is added.
     const index = (await ask(cluster, client, "GET", "/v1/kv/a?dc=east")).header("x-consul-index") as string;
@@ -59,7 +59,7 @@ test("reload: remote_datacenters come, go and change without a restart, and the 
     await cluster.advance(1000);
     reload(first, { remoteDatacenters: [remote("west"), remote("east")] });
     await cluster.advance(1000);
-    assert.equal(times(first, "remote datacenter is reached"), 2, "only the new one was pinged anew");
+    assert.equal(times(first, "remote datacenter is reachable"), 2, "only the new one was pinged anew");
     assert.deepEqual(await names(), ["dc1", "east", "west"]);
     assert.equal((await ask(cluster, client, "PUT", "/v1/kv/a?dc=east", "y")).text, "true");
     assert.equal((await cluster.run(waiting)).text, "y");
@@ -82,9 +82,9 @@ test("reload: remote_datacenters come, go and change without a restart, and the 
     assert.equal((await ask(cluster, client, "GET", "/v1/kv/a?dc=east")).text, "No path to datacenter");
     assert.deepEqual(await names(), ["dc1", "west"]);
     assert.equal(times(first, "remote datacenter is no longer configured"), 1);
-    const reached = times(first, "remote datacenter is reached");
+    const reached = times(first, "remote datacenter is reachable");
     await cluster.advance(120_000);
-    assert.equal(times(first, "remote datacenter is reached"), reached);
+    assert.equal(times(first, "remote datacenter is reachable"), reached);
   });
 });
 

@@ -1,22 +1,22 @@
-// Which addresses of the web an agent calls, and what it shows them: the gateways of other datacenters (`remote_datacenters`), and
-// the anchor of a client, the witness of two servers.
+// Picks the token for each URL that an agent calls: gateways of other datacenters (`remote_datacenters`), a client
+// agent's anchor, and the witness of two servers.
 import type { AgentConfig, RemoteDatacenter } from "../../config/config-types.ts";
 import type { Timers } from "../../host/timers.ts";
 import type { Peers, Platform } from "../../platform.ts";
 import { GatewayPeers } from "../../rpc/gateway-peers.ts";
 
-/** What it works with. */
+/** Dependencies of `gatewayPeers`. */
 export interface GatewayTokensOptions {
-  /** The way to all other agents. */
+  /** The transport for all other addresses. */
   readonly others: Peers;
   readonly platform: Pick<Platform, "fetch">;
   readonly timers: Timers;
   readonly config: Pick<AgentConfig, "anchor" | "datacenter" | "gatewayToken" | "witness">;
-  /** As a reload has left them. */
+  /** Returns the current list, which a reload can change. */
   remoteDatacenters(): readonly RemoteDatacenter[];
 }
 
-/** The way to agents and to such addresses. */
+/** Returns a transport that reaches both ordinary agents and these URLs. */
 export function gatewayPeers(options: GatewayTokensOptions): GatewayPeers {
   const { others, platform, timers, config, remoteDatacenters } = options;
   const { anchor, datacenter, gatewayToken, witness } = config;
@@ -29,7 +29,7 @@ export function gatewayPeers(options: GatewayTokensOptions): GatewayPeers {
       if (at === witness?.address) return witness.token;
       return remoteDatacenters().find(({ address }) => address === at)?.token ?? null;
     },
-    // An anchor may be that of several datacenters.
+    // One anchor address may serve several datacenters.
     query: (at) => (at === anchor ? `?dc=${encodeURIComponent(datacenter)}` : ""),
   });
 }

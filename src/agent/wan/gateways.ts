@@ -1,7 +1,6 @@
-// Datacenters that are reached by one address alone (`remote_datacenters`): no gossip goes there, so each is pinged, at longer
-// and longer intervals while it does not answer. The ping says whether it is there and how far away, and whether the
-// datacenter there has the name that the files give it: one of another name is not asked for anything. A datacenter that
-// sleeps is not pinged, nor does one that sleeps itself ping others: a request that is for there finds out.
+// Tracks datacenters reached through a gateway (`remote_datacenters`). They do not gossip, so each is pinged, with
+// backoff on failure. The ping measures liveness and distance and verifies the configured name; a datacenter with the
+// wrong name gets no requests. No pings are sent if either side hibernates. Requests then detect failures.
 import type { RemoteDatacenter } from "../../config/config-types.ts";
 import type { Timer, Timers } from "../../host/timers.ts";
 import { PING_PATH } from "../../rpc/call.ts";
@@ -10,10 +9,10 @@ import type { KnownDatacenter } from "../../rpc/datacenter-router.ts";
 import type { Random } from "../../util/random.ts";
 import type { Logger } from "../telemetry/logs.ts";
 
-/** What it works with. */
+/** Dependencies of `Gateways`. */
 export interface GatewaysOptions {
   readonly datacenters: readonly RemoteDatacenter[];
-  /** This agent sleeps when nobody asks it. */
+  /** This agent hibernates when idle. */
   readonly isSleeper: boolean;
   readonly client: PeerClient;
   readonly timers: Timers;
@@ -21,7 +20,7 @@ export interface GatewaysOptions {
   readonly logger: Logger;
   /** Monotonic milliseconds. */
   now(): number;
-  /** Something new is known of one of them. */
+  /** Called when a gateway is added, removed or changes state. */
   changed(): void;
 }
 
@@ -29,7 +28,7 @@ const INTERVAL_MS = 30_000;
 const BACKOFF_MIN_MS = 1000;
 const BACKOFF_MAX_MS = 60_000;
 const TIMEOUT_MS = 5000;
-/** How much one measurement counts against those before. */
+/** Weight of a new sample in the moving average. */
 const SMOOTHING = 0.25;
 const NOTHING = new Uint8Array(0);
 
@@ -38,18 +37,18 @@ interface Gateway {
   readonly peer: Peer;
   readonly token: string;
   readonly sleeps: boolean;
-  /** The files name it no longer, or otherwise: what comes of its last ping says nothing. */
+  /** Removed or replaced by a reload. The result of its pending ping is ignored. */
   isGone: boolean;
   /** Null before the first answer or failure. */
   isAlive: boolean | null;
-  /** Why it is not there. */
+  /** Why it is unreachable. */
   why: string;
   distanceMs: number | null;
   backoffMs: number;
   timer: Timer | null;
 }
 
-/** Pings them from `start` to `stop`. */
+/** Pings the gateways from `start` to `stop`. */
 export class Gateways {
   readonly #options: GatewaysOptions;
   #gateways: readonly Gateway[];
@@ -70,7 +69,7 @@ export class Gateways {
     if (!gateway.sleeps && !this.#options.isSleeper) void this.#ping(gateway);
   }
 
-  /** The files name these now. One that is as it was goes on undisturbed; one that is new or other is pinged at once. */
+  /** Applies a reloaded list. Unchanged gateways keep their state; new or changed ones are pinged immediately. */
   set(datacenters: readonly RemoteDatacenter[]): void {
     const { timers, logger, changed } = this.#options;
     if (this.#isStopped) return;
@@ -105,7 +104,7 @@ export class Gateways {
     for (const { timer } of this.#gateways) this.#options.timers.cancel(timer);
   }
 
-  /** As the router is to know them. One that was not asked yet counts as there. */
+  /** The datacenters for the router. A gateway that has not been pinged yet counts as alive. */
   get datacenters(): KnownDatacenter[] {
     return this.#gateways.map(({ name, peer, isAlive, distanceMs }) => ({
       name,
@@ -113,7 +112,7 @@ export class Gateways {
     }));
   }
 
-  /** The files say of it that it sleeps when nobody asks it. */
+  /** Reports whether the datacenter is configured as one that hibernates when idle. */
   sleeps(datacenter: string): boolean {
     return this.#gateways.some(({ name, sleeps }) => name === datacenter && sleeps);
   }
@@ -128,25 +127,25 @@ export class Gateways {
       this.#measured(gateway, now() - startedMs);
       gateway.backoffMs = BACKOFF_MIN_MS;
       nextMs = INTERVAL_MS;
-      this.#is(gateway, true, null);
+      this.#setAlive(gateway, true, null);
     } catch (error) {
       if (this.#isStopped || gateway.isGone) return;
       nextMs = gateway.backoffMs;
       gateway.backoffMs = Math.min(BACKOFF_MAX_MS, gateway.backoffMs * 2);
-      this.#is(gateway, false, error);
+      this.#setAlive(gateway, false, error);
     }
     gateway.timer = timers.after(nextMs * (1 + random.float() / 4), () => void this.#ping(gateway));
   }
 
   #measured(gateway: Gateway, rttMs: number): void {
     const { distanceMs } = gateway;
-    // The first one opened the connection.
+    // Accept a lower sample immediately, since the first ping includes connection setup.
     gateway.distanceMs =
       distanceMs === null || rttMs < distanceMs ? rttMs : distanceMs + SMOOTHING * (rttMs - distanceMs);
   }
 
-  /** Says so in the log when it is news: another state, or another reason. */
-  #is(gateway: Gateway, isAlive: boolean, error: unknown): void {
+  /** Records a ping result, and logs it if the state or the reason changed. */
+  #setAlive(gateway: Gateway, isAlive: boolean, error: unknown): void {
     const { logger, changed } = this.#options;
     const why = isAlive ? "" : String((error as Error).message);
     const isNews = gateway.isAlive !== isAlive || gateway.why !== why;
@@ -154,13 +153,13 @@ export class Gateways {
     gateway.why = why;
     if (!isNews) return;
     const fields = { datacenter: gateway.name, address: gateway.peer.address };
-    if (isAlive) logger.info("remote datacenter is reached", fields);
+    if (isAlive) logger.info("remote datacenter is reachable", fields);
     else logger.warn("remote datacenter cannot be reached, will try again", { ...fields, error });
     changed();
   }
 }
 
-/** One that was not asked yet. */
+/** Returns the state of a gateway that has not been pinged yet. */
 const fresh = ({ name, address, token, sleeps = false }: RemoteDatacenter): Gateway => ({
   name,
   peer: { id: "", address, datacenter: name },

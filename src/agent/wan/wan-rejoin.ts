@@ -1,7 +1,7 @@
-// Sees to it that no datacenter stays unknown that this server was told of: each address of `retry_join_wan`, and each member of a
-// former life that nobody has spoken of since, is joined again and again until the pool sees it alive, or another server of its
-// datacenter. One that joined through a datacenter that had given a third one up finds that one so, and so do two that gave each other
-// up for longer than a pool remembers. The log says when an address stays away, and when it is there; nothing in between.
+// Keeps rejoining missing datacenters. Each `retry_join_wan` address, and each saved member not heard of in this run,
+// is retried until it or another server of its datacenter is alive in the pool. This finds a datacenter that the join
+// peer had already reaped, and reconnects two that reaped each other. An address is logged once when it fails and once
+// when it is back.
 import type { MemberView } from "../../gossip/types.ts";
 import type { Timer, Timers } from "../../host/timers.ts";
 import { OperationalError } from "../../types/error.ts";
@@ -9,33 +9,33 @@ import type { Logger } from "../telemetry/logs.ts";
 import { joinError, type JoinResult } from "../pool/retry-join.ts";
 import type { PoolMemory } from "../pool/saved-members.ts";
 
-/** What it works with. */
+/** Dependencies of `WanRejoin`. */
 export interface PoolKeeperOptions {
   readonly timers: Timers;
   readonly log: Logger;
-  /** `retry_join_wan`, as it is written. */
+  /** The unresolved `retry_join_wan` entries. */
   readonly written: readonly string[];
   readonly intervalMs: number;
   /** This agent's own address. */
   readonly own: string;
-  /** The addresses that a written one stands for now. */
+  /** Resolves an entry to its current addresses. */
   resolve(written: string): Promise<readonly string[]>;
   members(): readonly MemberView[];
-  /** Members of a former life that are not known in this one. */
+  /** Members saved by an earlier run that are unknown in this one. */
   remembered(): PoolMemory["members"];
-  /** @throws OperationalError when the pool has ended. */
+  /** @throws OperationalError if the pool has stopped. */
   join(address: string): Promise<JoinResult>;
 }
 
-/** An address that gives no answer may be asked again before it is given up: a lost link is noticed only by the time that passes. */
+/** Attempts to one address may overlap, since a dead link is detected only by a timeout. */
 const ATTEMPTS_AT_ONCE = 3;
 
-/** From `start` to `stop`. */
+/** Retries missing WAN addresses from `start` to `stop`. */
 export class WanRejoin {
   readonly #options: PoolKeeperOptions;
-  /** What the written addresses stood for when they were looked up last. */
+  /** The last resolved addresses of each entry. */
   readonly #addresses = new Map<string, readonly string[]>();
-  /** Who has answered at an address that is not the one it goes by in the pool. */
+  /** Member names by join address, which can differ from the advertised address. */
   readonly #names = new Map<string, string>();
   readonly #attempts = new Map<string, number>();
   readonly #missing = new Set<string>();
@@ -46,11 +46,11 @@ export class WanRejoin {
     this.#options = options;
   }
 
-  /** Without an address there is nothing to do, and no timer. */
+  /** Starts no timer if there are no addresses. */
   start(): void {
     const { written, remembered } = this.#options;
     if (this.#isStopped || this.#timer !== null || (written.length === 0 && remembered().length === 0)) return;
-    this.#later();
+    this.#schedule();
   }
 
   stop(): void {
@@ -58,20 +58,20 @@ export class WanRejoin {
     this.#options.timers.cancel(this.#timer);
   }
 
-  #later(): void {
+  #schedule(): void {
     const { timers, intervalMs } = this.#options;
-    if (!this.#isStopped) this.#timer = timers.after(intervalMs, () => void this.#look());
+    if (!this.#isStopped) this.#timer = timers.after(intervalMs, () => void this.#checkAll());
   }
 
-  async #look(): Promise<void> {
+  async #checkAll(): Promise<void> {
     const { written, remembered } = this.#options;
-    // Nobody waits for an answer here: the next look is due all the same.
-    this.#later();
-    for (const { address } of remembered()) this.#keep(address);
-    for (const each of written) for (const address of await this.#resolved(each)) this.#keep(address);
+    // Schedule the next round first, so that slow replies do not delay it.
+    this.#schedule();
+    for (const { address } of remembered()) this.#joinIfMissing(address);
+    for (const each of written) for (const address of await this.#resolved(each)) this.#joinIfMissing(address);
   }
 
-  /** Names are looked up again as long as somebody is missing. */
+  /** Returns an entry's addresses, resolving it again if any of them is missing from the pool. */
   async #resolved(written: string): Promise<readonly string[]> {
     const before = this.#addresses.get(written) ?? [];
     if (before.length > 0 && before.every((address) => this.#isSeen(address))) return before;
@@ -80,7 +80,7 @@ export class WanRejoin {
     return found.length > 0 ? found : before;
   }
 
-  #keep(address: string): void {
+  #joinIfMissing(address: string): void {
     if (this.#isStopped) return;
     if (!this.#isSeen(address)) void this.#attempt(address);
     else if (this.#missing.delete(address))
@@ -99,7 +99,7 @@ export class WanRejoin {
     if (name === undefined) return false;
     const member = all.find((each) => each.name === name);
     if (member !== undefined && isThere(member)) return true;
-    // Its own pool brings the news of it, as long as somebody of its datacenter is heard.
+    // Any live server of the same datacenter will gossip about this member.
     const datacenter = member?.tags.dc ?? name.slice(name.lastIndexOf(".") + 1);
     return all.some((each) => isThere(each) && each.tags.dc === datacenter);
   }
@@ -117,7 +117,7 @@ export class WanRejoin {
       this.#missing.add(address);
       log.warn("(WAN) an address cannot be joined, will keep trying", { address, error: joinError(failures) });
     } catch (error) {
-      // The pool has ended.
+      // The pool has stopped.
       if (!(error instanceof OperationalError)) throw error;
       this.stop();
     } finally {

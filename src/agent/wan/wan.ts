@@ -1,7 +1,6 @@
-// What a server has of other datacenters: its place in the WAN pool, in which the servers of all datacenters are, and what the
-// router is told of it. One server of a datacenter that joins brings the others: each has those of its LAN pool join too, by
-// the port that they name in their tags (Consul's flood). Datacenters that are reached by one address alone come beside them
-// (gateways.ts):
+// A server's view of other datacenters, which feeds the router. It combines the WAN pool of all datacenters' servers
+// with the gateways (gateways.ts). Joining one server is enough: it joins the other servers of its LAN pool, at the WAN
+// port in their tags (Consul's flood join).
 // https://developer.hashicorp.com/consul/docs/architecture/gossip#wan-gossip-pool
 import type { AgentMember } from "../../client/types.ts";
 import type { AgentConfig, RemoteDatacenter } from "../../config/config-types.ts";
@@ -26,9 +25,9 @@ import type { JoinResult } from "../pool/retry-join.ts";
 import { poolSettings } from "../pool/gossip-settings.ts";
 import type { PoolConstructors } from "../pool/pool-constructors.ts";
 
-/** What it works with. */
+/** Dependencies of `Wan`. */
 export interface WanOptions {
-  /** Null: there is no WAN pool, whatever the configuration says. */
+  /** Null disables the WAN pool, regardless of the configuration. */
   readonly ways: PoolConstructors | null;
   readonly config: AgentConfig;
   readonly platform: Platform;
@@ -40,37 +39,37 @@ export interface WanOptions {
   readonly meter: Meter;
   /** The members of the LAN pool. */
   lanMembers(): readonly MemberView[];
-  /** Something is known now of other datacenters that was not before. */
+  /** Called when the known datacenters or their servers change. */
   changed(): void;
   /** The agent must stop. */
   stop(): void;
   failed(error: unknown): void;
 }
 
-/** The coordinates of the servers of one datacenter, as /v1/coordinate/datacenters has them. */
+/** The coordinates of one datacenter's servers, as returned by /v1/coordinate/datacenters. */
 export interface DatacenterCoordinates {
   readonly Datacenter: string;
   readonly AreaID: string;
   readonly Coordinates: readonly { readonly Node: string; readonly Segment: string; readonly Coord: Coordinate }[];
 }
 
-/** How often it is looked at whether all servers of the LAN pool are in the WAN pool. */
+/** Interval between checks that all LAN servers are in the WAN pool. */
 const FLOOD_MS = 60_000;
-/** A server of the LAN pool that was just heard of may not listen yet; and several come at once. */
+/** Delay after a LAN change. A new server may not be listening yet, and several often join together. */
 const FLOOD_SOON_MS = 1000;
 const MS_PER_SECOND = 1000;
-/** What a datacenter behind one address has in the place of a server, in the list of coordinates. */
+/** The node name of a gateway in the coordinate list. */
 const GATEWAY_NODE = "gateway";
-/** Serf's. */
+/** Serf's minimum height. */
 const HEIGHT_MIN = 1e-5;
-/** The coordinate of who has measured nothing yet, or is in no WAN pool (Serf's default). */
+/** Serf's default coordinate, used before any measurement or without a WAN pool. */
 export const ORIGIN: Coordinate = { Vec: [0, 0, 0, 0, 0, 0, 0, 0], Error: 1.5, Adjustment: 0, Height: HEIGHT_MIN };
 
-/** The part of one server. */
+/** One server's connection to other datacenters. */
 export class Wan {
   readonly router: DatacenterRouter;
   readonly #options: WanOptions;
-  /** Null when the port of the WAN pool is off: there is then one datacenter. */
+  /** Null if the WAN pool is disabled. */
   readonly #pool: GossipPool | null;
   readonly #gateways: Gateways;
   #timer: Timer | null = null;
@@ -107,7 +106,7 @@ export class Wan {
     });
   }
 
-  /** Of a datacenter that is known: there are not many. */
+  /** Returns a datacenter's counters. Called only for known datacenters, so the map stays small. */
   #counters(datacenter: string): { answered: Counter; failed: Counter } {
     let counters = this.#asked.get(datacenter);
     if (counters === undefined) {
@@ -149,7 +148,7 @@ export class Wan {
     });
   }
 
-  /** @param tags what this server says of itself. */
+  /** @param tags this server's member tags. */
   async start(tags?: Tags): Promise<void> {
     this.#gateways.start();
     if (this.#pool === null) return;
@@ -157,7 +156,7 @@ export class Wan {
     this.#floodIn(FLOOD_SOON_MS);
   }
 
-  /** It says this of itself from now on. @throws OperationalError when the pool is being left, or has ended. */
+  /** Updates this server's tags. @throws OperationalError if the pool is leaving or has stopped. */
   async setTags(tags: Tags): Promise<void> {
     await this.#pool?.setTags(tags);
   }
@@ -174,7 +173,7 @@ export class Wan {
     await this.#pool?.stop();
   }
 
-  /** The files name these datacenters now that are reached by one address. */
+  /** Applies a reloaded `remote_datacenters`. */
   setRemoteDatacenters(datacenters: readonly RemoteDatacenter[]): void {
     this.#gateways.set(datacenters);
   }
@@ -189,7 +188,7 @@ export class Wan {
     return this.#pool?.path ?? null;
   }
 
-  /** Answers a call of another member, from an IP address. */
+  /** Handles a call from the member at IP address `from`. */
   handle(from: string, bytes: Uint8Array): Promise<Uint8Array> {
     return (this.#pool as GossipPool).handle(from, bytes);
   }
@@ -198,18 +197,18 @@ export class Wan {
     this.#pool?.loopDelay(ms);
   }
 
-  /** The LAN pool says something new of a server. */
+  /** Called when a server changes in the LAN pool. */
   lanChanged(): void {
     if (this.#pool !== null) this.#floodIn(FLOOD_SOON_MS);
   }
 
-  /** Joins the WAN pools of the servers at these addresses. @throws OperationalError when this one is in none. */
+  /** Joins the WAN pool through these addresses. @throws OperationalError if the WAN pool is disabled. */
   async join(addresses: readonly string[], ignoreOld: boolean): Promise<JoinResult> {
     if (this.#pool === null) throw noWan();
     return this.#pool.join(addresses, ignoreOld);
   }
 
-  /** Takes a failed member for left; one without a datacenter in its name is of this one. False: there is none. */
+  /** Marks a failed member as left. The datacenter suffix defaults to this one. Returns false if it is unknown. */
   async forceLeave(node: string, prune: boolean): Promise<boolean> {
     const { datacenter } = this.#options.config;
     if (this.#pool === null) return false;
@@ -227,7 +226,7 @@ export class Wan {
     return this.#pool?.statistics(isEncrypted) ?? null;
   }
 
-  /** The coordinates of the servers of each known datacenter, this one first, then by name. */
+  /** Returns the server coordinates of each known datacenter, starting with this one. */
   coordinates(): DatacenterCoordinates[] {
     const { datacenter } = this.#options.config;
     const byDatacenter = new Map<string, { Node: string; Segment: string; Coord: Coordinate }[]>([[datacenter, []]]);
@@ -249,10 +248,10 @@ export class Wan {
     return [...byDatacenter].map(([Datacenter, Coordinates]) => ({ Datacenter, AreaID: "wan", Coordinates }));
   }
 
-  /** Somewhere that is so far from this server: no gossip says where a gateway is, the ping how far. */
+  /** Makes up a coordinate `distanceMs` from this server. A gateway has a ping time but no gossiped coordinate. */
   #coordinateAt(distanceMs: number): Coordinate {
     const own = (this.#pool?.coordinate ?? ORIGIN) as Coordinate;
-    // What the two heights make together, and the adjustments.
+    // With equal vectors, the distance is the sum of both heights and adjustments.
     const height = distanceMs / MS_PER_SECOND - own.Height - own.Adjustment;
     return { Vec: [...own.Vec], Error: own.Error, Adjustment: 0, Height: Math.max(HEIGHT_MIN, height) };
   }
@@ -262,12 +261,12 @@ export class Wan {
     return (name === pool.self.name ? pool.coordinate : pool.coordinateOf(name)) as Coordinate | null;
   }
 
-  /** This agent sleeps when nobody asks it, or that datacenter does, as the files say. */
+  /** Reports whether this agent hibernates when idle, or the given datacenter is configured to. */
   sleeps(datacenter: string): boolean {
     return this.#options.platform.alarmAt !== undefined || this.#gateways.sleeps(datacenter);
   }
 
-  /** What the pool and the gateways know of the other datacenters. */
+  /** Lists the other datacenters, from the pool and the gateways. */
   #others(): KnownDatacenter[] {
     const pool = this.#pool;
     const own = pool?.coordinate ?? null;
@@ -299,7 +298,7 @@ export class Wan {
     this.#timer = timers.after(ms, () => void this.#flood());
   }
 
-  /** Has the servers of the LAN pool join that are not in the WAN pool. Alone there is nobody, and no timer. */
+  /** Joins the LAN servers that are missing from the WAN pool. A lone server sets no further timer. */
   async #flood(): Promise<void> {
     const { lanMembers, config, logs } = this.#options;
     const pool = this.#pool as GossipPool;
@@ -319,7 +318,7 @@ export class Wan {
             .logger("agent.server")
             .debug("Successfully performed flood-join for server", { server: member.name, address });
       } catch {
-        // The pool has ended.
+        // The pool has stopped.
         this.#isStopped = true;
       }
     }
@@ -329,7 +328,7 @@ export class Wan {
 }
 
 const noWan = (): OperationalError =>
-  new OperationalError("refused", "this server is in no WAN pool: ports.serf_wan is off");
+  new OperationalError("refused", "this server is not in a WAN pool: ports.serf_wan is off");
 
 /** A member's name without its datacenter. */
 const shortName = (name: string, datacenter: string): string =>
