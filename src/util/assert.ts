@@ -1,6 +1,6 @@
-// Assertions stay on in production: a broken invariant stops the node rather than spread.
+// Assertions stay on in production, so that a broken invariant stops the agent before the damage spreads.
 
-/** A bug, not an operating error: never caught to carry on. */
+/** Signals a bug, not an operational error. Never catch it and carry on. */
 export class AssertionError extends Error {
   override readonly name: string = "AssertionError";
 }
@@ -10,7 +10,7 @@ export function assert(condition: unknown, message: string): asserts condition {
   if (!condition) throw new AssertionError(message);
 }
 
-/** For the default case of a switch over a closed union. Names the kind of value and shows nothing else of it, since that may be a user's. */
+/** For the default case of an exhaustive switch. Reports only the value's kind, since the rest may be user data. */
 export function unreachable(value: never): never {
   const { type, table, kind } = (value ?? {}) as Record<string, unknown>;
   const name = type ?? table ?? kind;

@@ -1,5 +1,5 @@
-// Base64 (RFC 4648) as Go's encoding/base64 has it: standard alphabet with padding, and the URL alphabet with or without.
-// Line breaks inside are skipped, errors name the byte as Go does. The runtime's own encoder is used where there is one.
+// Base64 (RFC 4648), compatible with Go's encoding/base64. The standard alphabet needs padding; the URL alphabet does
+// not. As in Go, line breaks are skipped and errors give the byte offset. Uses the native encoder if there is one.
 
 import { allocate } from "./byte-pool.ts";
 
@@ -11,7 +11,7 @@ const codes = Uint8Array.from(ALPHABET, (letter) => letter.charCodeAt(0));
 const standardDigits = digitsOf(ALPHABET);
 const urlDigits = digitsOf(URL_ALPHABET);
 
-/** Letter code to its six bits, -1 for what is no letter. */
+/** Maps each character code to its six bits, or to -1 if it is not in the alphabet. */
 function digitsOf(alphabet: string): Int32Array {
   const digits = new Int32Array(128).fill(-1);
   for (let i = 0; i < alphabet.length; i += 1) digits[alphabet.charCodeAt(i)] = i;
@@ -21,7 +21,7 @@ function digitsOf(alphabet: string): Int32Array {
 const native = (Uint8Array.prototype as { toBase64?: (this: Uint8Array) => string }).toBase64;
 const ascii = new TextDecoder();
 const scratch = new Uint8Array(8192);
-/** Bytes that fill the scratch exactly; a multiple of 3, so pieces join without padding between. */
+/** The input size that exactly fills `scratch`. It is a multiple of 3, so pieces join without padding. */
 const PIECE_BYTES = 6144;
 
 /** Standard base64, padded. */
@@ -59,7 +59,7 @@ function encodePiece(bytes: Uint8Array, from: number, to: number): string {
 }
 
 /**
- * The bytes of standard base64. Line breaks are skipped; padding is required.
+ * Decodes standard base64. Line breaks are skipped; padding is required.
  * @throws Error `illegal base64 data at input byte N`.
  */
 export function decodeBase64(text: string): Uint8Array<ArrayBuffer> {
@@ -71,15 +71,12 @@ export function encodeBase64Url(bytes: Uint8Array): string {
   return encodeBase64(bytes).replaceAll("+", "-").replaceAll("/", "_").replace(/=+$/, "");
 }
 
-/**
- * The bytes of URL-safe base64, padded or not.
- * @throws Error `illegal base64 data at input byte N`.
- */
+/** Decodes URL-safe base64, padded or not. @throws Error `illegal base64 data at input byte N`. */
 export function decodeBase64Url(text: string): Uint8Array<ArrayBuffer> {
   return decodeWhole(text, urlDigits) ?? decodeSlowly(text, urlDigits, text.endsWith("="));
 }
 
-/** The usual case: whole quanta and nothing but letters and the last padding. Null when the text is anything else. */
+/** The fast path: complete quanta with only alphabet characters and final padding. Returns null otherwise. */
 function decodeWhole(text: string, digits: Int32Array): Uint8Array<ArrayBuffer> | null {
   const length = text.length;
   if (length === 0) return allocate(0);
@@ -89,7 +86,7 @@ function decodeWhole(text: string, digits: Int32Array): Uint8Array<ArrayBuffer> 
   const bytes = allocate((length >> 2) * 3 - padding);
   const full = padding === 0 ? length : length - 4;
   let out = 0;
-  // Codes past ASCII are masked to index the table, and told by `wide` at the end.
+  // Non-ASCII codes are masked for the table lookup. `wide` detects them at the end.
   let bad = 0;
   let wide = 0;
   for (let at = 0; at < full; at += 4) {
@@ -118,7 +115,7 @@ function decodeWhole(text: string, digits: Int32Array): Uint8Array<ArrayBuffer> 
   return bad < 0 || wide > 127 ? null : bytes;
 }
 
-/** Anything else, a letter at a time: what may still be right (line breaks, no padding), or which byte is wrong. */
+/** The slow path: handles line breaks and missing padding, and locates invalid bytes. */
 function decodeSlowly(text: string, digits: Int32Array, padded: boolean): Uint8Array<ArrayBuffer> {
   const bytes: number[] = [];
   const letters = withoutBreaks(text);
@@ -156,7 +153,7 @@ function decodeSlowly(text: string, digits: Int32Array, padded: boolean): Uint8A
 
 interface Letter {
   code: number;
-  /** Its byte in the text as UTF-8. */
+  /** The character's byte offset in UTF-8. */
   offset: number;
 }
 
@@ -173,7 +170,7 @@ function withoutBreaks(text: string): Letter[] {
   return letters;
 }
 
-/** Checks the padding after a quantum of `count` letters at `at`, which must end the text; returns where it ends. */
+/** Checks that padding at `at` completes a quantum of `count` characters and ends the input. Returns its end. */
 function skipPadding(letters: Letter[], at: number, count: number, padded: boolean, text: string): number {
   const first = letters[at]!;
   if (first.code !== PAD || count < 2 || !padded) throw illegal(first.offset);

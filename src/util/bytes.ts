@@ -1,26 +1,26 @@
-// Bytes and what is written with them: UTF-8, hexadecimal, the UUID form of sixteen bytes.
+// Byte array helpers: UTF-8, hexadecimal and UUID formatting.
 
 const encoder = new TextEncoder();
-// A byte order mark is part of what a user stored, so it is kept.
+// Preserve a byte order mark: it is part of the user's data.
 const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
 const strictDecoder = new TextDecoder("utf-8", { ignoreBOM: true, fatal: true });
 
-/** The text in UTF-8; a lone surrogate becomes U+FFFD. */
+/** Encodes text as UTF-8. A lone surrogate becomes U+FFFD. */
 export function utf8(text: string): Uint8Array<ArrayBuffer> {
   return encoder.encode(text);
 }
 
-/** The bytes read as UTF-8; what is not UTF-8 becomes U+FFFD, as in Go. */
+/** Decodes UTF-8. Invalid sequences become U+FFFD, as in Go. */
 export function text(bytes: Uint8Array): string {
   return decoder.decode(bytes);
 }
 
-/** The text as it comes back from UTF-8: half a surrogate pair has no form there, and becomes U+FFFD. */
+/** Replaces lone surrogates, which UTF-8 cannot represent, with U+FFFD. */
 export function wellFormed(text: string): string {
   return decoder.decode(encoder.encode(text));
 }
 
-/** True when the bytes are UTF-8 throughout. */
+/** True if the bytes are valid UTF-8. */
 export function isUtf8(bytes: Uint8Array): boolean {
   try {
     strictDecoder.decode(bytes);
@@ -30,7 +30,7 @@ export function isUtf8(bytes: Uint8Array): boolean {
   }
 }
 
-/** All parts in one new array. */
+/** Joins the parts into a new array. */
 export function concat(parts: readonly Uint8Array[]): Uint8Array<ArrayBuffer> {
   let length = 0;
   for (const part of parts) length += part.length;
@@ -43,7 +43,7 @@ export function concat(parts: readonly Uint8Array[]): Uint8Array<ArrayBuffer> {
   return whole;
 }
 
-/** True when both hold the same bytes. Its time depends on them: not for secrets. */
+/** True if both hold the same bytes. Not constant-time, so do not use it for secrets. */
 export function equal(a: Uint8Array, b: Uint8Array): boolean {
   if (a.length !== b.length) return false;
   for (let i = 0; i < a.length; i += 1) if (a[i] !== b[i]) return false;
@@ -59,10 +59,7 @@ export function hex(bytes: Uint8Array): string {
   return written;
 }
 
-/**
- * Sixteen random bytes in the form 8-4-4-4-12, as they are: like Consul's ids, without the version bits of RFC 9562.
- * Bytes past the sixteenth are ignored.
- */
+/** Formats the first sixteen bytes as 8-4-4-4-12. Like Consul, it does not set the version bits of RFC 9562. */
 export function uuid(random16: Uint8Array): string {
   const digits = hex(random16.length === 16 ? random16 : random16.subarray(0, 16));
   return `${digits.slice(0, 8)}-${digits.slice(8, 12)}-${digits.slice(12, 16)}-${digits.slice(16, 20)}-${digits.slice(20)}`;
@@ -70,7 +67,7 @@ export function uuid(random16: Uint8Array): string {
 
 const uuidForm = /^[0-9a-fA-F]{8}-[0-9a-fA-F]{4}-[0-9a-fA-F]{4}-[0-9a-fA-F]{4}-[0-9a-fA-F]{12}$/;
 
-/** True for the form 8-4-4-4-12 of hexadecimal digits, whatever their case. */
+/** True for hexadecimal digits in the form 8-4-4-4-12, ignoring case. */
 export function isUuid(text: string): boolean {
   return text.length === 36 && uuidForm.test(text);
 }

@@ -1,5 +1,5 @@
-// CRC-32C (Castagnoli polynomial, reflected), the checksum of RFC 3720 §12.1 (iSCSI), in plain JavaScript: eight tables,
-// eight bytes a step ("slicing by 8"), above 1 GB/s on V8 and JavaScriptCore. `node:zlib` only has the other CRC-32.
+// CRC-32C (Castagnoli polynomial, reflected), the checksum of RFC 3720 §12.1 (iSCSI), in plain JavaScript. It reads
+// eight bytes a step ("slicing by 8"), over 1 GB/s on V8 and JavaScriptCore. `node:zlib` only has the other CRC-32.
 
 const POLYNOMIAL = 0x82f63b78;
 
@@ -28,8 +28,8 @@ const T6: Int32Array = table(T5, T0);
 const T7: Int32Array = table(T6, T0);
 
 /**
- * The checksum, an unsigned 32-bit number, of `bytes` from `start` up to `end`. With the checksum of what came before as
- * `seed` it continues it: `crc32c(b, crc32c(a))` is the checksum of `a` and `b` together.
+ * Returns the unsigned 32-bit checksum of `bytes` from `start` up to `end`. Pass an earlier checksum as `seed` to
+ * continue it: `crc32c(b, crc32c(a))` is the checksum of `a` followed by `b`.
  */
 export function crc32c(bytes: Uint8Array, seed = 0, start = 0, end: number = bytes.length): number {
   let crc = ~seed;

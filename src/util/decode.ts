@@ -1,6 +1,6 @@
-// Decoding what came as JSON into records, by the rules of Go's encoding/json, which Consul's users rely on: keys match
-// whatever their case, an absent field or a null is the zero value, a wrong type is an error that names the field.
-// A decoder is a function of a value and its path; the combinators below make decoders of decoders.
+// Decodes parsed JSON into records by the rules of Go's encoding/json, which Consul's users rely on. Keys are
+// case-insensitive, an absent or null field is the zero value, and a type error names the field. A decoder is a
+// function of a value and its path; the combinators below compose decoders.
 //
 //   const body = object({ Name: string, Port: int, Tags: list(string), Wait: duration }, { strict: true });
 //   type Body = Decoded<typeof body>;
@@ -12,10 +12,10 @@ import { formatDuration, parseDuration } from "./duration.ts";
 import { quote } from "./quote.ts";
 import { userMap } from "./user-map.ts";
 
-/** What was sent does not fit; the message tells which field, in the way of Go's json package. */
+/** The input does not match the decoder. The message names the field, as Go's json package does. */
 export class DecodeError extends Error {
   override readonly name: string = "DecodeError";
-  /** The dotted path of the field, and what was sent there; "" where nobody said. */
+  /** The field's dotted path ("" if unknown) and its value. */
   readonly path: string;
   readonly value: unknown;
   constructor(
@@ -31,7 +31,7 @@ export class DecodeError extends Error {
 /** `value` is undefined where a field is absent; `path` is dotted, "" at the top. @throws DecodeError */
 export type Decoder<T> = (value: unknown, path: string) => T;
 
-/** What a decoder gives. */
+/** The result type of a decoder. */
 export type Decoded<D> = D extends Decoder<infer T> ? T : never;
 
 /** Applies a decoder to a whole value. @throws DecodeError */
@@ -45,7 +45,7 @@ function isAbsent(value: unknown): value is null | undefined {
   return value === undefined || value === null;
 }
 
-/** A text; "" when absent. */
+/** A string; "" when absent. */
 export const string: Decoder<string> = (value, path) => {
   if (typeof value === "string") return value;
   if (isAbsent(value)) return "";
@@ -74,7 +74,7 @@ export const float: Decoder<number> = (value, path) => {
   throw wrongType(value, path, "float64");
 };
 
-/** An integer in [0, 2^64): a bigint above 2^53, as `parseJson` gives it; 0 when absent. */
+/** An integer in [0, 2^64), as a bigint above 2^53 (see `parseJson`); 0 when absent. */
 export const uint64: Decoder<number | bigint> = (value, path) => {
   if (typeof value === "number" && value >= 0 && Number.isSafeInteger(value)) return value;
   if (typeof value === "bigint" && value >= 0n && value <= UINT64_MAX) return value;
@@ -82,7 +82,7 @@ export const uint64: Decoder<number | bigint> = (value, path) => {
   throw wrongType(value, path, "uint64");
 };
 
-/** Nanoseconds: from a text such as "10s" or from a number of nanoseconds; 0 when absent or "". */
+/** Nanoseconds, from a number or a string such as "10s"; 0 when absent or "". */
 export const duration: Decoder<number> = (value, path) => {
   if ((typeof value === "number" || typeof value === "bigint") && Math.abs(Number(value)) < 2 ** 63)
     return Math.trunc(Number(value));
@@ -95,11 +95,11 @@ export const duration: Decoder<number> = (value, path) => {
   }
 };
 
-/** A duration as Go would write it ("10s"), from a text or a number of nanoseconds; "" when absent. */
+/** A duration in Go's format ("10s"), from a string or a number of nanoseconds; "" when absent. */
 export const durationText: Decoder<string> = (value, path) =>
   isAbsent(value) || value === "" ? "" : formatDuration(duration(value, path));
 
-/** Bytes from a base64 text; none when absent. */
+/** Bytes from a base64 string; empty when absent. */
 export const bytes: Decoder<Uint8Array> = (value, path) => {
   if (isAbsent(value)) return allocate(0);
   if (typeof value !== "string") throw wrongType(value, path, "[]uint8");
@@ -110,7 +110,7 @@ export const bytes: Decoder<Uint8Array> = (value, path) => {
   }
 };
 
-/** Whatever was sent, undefined when absent. Objects in it are `parseJson`'s: see there. */
+/** The value unchanged; undefined when absent. See json.ts for how to read its objects safely. */
 export const raw: Decoder<unknown> = (value) => value;
 
 /** A list; empty when absent. */
@@ -124,7 +124,7 @@ export function list<T>(item: Decoder<T>): Decoder<T[]> {
   };
 }
 
-/** A map with keys of the user, made without a prototype; empty when absent. */
+/** A map with user-defined keys that inherits nothing; empty when absent. */
 export function map<T>(item: Decoder<T>): Decoder<Record<string, T>> {
   return (value, path) => {
     const items = userMap<T>();
@@ -135,34 +135,34 @@ export function map<T>(item: Decoder<T>): Decoder<Record<string, T>> {
   };
 }
 
-/** As `decoder`, but undefined when absent or null. */
+/** Like `decoder`, but returns undefined for an absent or null value. */
 export function optional<T>(decoder: Decoder<T>): Decoder<T | undefined> {
   return (value, path) => (isAbsent(value) ? undefined : decoder(value, path));
 }
 
-/** As `decoder`, but null when absent or null. */
+/** Like `decoder`, but returns null for an absent or null value. */
 export function nullable<T>(decoder: Decoder<T>): Decoder<T | null> {
   return (value, path) => (isAbsent(value) ? null : decoder(value, path));
 }
 
-/** As `decoder`, but `fallback` when absent or null. */
+/** Like `decoder`, but returns `fallback` for an absent or null value. */
 export function withDefault<T>(decoder: Decoder<T>, fallback: T): Decoder<T> {
   return (value, path) => (isAbsent(value) ? fallback : decoder(value, path));
 }
 
-/** What `decoder` gives, turned by `then`, which may throw a DecodeError. */
+/** Transforms the result of `decoder` with `then`, which may throw a DecodeError. */
 export function mapped<T, U>(decoder: Decoder<T>, then: (value: T, path: string) => U): Decoder<U> {
   return (value, path) => then(decoder(value, path), path);
 }
 
 export interface ObjectOptions {
-  /** An unknown field is an error rather than ignored. */
+  /** Refuses unknown fields instead of ignoring them. */
   strict?: boolean;
-  /** Underscores in keys do not count: `enable_tag_override` is EnableTagOverride. */
+  /** Ignores underscores in keys, so `enable_tag_override` matches EnableTagOverride. */
   snakeCase?: boolean;
   /** Other names for a field: `{ CheckID: ["id"] }`. Matched like the names themselves. */
   aliases?: Readonly<Record<string, readonly string[]>>;
-  /** Fields that may be there and are no part of the record. Their decoders may refuse what they hold. */
+  /** Fields that are accepted but left out of the record. Their decoders still validate them. */
   dropped?: Fields;
 }
 
@@ -170,11 +170,11 @@ type Fields = Readonly<Record<string, Decoder<unknown>>>;
 type DecodedFields<F extends Fields> = { -readonly [K in keyof F]: Decoded<F[K]> };
 
 /**
- * A record with just these fields, in this order; all of them zero when the object is absent. Keys match exactly or
- * without regard to case; of several that match one field, the last counts, as in Go.
+ * Decodes a record with exactly these fields, in this order. An absent object yields zero values. Keys match exactly or
+ * else ignoring case. If several keys match one field, the last wins, as in Go.
  */
 export function object<F extends Fields>(fields: F, options: ObjectOptions = {}): Decoder<DecodedFields<F>> {
-  // The fields come first, and count where a name is in both.
+  // Spread `fields` twice, so that they come first and also override dropped fields of the same name.
   const all: Fields = { ...fields, ...options.dropped, ...fields };
   const names = Object.keys(all);
   const kept = Object.keys(fields).length;
@@ -186,7 +186,7 @@ export function object<F extends Fields>(fields: F, options: ObjectOptions = {})
     slots.set(fold(name), slot);
     for (const alias of options.aliases?.[name] ?? []) slots.set(fold(alias), slot);
   }
-  // The exact spelling is what most send: it needs no folding.
+  // Most clients send the exact spelling, which then needs no folding.
   for (const [slot, name] of names.entries()) slots.set(name, slot);
 
   return (value, path) => {
@@ -230,7 +230,7 @@ function join(path: string, key: string): string {
   return path === "" ? key : `${path}.${key}`;
 }
 
-/** The error for a value of the wrong type; `expected` is what the field holds. */
+/** The error for a value that is not of the `expected` type. */
 function wrongType(value: unknown, path: string, expected: string): DecodeError {
   const where = path === "" ? "value" : `field ${path}`;
   return new DecodeError(`json: cannot unmarshal ${kindOf(value)} into ${where} of type ${expected}`, { path, value });

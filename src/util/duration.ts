@@ -1,10 +1,10 @@
-// Durations as Go writes and reads them ("1h2m3.5s", https://pkg.go.dev/time#ParseDuration): Consul's configuration, API
-// and DNS settings all use this form. A duration is a number of nanoseconds, whole, exact up to 2^53 (104 days) and
-// rounded to a double beyond.
+// Parses and formats Go durations ("1h2m3.5s", https://pkg.go.dev/time#ParseDuration), which Consul's configuration,
+// API and DNS settings all use. A duration is a whole number of nanoseconds. It is exact up to 2^53 (104 days) and
+// rounded to a double beyond that.
 
 import { utf8 } from "./bytes.ts";
 
-/** In milliseconds, the longest time that a runtime's timer takes, 24 days: one that is set to more goes off at once. */
+/** The longest delay that runtime timers support (24 days). A timer set for longer fires immediately. */
 export const TIMER_MS_MAX: number = 2 ** 31 - 1;
 
 /** Nanoseconds in a millisecond. */
@@ -24,8 +24,8 @@ const units: ReadonlyMap<string, number> = new Map([
 ]);
 
 /**
- * Nanoseconds of a text such as "10s", "1.5h" or "-1m30s".
- * @throws Error with Go's message when the text is no duration or does not fit int64.
+ * Parses a string such as "10s", "1.5h" or "-1m30s" into nanoseconds.
+ * @throws Error with Go's message if the string is invalid or overflows int64.
  */
 export function parseDuration(text: string): number {
   const invalid = (): Error => new Error(`time: invalid duration ${quote(text)}`);
@@ -53,7 +53,7 @@ export function parseDuration(text: string): number {
     const unit = units.get(name);
     if (unit === undefined) throw new Error(`time: unknown unit ${quote(name)} in duration ${quote(text)}`);
     total += Number(whole) * unit;
-    // Digits past the 18th cannot move a nanosecond of an hour.
+    // Digits past the 18th are worth less than a nanosecond, even for hours.
     if (fraction !== "") {
       const digits = fraction.slice(0, 18);
       total += Math.floor(Number(digits) * (unit / 10 ** digits.length));
@@ -63,7 +63,7 @@ export function parseDuration(text: string): number {
   return negative && total !== 0 ? -total : total;
 }
 
-/** The same duration as `parseDuration`'s, in milliseconds, with a fraction if it has one. @throws Error as it does. */
+/** Like `parseDuration`, but returns milliseconds, which may be fractional. @throws Error */
 export function durationMs(text: string): number {
   return parseDuration(text) / nsPerMs;
 }
@@ -84,7 +84,7 @@ export function formatDuration(ns: number): string {
   return `${sign}${Math.floor(minutes / 60)}h${minutes % 60}m${seconds}`;
 }
 
-/** value / unit as a decimal without trailing zeros; exact, since it never divides with a remainder. */
+/** Formats value / unit without trailing zeros. It is exact because the remainder is handled separately. */
 function decimal(value: number, unit: number): string {
   const rest = value % unit;
   const whole = String((value - rest) / unit);
@@ -104,7 +104,7 @@ function skipDigits(text: string, at: number): number {
   return at;
 }
 
-/** Go quotes here byte by byte: everything that is not printable ASCII becomes \xNN. */
+/** Go's time package quotes byte by byte, writing control and non-ASCII bytes as \xNN. */
 function quote(text: string): string {
   let quoted = '"';
   for (const byte of utf8(text)) {

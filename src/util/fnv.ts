@@ -1,5 +1,5 @@
-// FNV-1a, 64 bits (Fowler, Noll, Vo; draft-eastlake-fnv): a small hash that is the same everywhere, for telling whether
-// something changed. It is no defence against anybody.
+// 64-bit FNV-1a (Fowler, Noll, Vo; draft-eastlake-fnv): a small, portable hash for detecting changes. It is not
+// cryptographically secure.
 
 const OFFSET_HIGH = 0xcbf2_9ce4;
 const OFFSET_LOW = 0x8422_2325;
@@ -7,7 +7,7 @@ const OFFSET_LOW = 0x8422_2325;
 const PRIME_LOW = 0x1b3;
 const TWO_32 = 0x1_0000_0000;
 
-/** The hash of the bytes, below 2^64. */
+/** Returns the unsigned 64-bit hash of the bytes. */
 export function fnv1a64(bytes: Uint8Array): bigint {
   let high = OFFSET_HIGH;
   let low = OFFSET_LOW;

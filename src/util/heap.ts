@@ -1,10 +1,10 @@
-// A binary min-heap of timed things, each cancellable by its handle. Equal times come out in the order they went in, so
-// that a simulation replays exactly.
+// A binary min-heap of timed entries that can be cancelled. Ties are broken by insertion order, so that a simulation
+// replays exactly.
 
-/** A thing in the heap: the handle to cancel it by. */
+/** An entry in the heap, which is also the handle for cancelling it. */
 export interface HeapEntry<T> {
   readonly value: T;
-  /** What it is ordered by, usually a time in milliseconds. */
+  /** The sort key, usually a time in milliseconds. */
   readonly at: number;
 }
 
@@ -12,7 +12,7 @@ class Entry<T> implements HeapEntry<T> {
   readonly value: T;
   readonly at: number;
   readonly sequence: number;
-  /** Its place in the heap, -1 once it is out. */
+  /** The entry's index in the heap, or -1 once removed. */
   place: number;
   constructor(value: T, at: number, sequence: number, place: number) {
     this.value = value;
@@ -39,19 +39,19 @@ export class Heap<T> {
     return entry;
   }
 
-  /** The first in order, left where it is. */
+  /** Returns the earliest entry without removing it. */
   peek(): HeapEntry<T> | undefined {
     return this.#entries[0];
   }
 
-  /** Takes the first in order out. */
+  /** Removes and returns the earliest entry. */
   pop(): HeapEntry<T> | undefined {
     const first = this.#entries[0];
     if (first !== undefined) this.#take(first);
     return first;
   }
 
-  /** Takes an entry of this heap out, wherever it is. False when it is out already. */
+  /** Removes an entry. Returns false if it is not in this heap. */
   cancel(handle: HeapEntry<T>): boolean {
     const entry = handle as Entry<T>;
     if (entry.place < 0 || this.#entries[entry.place] !== entry) return false;

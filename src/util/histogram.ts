@@ -1,14 +1,15 @@
-// A histogram of positive numbers for quantiles: buckets a quarter of an octave wide or less, found from the bits of a
-// 32-bit float, so that adding costs no logarithm and no allocation. A quantile is at most a sixteenth of its value off.
+// A histogram for estimating quantiles of positive numbers. Buckets are at most a quarter of an octave wide. They are
+// indexed by the bits of a 32-bit float, so adding needs no logarithm or allocation. The relative error is at most
+// 1/16.
 
-/** Buckets to an octave: the first three bits of the fraction. */
+/** The top three bits of the fraction select the bucket within an octave. */
 const FRACTION_BITS = 3;
 const PER_OCTAVE = 2 ** FRACTION_BITS;
 const OCTAVES = 32;
 const BUCKETS = OCTAVES * PER_OCTAVE;
-/** A 32-bit float has 23 bits of fraction; what is above them is the exponent, 127 for 1. */
+/** A 32-bit float has 23 fraction bits. Above them is the exponent, biased by 127. */
 const SHIFT = 23 - FRACTION_BITS;
-/** The lowest bucket begins at 2^-11: as milliseconds, half a microsecond; the highest ends at 2^21, over half an hour. */
+/** The buckets span 2^-11 to 2^21. For milliseconds, that is half a microsecond to over half an hour. */
 const EXPONENT_MIN = -11;
 const FIRST = (127 + EXPONENT_MIN) * PER_OCTAVE;
 
@@ -17,11 +18,11 @@ const bits = new Int32Array(float.buffer);
 
 /** Counts values by bucket. */
 export class Histogram {
-  /** Made when the first value comes: most of an agent's histograms never see one. */
+  /** Allocated on first use, since most of an agent's histograms stay empty. */
   #counts: Uint32Array | null = null;
   #total = 0;
 
-  /** Values below 2^-11 count in the lowest bucket, those from 2^21 on in the highest. */
+  /** Values outside [2^-11, 2^21) go into the lowest or highest bucket. */
   add(value: number): void {
     float[0] = value;
     const at = ((bits[0] as number) >> SHIFT) - FIRST;
@@ -31,7 +32,7 @@ export class Histogram {
     this.#total += 1;
   }
 
-  /** The value below which a share `q` (0 to 1) of both histograms lies: the middle of its bucket. NaN when they are empty. */
+  /** Returns quantile `q` (0 to 1) of both histograms combined, as a bucket midpoint. NaN if both are empty. */
   quantile(q: number, other: Histogram): number {
     const total = this.#total + other.#total;
     if (total === 0) return Number.NaN;
@@ -51,7 +52,7 @@ export class Histogram {
   }
 }
 
-/** The lowest bucket has everything down to 0. */
+/** Returns a bucket's midpoint, or 0 for the lowest bucket, which extends down to 0. */
 function middle(bucket: number): number {
   if (bucket === 0) return 0;
   const octave = Math.floor(bucket / PER_OCTAVE);

@@ -1,8 +1,8 @@
-// What metrics are made of: a counter and a sample, which hot paths hold and add to. Adding allocates nothing and asks no
-// clock: who reads them divides time into intervals by calling `end`. Figures are those of Consul's in-memory sink.
+// Counters and samples, the metric instruments that hot paths update. Adding a value neither allocates nor reads the
+// clock; the reader marks intervals by calling `end`. The figures match Consul's in-memory sink.
 import { Histogram } from "./histogram.ts";
 
-/** What one interval came to. All of it is 0 when nothing was added. */
+/** The statistics of one interval. All are 0 if nothing was added. */
 export interface Figures {
   count: number;
   sum: number;
@@ -11,18 +11,18 @@ export interface Figures {
   max: number;
 }
 
-/** A label's name and value; the order counts. */
+/** Label names and values. Their order matters. */
 export type Labels = readonly (readonly [name: string, value: string])[];
 
-/** Where instruments come from: each is known by its name and labels, and made once. */
+/** Provides one instrument for each combination of name and labels. */
 export interface Meter {
-  /** @param name Consul's, without the prefix, such as `raft.apply`; @param help one sentence. */
+  /** `name` is Consul's metric name without the prefix, such as `raft.apply`. `help` is one sentence. */
   counter(name: string, help: string, labels?: Labels): Counter;
   /** Milliseconds, unless the help says otherwise. */
   sample(name: string, help: string, labels?: Labels): Sample;
 }
 
-/** Counts, and adds up what it is given. */
+/** Counts and sums values. */
 export class Counter {
   #count = 0;
   #sum = 0;
@@ -32,7 +32,7 @@ export class Counter {
   #endedCount = 0;
   #endedSum = 0;
 
-  /** Adds to the interval under way. */
+  /** Adds a value to the current interval. */
   add(value: number): void {
     if (this.#count === 0) {
       this.#min = value;
@@ -44,7 +44,7 @@ export class Counter {
     this.#sumOfSquares += value * value;
   }
 
-  /** The interval under way. */
+  /** The figures of the current interval. */
   get figures(): Figures {
     return {
       count: this.#count,
@@ -55,17 +55,17 @@ export class Counter {
     };
   }
 
-  /** How often something was added since the start. */
+  /** The number of values added since the start. */
   get totalCount(): number {
     return this.#endedCount + this.#count;
   }
 
-  /** The sum of all that was added since the start. */
+  /** The sum of the values added since the start. */
   get totalSum(): number {
     return this.#endedSum + this.#sum;
   }
 
-  /** Ends the interval under way and begins the next one. */
+  /** Ends the current interval and starts the next. */
   end(): Figures {
     const { figures } = this;
     this.#endedCount += figures.count;
@@ -79,7 +79,7 @@ export class Counter {
   }
 }
 
-/** A counter that also knows how its values are spread. */
+/** A counter that also tracks the distribution of its values. */
 export class Sample extends Counter {
   #current = new Histogram();
   #last = new Histogram();
@@ -89,7 +89,7 @@ export class Sample extends Counter {
     this.#current.add(value);
   }
 
-  /** The value below which a share `q` lies, in the interval under way and the one before; NaN when both are empty. */
+  /** Returns quantile `q` over the current and previous intervals, or NaN if both are empty. */
   quantile(q: number): number {
     return this.#current.quantile(q, this.#last);
   }

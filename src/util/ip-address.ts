@@ -1,23 +1,23 @@
-// IP addresses and networks (RFC 791, 4291, 4632), written as Go's `net` package and RFC 5952 write them. An IPv4 address
-// in IPv6 clothing (::ffff:1.2.3.4) is the IPv4 address, as in Go.
+// IP addresses and networks (RFC 791, 4291, 4632), formatted according to Go's `net` package and RFC 5952. As in Go, an
+// IPv4-mapped address (::ffff:1.2.3.4) is treated as IPv4.
 
-/** An address: 4 bytes or 16. */
+/** An address of 4 or 16 bytes. */
 export interface IpAddress {
   family: 4 | 6;
   bytes: Uint8Array;
 }
 
-/** All addresses whose first `prefixBits` bits are those of `network`, whose other bits are 0. */
+/** A CIDR block. The bits of `network` after the first `prefixBits` are 0. */
 export interface IpNetwork {
   network: IpAddress;
   prefixBits: number;
 }
 
-/** The address as text without IPv6 clothing, in which an IPv4 client of a socket for both families is shown. */
+/** Strips the `::ffff:` prefix that a dual-stack socket adds to an IPv4 client's address. */
 export const plainAddress = (address: string): string =>
   /^::ffff:[\d.]+$/i.test(address) ? address.slice("::ffff:".length) : address;
 
-/** Reads an address, without brackets, port or zone; null when it is none. */
+/** Parses an address without brackets, port or zone. Returns null if it is invalid. */
 export function parseIp(text: string): IpAddress | null {
   if (text.includes(":")) return parseIpv6(text);
   const bytes = parseIpv4(text);
@@ -29,7 +29,7 @@ function parseIpv4(text: string): Uint8Array | null {
   if (parts.length !== 4) return null;
   const bytes = new Uint8Array(4);
   for (const [index, part] of parts.entries()) {
-    // No leading zeros: some read them as octal.
+    // Refuse leading zeros, which some parsers read as octal.
     if (!/^(0|[1-9]\d{0,2})$/.test(part) || Number(part) > 255) return null;
     bytes[index] = Number(part);
   }
@@ -51,7 +51,7 @@ function parseIpv6(text: string): IpAddress | null {
   return { family: 6, bytes };
 }
 
-/** The bytes of groups between colons; the last one may be a dotted IPv4 address if `last`. */
+/** Parses colon-separated groups into bytes. If `last` is set, the final group may be a dotted IPv4 address. */
 function parseGroups(text: string, last: boolean): number[] | null {
   if (text === "") return [];
   const bytes: number[] = [];
@@ -74,12 +74,12 @@ function isMapped(bytes: Uint8Array): boolean {
   return bytes[10] === 0xff && bytes[11] === 0xff && bytes.subarray(0, 10).every((byte) => byte === 0);
 }
 
-/** The shortest usual form: `10.0.0.1`, `fd00::2`. */
+/** Formats an address in canonical form: `10.0.0.1`, `fd00::2`. */
 export function formatIp(address: IpAddress): string {
   if (address.family === 4) return address.bytes.join(".");
   const groups: number[] = [];
   for (let at = 0; at < 16; at += 2) groups.push(((address.bytes[at] ?? 0) << 8) | (address.bytes[at + 1] ?? 0));
-  // The longest run of zero groups, the first of equal ones, becomes "::"; a single zero does not.
+  // The longest run of two or more zero groups becomes "::". The first run wins a tie.
   let from = -1;
   let length = 1;
   for (let start = 0; start < 8; start += 1) {
@@ -95,7 +95,7 @@ export function formatIp(address: IpAddress): string {
   return `${hex.slice(0, from).join(":")}::${hex.slice(from + length).join(":")}`;
 }
 
-/** True for 0.0.0.0 and ::, on which one can listen but not be reached. */
+/** True for the wildcard addresses 0.0.0.0 and ::, which can be bound but not reached. */
 export function isUnspecified(address: IpAddress): boolean {
   return address.bytes.every((byte) => byte === 0);
 }
@@ -105,13 +105,13 @@ export function joinHostPort(host: string, port: number): string {
   return host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
 }
 
-/** Reads `address/prefixBits`; the bits of the address past the prefix are dropped. Null when it is no network. */
+/** Parses `address/prefixBits` and clears the host bits. Returns null if it is invalid. */
 export function parseCidr(text: string): IpNetwork | null {
   const slash = text.indexOf("/");
   const address = slash < 0 ? null : parseIp(text.slice(0, slash));
   const bits = text.slice(slash + 1);
   if (address === null || !/^\d{1,3}$/.test(bits)) return null;
-  // The prefix of ::ffff:1.2.3.4/120 counts from the IPv6 form.
+  // The prefix length in ::ffff:1.2.3.4/120 refers to the IPv6 form.
   const mapped = address.family === 4 && text.includes(":");
   const prefixBits = Number(bits) - (mapped ? 96 : 0);
   if (prefixBits < 0 || prefixBits > address.bytes.length * 8) return null;
@@ -132,7 +132,7 @@ export function formatCidr(network: IpNetwork): string {
   return `${formatIp(network.network)}/${network.prefixBits}`;
 }
 
-/** True when the address lies in the network; never across families. */
+/** True if the network contains the address. Always false if their families differ. */
 export function networkContains(network: IpNetwork, address: IpAddress): boolean {
   const { bytes } = network.network;
   if (network.network.family !== address.family) return false;

@@ -1,8 +1,8 @@
-// JSON as Go's encoding/json reads and writes it: integers past 2^53 are exact (bigint), bytes are base64 strings, `<`,
-// `>` and `&` are escaped in what is written, errors have Go's words. The engine's own JSON does the work wherever it can.
+// JSON compatible with Go's encoding/json. Integers above 2^53 are exact (bigint), bytes are base64, output escapes
+// `<`, `>` and `&`, and errors use Go's wording. The engine's native JSON is used wherever possible.
 //
-// Parsed objects are ordinary objects whose keys are all their own, `__proto__` too (it sets no prototype). Read them
-// with Object.keys, or through util/decode, which makes user-keyed maps without a prototype; never with `in`.
+// Parsed objects are ordinary objects in which every key, even `__proto__`, is an own property. Never test them with
+// `in`. Use Object.keys, or util/decode, whose user-keyed maps inherit nothing.
 
 import { encodeBase64 } from "./base64.ts";
 import { wellFormed } from "./bytes.ts";
@@ -10,16 +10,16 @@ import { wellFormed } from "./bytes.ts";
 const DEPTH_MAX = 64;
 const INT64_MIN = -(2n ** 63n);
 const UINT64_MAX = 2n ** 64n - 1n;
-/** Half a surrogate pair may be written so. The engine keeps it; Go reads U+FFFD, as does whoever gets the text in UTF-8. */
+/** An escape that may be a lone surrogate. The engine preserves those; Go and UTF-8 turn them into U+FFFD. */
 const surrogateEscape = /\\u[dD][89a-fA-F]/;
 
-/** A number with an exponent so large that the engine may read infinity, which could only be written back as null. */
+/** An exponent that may overflow to infinity, which could only be written back as null. */
 const hugeExponent = /[:[,\s]-?\d[\d.]*[eE]\+?\d{3}/;
 
-/** The text is not JSON, deeper than 64 levels, or has a number that no double can be. */
+/** The input is malformed, is nested deeper than 64 levels, or has a number that overflows a double. */
 export class JsonError extends Error {
   override readonly name: string = "JsonError";
-  /** True when the text ends too early: Go's stream decoder then says `EOF` or `unexpected EOF`. */
+  /** True if the input ends early. Go's stream decoder then reports `EOF` or `unexpected EOF`. */
   readonly truncated: boolean;
   constructor(message: string, truncated: boolean) {
     super(message);
@@ -27,7 +27,7 @@ export class JsonError extends Error {
   }
 }
 
-/** True for a text that any parser takes. */
+/** True if the text is well-formed JSON. */
 export function isJson(text: string): boolean {
   try {
     JSON.parse(text);
@@ -43,8 +43,8 @@ export function parseJson(text: string): unknown {
 }
 
 /**
- * Reads a body as Go's `json.Decoder` does, which Consul uses for most: what follows the first value is ignored, and a text
- * cut short is `unexpected EOF`, an empty one `EOF`.
+ * Parses a body like Go's `json.Decoder`, which Consul uses for most requests. Anything after the first value is
+ * ignored. Truncated input fails with `unexpected EOF`, and empty input with `EOF`.
  * @throws JsonError
  */
 export function parseJsonBody(text: string): unknown {
@@ -56,13 +56,13 @@ function parse(text: string, stream: boolean): unknown {
     try {
       return JSON.parse(text);
     } catch {
-      // Our own parser tells what is wrong.
+      // Fall through to our parser for Go's error message.
     }
   }
   return new JsonParser(text, stream).whole();
 }
 
-/** True when the text has more than DEPTH_MAX opening brackets, in strings or not. */
+/** True if nesting exceeds DEPTH_MAX. A cheap count of opening brackets rules out most input first. */
 function mayBeDeep(text: string): boolean {
   let opened = 0;
   for (const bracket of ["[", "{"]) {
@@ -74,7 +74,7 @@ function mayBeDeep(text: string): boolean {
   return false;
 }
 
-/** Counts the levels outside strings, without judging the text. */
+/** Checks the nesting depth outside strings, without validating the text. */
 function isDeep(text: string): boolean {
   let depth = 0;
   let inString = false;
@@ -179,7 +179,7 @@ class JsonParser {
       const code = this.#text.charCodeAt(this.#at);
       if (code === 0x22) {
         this.#at += 1;
-        // The form is checked: the engine undoes the escapes.
+        // The literal is valid, so let the engine decode its escapes.
         return wellFormed(JSON.parse(this.#text.slice(start, this.#at)) as string);
       }
       // The code is NaN at the end of the text.
@@ -226,7 +226,7 @@ class JsonParser {
     // No 64-bit integer has more digits; reading millions of them exactly would only cost time.
     if (Number.isSafeInteger(value) || whole.length > 20) return value;
     const exact = BigInt(whole);
-    // Past 64 bits it is a float, as in Go: nothing that stores or sends free-form data has another form for it.
+    // Beyond 64 bits use a float, as Go does: our storage and wire formats cannot hold larger integers.
     return exact >= INT64_MIN && exact <= UINT64_MAX ? exact : value;
   }
 
@@ -241,7 +241,7 @@ class JsonParser {
     return value;
   }
 
-  /** The next character that is no white space, not consumed; undefined at the end. */
+  /** Skips white space and returns the next character without consuming it, or undefined at the end. */
   #skipSpace(): string | undefined {
     for (;;) {
       const char = this.#text[this.#at];
@@ -261,7 +261,7 @@ class JsonParser {
 
 const shortened = (number: string): string => (number.length > 32 ? `${number.slice(0, 32)}...` : number);
 
-/** Go reads bytes: of a character past ASCII it names the first. */
+/** Go's errors show only the first UTF-8 byte of a non-ASCII character. */
 function firstByte(code: number): number {
   if (code < 0x80) return code;
   if (code < 0x800) return 0xc0 | (code >> 6);
@@ -289,9 +289,9 @@ function quoteChar(byte: number): string {
 }
 
 /**
- * The JSON text of plain data. Bigints are written as bare numbers, byte arrays as base64 strings; undefined fields are
- * left out. Nothing follows the last bracket.
- * @param pretty four spaces a level, as `?pretty` asks.
+ * Serialises plain data. Bigints become bare numbers, byte arrays become base64 strings, and undefined fields are
+ * omitted. There is no trailing newline.
+ * @param pretty indents by four spaces, for `?pretty`.
  */
 export function stringifyJson(value: unknown, pretty = false): string {
   const written = isOrdinary(value)
@@ -303,12 +303,12 @@ export function stringifyJson(value: unknown, pretty = false): string {
 const needsEscape = /[<>&\u2028\u2029]/;
 const escaped = /[<>&\u2028\u2029]/g;
 
-/** These stand only inside strings, so a `\u` escape is always right. */
+/** These characters occur only inside strings, so a `\u` escape is always valid. */
 function escapeOf(char: string): string {
   return `\\u${char.charCodeAt(0).toString(16).padStart(4, "0")}`;
 }
 
-/** True when JSON.stringify would write the value as we want it. */
+/** True if the value has no bigints or byte arrays, so JSON.stringify can handle it. */
 function isOrdinary(value: unknown): boolean {
   if (typeof value === "bigint") return false;
   if (typeof value !== "object" || value === null) return true;

@@ -1,10 +1,10 @@
-// What somebody may have meant who wrote a name that there is not.
+// "Did you mean" suggestions for a mistyped name.
 
-/** Names that begin with so many letters of the word count as meant. */
+/** The minimum length at which a word matches as a prefix. */
 const PREFIX_MIN = 3;
 const SHOWN_MAX = 3;
 
-/** The names that are a slip of the fingers away from `word`, or begin with it; the nearest first, three at most. */
+/** Returns up to three of the closest names that start with `word` or differ from it by a typo. */
 export function nearest(word: string, names: Iterable<string>): string[] {
   const slipsMax = word.length < PREFIX_MIN ? 0 : word.length < 6 ? 1 : 2;
   const found: [name: string, slips: number][] = [];
@@ -24,7 +24,7 @@ export function eitherOf(names: readonly string[]): string {
   return names.length < 2 ? names.join("") : `${names.slice(0, -1).join(", ")} or ${names.at(-1)}`;
 }
 
-/** How many letters must be added, left out, replaced or swapped with the next: the optimal string alignment distance. */
+/** The optimal string alignment distance: the number of insertions, deletions, substitutions and adjacent swaps. */
 function slipsBetween(a: string, b: string): number {
   let before: number[] = [];
   let above = Array.from({ length: b.length + 1 }, (_, at) => at);

@@ -1,4 +1,4 @@
-// Text in double quotes as Go's %q writes it: error messages that users of Consul know contain it.
+// Quotes strings like Go's %q, so that error messages match Consul's.
 
 const named: ReadonlyMap<string, string> = new Map([
   ["\u0007", "\\a"],
@@ -12,7 +12,7 @@ const named: ReadonlyMap<string, string> = new Map([
   ['"', '\\"'],
 ]);
 
-/** What Go does not print as it is: control and format characters, separators other than the space, surrogates. */
+/** Go escapes quotes, backslashes, control and format characters, surrogates, and separators other than space. */
 const special = /["\\\p{C}\p{Zl}\p{Zp}]|(?! )\p{Zs}/gu;
 
 /** Go's `strconv.Quote`. */

@@ -4,14 +4,14 @@
 const TWO_32 = 0x1_0000_0000;
 const TWO_53 = 0x20_0000_0000_0000;
 
-/** A stream of random numbers that its seed decides entirely. */
+/** A stream of random numbers, fully determined by its seed. */
 export class Random {
   #a: number;
   #b: number;
   #c: number;
   #count = 1;
 
-  /** @param seed any number; it counts modulo 2^32, its fraction dropped. */
+  /** @param seed any number. It is truncated to an integer modulo 2^32. */
   constructor(seed: number) {
     let state = seed | 0;
     const fill = (): number => {
@@ -25,7 +25,7 @@ export class Random {
     this.#a = fill();
     this.#b = fill();
     this.#c = fill();
-    // Neighbouring seeds start alike; a dozen rounds part them.
+    // Discard a dozen outputs so that similar seeds diverge.
     for (let round = 0; round < 12; round += 1) this.next();
   }
 

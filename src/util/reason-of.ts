@@ -1,9 +1,9 @@
-// Why something failed, in the words of who knows best.
+// Finds the root cause of an error.
 
-/** A chain of causes is short; one that loops must not hang us. */
+/** Guards against a cycle of causes. Real chains are short. */
 const DEPTH_MAX = 8;
 
-/** The innermost message of an error and its causes: `fetch failed` says nothing, its cause does. */
+/** Returns the message of the innermost cause, which is more useful than a wrapper such as `fetch failed`. */
 export function reasonOf(error: unknown): string {
   let inner = error;
   for (let depth = 0; depth < DEPTH_MAX; depth += 1) {

@@ -1,12 +1,12 @@
-// Whether plain data from elsewhere has the form that a type says: without a copy, and without a word while all is well, since it
-// is asked of every write. Fields that a form does not name are let through: newer versions may send some.
+// Checks that external data matches a type. It runs on every write, so it copies nothing and builds a message only on
+// failure. Unknown fields are allowed, because newer versions may send them.
 //
 //   const point: Form<Point> = record<Point>({ x: integer, y: integer, label: optional(text) });
 //   point({ x: 1, y: "2" })      // "y"
 
 /**
- * The dotted path of the first field that has not the form, "" for the value itself; null when it has it. A function takes what its
- * parameter says or more: the compiler refuses a form that is narrower than its field, such as `text` for one that may be absent.
+ * Returns the dotted path of the first invalid field, "" for the value itself, or null if it is valid. Parameters are
+ * contravariant, so the compiler rejects a form narrower than its field, such as `text` for an optional one.
  */
 export type Form<T> = (value: T) => string | null;
 
@@ -17,27 +17,27 @@ export type Fields<T> = { readonly [K in keyof T]-?: Form<T[K]> };
 export const text: Form<string> = (value: unknown) => (typeof value === "string" ? null : "");
 /** True or false. */
 export const flag: Form<boolean> = (value: unknown) => (typeof value === "boolean" ? null : "");
-/** Any number, not finite ones too. */
+/** Any number, including NaN and the infinities. */
 export const number: Form<number> = (value: unknown) => (typeof value === "number" ? null : "");
 /** An integer within ±2^53. */
 export const integer: Form<number> = (value: unknown) => (Number.isSafeInteger(value) ? null : "");
-/** No less than 0; past 2^53 a bigint, which the codec keeps below 2^64. */
+/** A non-negative integer. Above 2^53 it is a bigint, which the codec keeps below 2^64. */
 export const uint64: Form<number | bigint> = (value: unknown) =>
   (Number.isSafeInteger(value) || typeof value === "bigint") && (value as number | bigint) >= 0 ? null : "";
 /** A byte string. */
 export const bytes: Form<Uint8Array> = (value: unknown) => (value instanceof Uint8Array ? null : "");
 
-/** As `form`, or absent. */
+/** Matches `form` or undefined. */
 export function optional<T>(form: Form<T>): Form<T | undefined> {
   return (value) => (value === undefined ? null : form(value));
 }
 
-/** As `form`, or null. */
+/** Matches `form` or null. */
 export function nullable<T>(form: Form<T>): Form<T | null> {
   return (value) => (value === null ? null : form(value));
 }
 
-/** An array of such items. */
+/** An array whose elements match `item`. */
 export function list<T>(item: Form<T>): Form<readonly T[]> {
   return (values: unknown) => {
     if (!Array.isArray(values)) return "";
@@ -49,7 +49,7 @@ export function list<T>(item: Form<T>): Form<readonly T[]> {
   };
 }
 
-/** A map with keys of the user. */
+/** A map with user-defined keys. */
 export function map<T>(item: Form<T>): Form<Readonly<Record<string, T>>> {
   return (values: unknown) => {
     if (!isObject(values)) return "";
@@ -61,7 +61,7 @@ export function map<T>(item: Form<T>): Form<Readonly<Record<string, T>>> {
   };
 }
 
-/** A map of whatever there is. */
+/** A map with arbitrary values. */
 export const anyMap: Form<Readonly<Record<string, unknown>>> = (value: unknown) => (isObject(value) ? null : "");
 
 /** An object with these fields, and maybe others. */
@@ -77,12 +77,12 @@ export function record<T extends object>(fields: Fields<T>): Form<T> {
   };
 }
 
-/** One of several records, told apart by the text in the field `tag`: for each text the other fields. */
+/** A union discriminated by the field `tag`. `records` lists the remaining fields for each tag value. */
 export function oneOf<T extends Record<K, string>, K extends string>(
   tag: K,
   records: { readonly [V in T[K]]: Fields<Omit<Extract<T, Record<K, V>>, K>> },
 ): Form<T> {
-  // A map: a tag from elsewhere may be "constructor".
+  // Use a Map, because an untrusted tag may be "constructor".
   const forms = new Map(Object.entries<Fields<object>>(records).map(([value, fields]) => [value, record(fields)]));
   return (value: unknown) => {
     if (!isObject(value)) return "";

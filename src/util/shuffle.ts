@@ -1,7 +1,7 @@
-// Random order.
+// Shuffles a list with a seeded generator.
 import type { Random } from "./random.ts";
 
-/** The items in random order (Fisher and Yates); the list given stays as it is. */
+/** Returns a shuffled copy of `items` (Fisher-Yates). */
 export function shuffled<T>(items: readonly T[], random: Random): T[] {
   const list = [...items];
   for (let at = list.length - 1; at > 0; at--) {

@@ -1,18 +1,18 @@
-// The archive that /v1/snapshot sends and takes, and that `snapshot save` writes to a file: inside gzip a tar of
-// `meta.json`, `state.bin` and `SHA256SUMS`, which has a line "<sha256>  <name>" for each of the others
-// (https://developer.hashicorp.com/consul/api-docs/snapshot). This is the tar; compression is the transport's.
+// The archive format of /v1/snapshot and `snapshot save`: a gzipped tar of `meta.json`, `state.bin` and `SHA256SUMS`.
+// The last has a "<sha256>  <name>" line for each of the others. This file handles the tar; the transport handles gzip.
+// https://developer.hashicorp.com/consul/api-docs/snapshot
 import { sha256 } from "@noble/hashes/sha2.js";
 import { OperationalError } from "../types/error.ts";
 import { concat, hex, text, utf8 } from "./bytes.ts";
 import { TarReader, tarEnd, tarHeader, tarPadding } from "./tar.ts";
 
-/** `meta.json`: what a Raft snapshot is called and where it stands. */
+/** `meta.json`: a Raft snapshot's id and log position. */
 export interface SnapshotMeta {
   Version: number;
   ID: string;
   Index: number;
   Term: number;
-  /** Bytes of `state.bin`. */
+  /** The size of `state.bin` in bytes. */
   Size: number;
   [field: string]: unknown;
 }
@@ -20,12 +20,12 @@ export interface SnapshotMeta {
 const META = "meta.json";
 const STATE = "state.bin";
 const SUMS = "SHA256SUMS";
-/** Files beside the state are small; larger ones are no archive of ours. */
+/** The size limit for files other than the state, which are small in a valid archive. */
 const SIDE_FILE_MAX = 1024 * 1024;
 
 /**
- * The archive, uncompressed, as the list of its pieces; those of `state` are not copied. `Size` is filled in.
- * @param mtime of the files, in seconds since the epoch.
+ * Returns the uncompressed archive as a list of chunks, without copying `state`. Fills in `Size`.
+ * @param mtime the files' modification time, in seconds since the epoch.
  */
 export function packSnapshotArchive(
   meta: Omit<SnapshotMeta, "Size">,
@@ -40,8 +40,8 @@ export function packSnapshotArchive(
 }
 
 /**
- * What stands before and after the bytes of `state.bin` in an archive, for a state that is too large to hold: it has
- * `meta.Size` bytes and this SHA-256.
+ * Returns the bytes before and after the content of `state.bin`, so that a large state can be streamed. The state must
+ * be `meta.Size` bytes long, with `stateHash` as its SHA-256.
  */
 export function snapshotArchiveEnds(
   meta: SnapshotMeta,
@@ -61,7 +61,7 @@ export function snapshotArchiveEnds(
   };
 }
 
-/** Reads an archive piece by piece and checks it; holds no more of the state than the piece at hand. */
+/** Reads and verifies an archive incrementally, without buffering the state. */
 export class SnapshotArchiveReader {
   readonly #tar = new TarReader();
   readonly #sums = new Map<string, string>();
@@ -77,8 +77,8 @@ export class SnapshotArchiveReader {
   }
 
   /**
-   * Takes the next bytes; gives those of `state.bin` among them.
-   * @throws OperationalError `invalid-request` when this is no such archive.
+   * Consumes a chunk and returns the parts that belong to `state.bin`.
+   * @throws OperationalError `invalid-request` if the input is not a snapshot archive.
    */
   push(chunk: Uint8Array): Uint8Array[] {
     const state: Uint8Array[] = [];
@@ -97,8 +97,8 @@ export class SnapshotArchiveReader {
   }
 
   /**
-   * To be called when there are no more bytes: checks that all is there and that the sums are right.
-   * @throws OperationalError `invalid-request` when not.
+   * Verifies the archive. Call it at the end of the input.
+   * @throws OperationalError `invalid-request` if a file is missing or a checksum is wrong.
    */
   finish(): SnapshotMeta {
     this.#tar.end();
@@ -119,7 +119,7 @@ export class SnapshotArchiveReader {
 
   #begin(name: string, size: number): void {
     if (name !== META && name !== STATE && name !== SUMS) throw refused(`unexpected file ${JSON.stringify(name)}`);
-    if (this.#sums.has(name)) throw refused(`${name} is there twice`);
+    if (this.#sums.has(name)) throw refused(`${name} appears twice`);
     if (name !== STATE && size > SIDE_FILE_MAX) throw refused(`${name} is too large`);
     this.#name = name;
     this.#hash = sha256.create();
@@ -148,7 +148,7 @@ function parseMeta(json: string): SnapshotMeta {
   try {
     meta = JSON.parse(json);
   } catch {
-    throw refused(`${META} is no JSON`);
+    throw refused(`${META} is not valid JSON`);
   }
   const { Index, Term, ID } = (meta ?? {}) as Partial<SnapshotMeta>;
   if (typeof Index !== "number" || typeof Term !== "number" || typeof ID !== "string")

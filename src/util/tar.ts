@@ -1,12 +1,12 @@
-// Tar archives (POSIX.1-2001 "pax interchange format", ustar headers): enough to write a snapshot archive and to read what
-// Go, GNU or BSD tar wrote. Pure and piecewise, so that an archive of any size passes through in chunks.
+// Enough of tar (POSIX.1-2001 "pax interchange format", ustar headers) to write snapshots and read the output of Go,
+// GNU and BSD tar. It is pure and incremental, so archives of any size can be streamed.
 import { OperationalError } from "../types/error.ts";
 
-/** All of an archive is made of blocks of this many bytes. */
+/** The tar block size in bytes. */
 const BLOCK = 512;
-/** Headers that speak for the next entry (long names) are held in memory; more than this is no name. */
+/** The size limit for extended headers (long names), which are buffered in memory. */
 const META_MAX = 64 * 1024;
-/** Octal fields of eleven digits end here; pax or base-256 carry more. */
+/** The largest eleven-digit octal value. Larger ones need pax or base-256. */
 const OCTAL_MAX = 8 ** 11 - 1;
 
 const encoder = new TextEncoder();
@@ -27,8 +27,8 @@ export interface TarHeaderOptions {
 }
 
 /**
- * The 512-byte header that stands before a regular file of `size` bytes. After it come the bytes and `tarPadding(size)`.
- * @throws OperationalError `invalid-request` when name or size do not fit a ustar header.
+ * Returns the 512-byte header of a regular file. Follow it with the content and `tarPadding(size)`.
+ * @throws OperationalError `invalid-request` if the name or size does not fit a ustar header.
  */
 export function tarHeader(name: string, size: number, options: TarHeaderOptions = {}): Uint8Array {
   const encodedName = encoder.encode(name);
@@ -48,7 +48,7 @@ export function tarHeader(name: string, size: number, options: TarHeaderOptions 
   return header;
 }
 
-/** The zeros that fill a file of `size` bytes up to a whole block. */
+/** The zeros that pad a file of `size` bytes to a block boundary. */
 export function tarPadding(size: number): Uint8Array {
   return new Uint8Array((BLOCK - (size % BLOCK)) % BLOCK);
 }
@@ -58,7 +58,7 @@ export function tarEnd(): Uint8Array {
   return new Uint8Array(2 * BLOCK);
 }
 
-/** A whole archive as the list of its pieces; the files' bytes are not copied. */
+/** Returns a whole archive as a list of chunks, without copying the files' bytes. */
 export function packTar(files: readonly TarFile[], options: TarHeaderOptions = {}): Uint8Array[] {
   const pieces: Uint8Array[] = [];
   for (const { name, bytes } of files)
@@ -67,7 +67,7 @@ export function packTar(files: readonly TarFile[], options: TarHeaderOptions = {
   return pieces;
 }
 
-/** What `TarReader` finds, in order: for each entry one `entry`, its bytes as any number of `data`, one `entry-end`. */
+/** For each entry, `TarReader` emits one `entry`, any number of `data` events, and one `entry-end`. */
 export type TarEvent = { type: "entry"; entry: TarEntry } | { type: "data"; bytes: Uint8Array } | { type: "entry-end" };
 
 export interface TarEntry {
@@ -81,11 +81,11 @@ export interface TarEntry {
 
 type MetaKind = "pax" | "gnu-name" | "skip";
 
-/** Takes an archive apart as its bytes arrive. `data` events hold views of the chunks given, not copies. */
+/** Parses an archive incrementally. `data` events hold views of the input chunks, not copies. */
 export class TarReader {
   #block: Uint8Array = new Uint8Array(BLOCK);
   #filled = 0;
-  /** Bytes of the current entry still to come, and then of its padding. */
+  /** The unread bytes of the current entry and of its padding. */
   #remaining = 0;
   #padding = 0;
   #inEntry = false;
@@ -95,8 +95,8 @@ export class TarReader {
   #ended = false;
 
   /**
-   * Takes the next bytes and gives what they complete.
-   * @throws OperationalError `invalid-request` when this is no tar archive.
+   * Consumes a chunk and returns the resulting events.
+   * @throws OperationalError `invalid-request` if the input is not a tar archive.
    */
   push(chunk: Uint8Array): TarEvent[] {
     const events: TarEvent[] = [];
@@ -125,8 +125,8 @@ export class TarReader {
   }
 
   /**
-   * To be called when there are no more bytes. A missing end mark is accepted, as by other readers.
-   * @throws OperationalError `invalid-request` when the archive stops inside an entry or a header.
+   * Call this at the end of the input. Like other readers, it accepts a missing end marker.
+   * @throws OperationalError `invalid-request` if the archive ends inside an entry or a header.
    */
   end(): void {
     if (!this.#ended && (this.#remaining > 0 || this.#filled > 0)) throw broken("unexpected end");
@@ -201,8 +201,8 @@ export class TarReader {
 }
 
 /**
- * The regular files of a whole archive, by name; of two with one name the later.
- * @throws OperationalError `invalid-request` when this is no tar archive.
+ * Returns an archive's regular files by name. If a name repeats, the last file wins.
+ * @throws OperationalError `invalid-request` if the input is not a tar archive.
  */
 export function unpackTar(archive: Uint8Array): Map<string, Uint8Array> {
   const files = new Map<string, Uint8Array>();
@@ -214,7 +214,7 @@ export function unpackTar(archive: Uint8Array): Map<string, Uint8Array> {
     if (event.type === "entry") {
       current = event.entry;
       if (current.kind === "file") files.set(current.name, new Uint8Array(0));
-      // One chunk in, so each entry's bytes come as one view.
+      // The input is a single chunk, so each entry's bytes arrive as one view.
     } else if (event.type === "data" && current?.kind === "file") files.set(current.name, event.bytes);
   }
   return files;
@@ -230,7 +230,7 @@ function checksum(header: Uint8Array): number {
   return sum;
 }
 
-/** Digits with leading zeros, `length - 1` of them, then a NUL. */
+/** Writes `length - 1` zero-padded octal digits and a NUL. */
 function putOctal(into: Uint8Array, at: number, length: number, value: number): void {
   const digits = Math.floor(value)
     .toString(8)
@@ -262,7 +262,7 @@ function cString(bytes: Uint8Array, at: number, length: number): string {
   return decoder.decode(bytes.subarray(at, end));
 }
 
-/** Records "<length> <key>=<value>\n"; only what changes how an entry is read is kept. */
+/** Parses newline-terminated "<length> <key>=<value>" records. Only `path` and `size` are used. */
 function readPax(bytes: Uint8Array, into: { name?: string; size?: number }): void {
   let at = 0;
   while (at < bytes.length) {

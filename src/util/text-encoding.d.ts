@@ -1,4 +1,4 @@
-// The two text classes that every runtime has and that are pure: the pure folders compile without the DOM library.
+// The pure folders compile without the DOM library, so we declare these two pure classes, which every runtime has.
 declare class TextEncoder {
   encode(text?: string): Uint8Array<ArrayBuffer>;
   encodeInto(text: string, into: Uint8Array): { read: number; written: number };

@@ -1,4 +1,4 @@
-// A limit of events per second that lets short bursts through: a bucket that fills at the rate and holds one burst.
+// A token bucket: limits events per second while allowing short bursts.
 
 export class TokenBucket {
   readonly #ratePerMs: number;
@@ -6,7 +6,7 @@ export class TokenBucket {
   #tokens: number;
   #atMs: number;
 
-  /** @param ratePerSecond what the bucket gains; @param burst what it holds, full at first; @param nowMs monotonic time. */
+  /** The bucket starts full with `burst` tokens and refills at `ratePerSecond`. `nowMs` is monotonic time. */
   constructor(ratePerSecond: number, burst: number, nowMs: number) {
     this.#ratePerMs = ratePerSecond / 1000;
     this.#burst = burst;

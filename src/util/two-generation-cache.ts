@@ -1,20 +1,19 @@
-// A bounded map for hot paths: two generations of entries, the young one filled by what is used, the old one dropped whole
-// when the young one is full. A hit costs one Map look-up; an exact order of use, as in lru.ts, would cost a delete and an
-// insert more.
+// A bounded cache for hot paths. Used entries move to the young generation. When that is full, it replaces the old
+// generation, which is dropped. A hit costs one Map lookup; an exact LRU would add a delete and an insert.
 
 export class TwoGenerationCache<K, V> {
   readonly #youngMax: number;
   readonly #dropped: ((value: V) => void) | undefined;
   readonly #weigh: ((value: V) => number) | undefined;
   #young = new Map<K, V>();
-  /** What the young ones count for. */
+  /** The total weight of the young generation. */
   #weight = 0;
   #old = new Map<K, V>();
 
   /**
-   * @param entriesMax how many entries there are at most; what was used within the last half of it is always kept.
-   * @param dropped told of every value that goes: displaced, replaced, deleted or cleared.
-   * @param weigh for how many entries a value counts, always the same for one: large ones leave room for fewer.
+   * @param entriesMax the capacity. The most recently used half is always retained.
+   * @param dropped called for every value that is evicted, replaced, deleted or cleared.
+   * @param weigh how many entries a value counts as. It must not change for a given value.
    */
   constructor(entriesMax: number, dropped?: (value: V) => void, weigh?: (value: V) => number) {
     this.#youngMax = Math.max(1, entriesMax >> 1);

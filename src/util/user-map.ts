@@ -1,8 +1,8 @@
-// Maps keyed by what users send. They inherit nothing: no key is there that was not put there, and `__proto__` is a key
-// like any other. A constructor whose prototype is empty gives the engine a shape to share, which Object.create(null)
-// does not: a third of the time to make, a fifth of the memory, half the time to write as JSON (V8).
+// Maps with user-supplied keys. They inherit no properties, and `__proto__` is an ordinary key. Unlike
+// Object.create(null), a constructor with an empty prototype lets the engine share object shapes. On V8 that takes a
+// third of the time to create, a fifth of the memory, and half the time to serialise as JSON.
 
-/** What every user map inherits from: an empty object that itself inherits nothing. */
+/** The prototype of every user map: an empty object with no prototype of its own. */
 export const userMapPrototype: object = Object.freeze(Object.create(null) as object);
 
 function UserMap(): void {}
@@ -14,7 +14,7 @@ export function userMap<V>(): Record<string, V> {
   return new construct() as Record<string, V>;
 }
 
-/** The same entries as a user map, in their order. */
+/** Builds a user map from `entries`, in order. */
 export function toUserMap<V>(entries: Iterable<readonly [string, V]>): Record<string, V> {
   const map = userMap<V>();
   for (const [key, value] of entries) map[key] = value;

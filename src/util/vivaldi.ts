@@ -1,13 +1,13 @@
-// The distance of two network coordinates (Dabek et al., "Vivaldi", 2004, with heights and Serf's adjustments).
+// The distance between two network coordinates (Dabek et al., "Vivaldi", 2004, with heights and Serf's adjustments).
 
-/** Seconds throughout. */
+/** All values are in seconds. */
 interface Point {
   readonly Vec: readonly number[];
   readonly Adjustment: number;
   readonly Height: number;
 }
 
-/** The estimated round-trip time in seconds. Coordinates of unequal dimension have none: infinity. */
+/** Returns the estimated round-trip time in seconds, or infinity if the dimensions differ. */
 export function distance(a: Point, b: Point): number {
   if (a.Vec.length !== b.Vec.length) return Number.POSITIVE_INFINITY;
   let squares = 0;
