@@ -1,6 +1,6 @@
 // The tree of a `?filter=` expression (https://developer.hashicorp.com/consul/api-docs/features/filtering).
 
-/** As go-bexpr names them in its errors; `contains` is `In` with its sides turned. */
+/** The operator names in go-bexpr's errors. `contains` is `In` with its operands swapped. */
 export type MatchOperator =
   | "Equal"
   | "Not Equal"
@@ -11,7 +11,7 @@ export type MatchOperator =
   | "Matches"
   | "Not Matches";
 
-/** One test: a selector's value against a literal, which `Is Empty` does without. */
+/** Compares a selector's value with a literal. The emptiness tests have no literal. */
 export interface Match {
   type: "match";
   /** `Meta["a.b"]` is ["Meta", "a.b"]. */

@@ -1,5 +1,5 @@
-// What a filter may ask of a record: its fields by Consul's names, and the kind of each, which decides the operators that
-// suit it and how a literal is read. go-bexpr derives the same from Go's types.
+// Describes the fields that a filter can select, by Consul's names. A field's kind determines which operators apply and
+// how literals are parsed. go-bexpr derives the same information from Go types.
 
 import { quote } from "../util/quote.ts";
 import type { MatchOperator } from "./expression.ts";
@@ -29,7 +29,7 @@ export function list(item: Field): Field {
   return { kind: "list", item };
 }
 
-/** A map with keys of the user. */
+/** A map with user-defined keys. */
 export function map(value: Field): Field {
   return { kind: "map", value };
 }
@@ -42,15 +42,15 @@ export function fieldSet(fields: Readonly<Record<string, Field>>): FieldSet {
   return new Map(Object.entries(fields));
 }
 
-/** What a literal becomes to be compared with a field's values. */
+/** A literal, converted to the type of the field that it is compared with. */
 export type Literal = string | boolean | number | bigint;
 
-/** True for the kinds that a list may hold to be searched with `in`. */
+/** True for scalar kinds. Only lists of scalars can be searched with `in`. */
 function isPrimitive(field: Field): boolean {
   return field.kind !== "list" && field.kind !== "map" && field.kind !== "object";
 }
 
-/** The operators that suit a field's kind. */
+/** Returns the operators that apply to a field. */
 export function operatorsOf(field: Field): readonly MatchOperator[] {
   switch (field.kind) {
     case "string":
@@ -68,7 +68,7 @@ export function operatorsOf(field: Field): readonly MatchOperator[] {
   }
 }
 
-/** The field that one more part of a selector leads to: `Checks.Status` reaches through the list into its objects. */
+/** Follows one part of a selector. Lists are transparent: `Checks.Status` selects a field of each item. */
 export function subfieldOf(field: Field, name: string): Field | undefined {
   switch (field.kind) {
     case "object":
@@ -82,7 +82,7 @@ export function subfieldOf(field: Field, name: string): Field | undefined {
   }
 }
 
-/** The literal as the field's kind reads it. @throws Error with the message of Go's strconv. */
+/** Converts a literal to the field's type. @throws Error with the message of Go's strconv. */
 export function coerce(raw: string, field: Field): Literal {
   switch (field.kind) {
     case "bool":
@@ -107,7 +107,7 @@ function parseBool(raw: string): boolean {
   throw new Error(`strconv.ParseBool: parsing ${quote(raw)}: invalid syntax`);
 }
 
-/** Decimal, or with Go's prefixes; an underscore may part digits. */
+/** A decimal integer, or one with a Go base prefix. Underscores may separate digits. */
 const integerForm =
   /^(?:0[xX](?:_?[0-9a-fA-F])+|0[bB](?:_?[01])+|0[oO](?:_?[0-7])+|0(?:_?[0-7])+|0|[1-9](?:_?[0-9])*)$/;
 
@@ -115,7 +115,7 @@ function parseInteger(raw: string, bits: number, signed: boolean): number | bigi
   const name = signed ? "strconv.ParseInt" : "strconv.ParseUint";
   const sign = signed ? /^[+-]/.exec(raw) : null;
   const digits = sign === null ? raw : raw.slice(1);
-  // More digits than any 64-bit number has in any base, leading zeros aside, are not worth reading.
+  // Bound the work: leading zeros aside, no 64-bit number has this many digits in any base.
   if (!integerForm.test(digits) || digits.length > 512) {
     throw new Error(`${name}: parsing ${quote(raw)}: invalid syntax`);
   }

@@ -158,7 +158,7 @@ export const nodeInfoFields: FieldSet = fieldSet({
   Checks: list(object(checkFields)),
 });
 
-/** `/v1/agent/members`, by the field names of the answer. Consul has the address as bytes, which no filter can compare. */
+/** `/v1/agent/members`, by its JSON field names. Consul stores the address as bytes and cannot filter on it. */
 export const memberFields: FieldSet = fieldSet({
   Name: string,
   Addr: string,

@@ -1,5 +1,5 @@
-// `?filter=`: an expression and the fields of a record type become a function that says which records stay. Meaning and
-// errors are those of go-bexpr 0.1.2, with limits of our own: nesting, and the size of regular expressions.
+// Compiles a `?filter=` expression into a predicate over a record type. Semantics and errors follow go-bexpr 0.1.2. We
+// add limits on nesting and on the size of regular expressions.
 
 import { RE2JS } from "re2js";
 import { OperationalError } from "../types/error.ts";
@@ -9,14 +9,14 @@ import { coerce, type Field, type FieldSet, type Literal, operatorsOf, subfieldO
 import { parseExpression } from "./parser.ts";
 import { checkPatterns } from "./pattern.ts";
 
-/** True for a record that stays. */
+/** Returns true to keep a record. */
 export type Filter = (record: object) => boolean;
 
 type Test = (value: unknown) => boolean;
 
 /**
- * The filter that `text` describes; every record stays for "".
- * @throws OperationalError refused: the text is malformed, selects a field that is not there, or compares what cannot be.
+ * Compiles `text` into a filter. An empty string keeps every record.
+ * @throws OperationalError `refused` for a syntax error, an unknown field or an invalid comparison.
  */
 export function compileFilter(text: string, fields: FieldSet): Filter {
   if (text === "") return () => true;
@@ -70,7 +70,7 @@ function compileMatch(match: Match, record: Field): Test {
   return reach(record, match, 0, leafTest(match, field, selector));
 }
 
-/** The test of a value that the whole selector leads to. */
+/** Builds the test for the value at the end of the selector. */
 function leafTest(match: Match, field: Field, selector: string): Test {
   const { operator } = match;
   switch (operator) {
@@ -122,7 +122,7 @@ function equals(literal: Literal): Test {
   return (value) => (value ?? zero) === literal;
 }
 
-/** What Go holds where a record has nothing. */
+/** Go's zero value, which stands in for an absent field. */
 function zeroOf(literal: Literal): Literal {
   switch (typeof literal) {
     case "string":
@@ -153,8 +153,8 @@ function matches(pattern: string): Test {
 }
 
 /**
- * The test of a value from which the selector's parts from `depth` on are still to be followed. Of a list, one item that
- * passes is enough, for negated operators too: `Checks.Status != passing` asks whether any check is not passing.
+ * Builds a test that follows the selector from `depth` onwards. A list passes if any item does, even for negated
+ * operators: `Checks.Status != passing` asks whether any check is not passing.
  */
 function reach(field: Field, match: Match, depth: number, leaf: Test): Test {
   const part = match.selector[depth];
@@ -171,7 +171,7 @@ function reach(field: Field, match: Match, depth: number, leaf: Test): Test {
     }
     case "map": {
       const next = reach(field.value, match, depth + 1, leaf);
-      // Where the key is missing, go-bexpr lets every operator pass but these three, `matches` among them.
+      // In go-bexpr a missing key fails only these three operators. Even `matches` passes.
       const passes = match.operator !== "Equal" && match.operator !== "Is Not Empty" && match.operator !== "In";
       return (value) => {
         if (value === null || value === undefined || !Object.hasOwn(value, part)) return passes;

@@ -4,15 +4,15 @@
 //   match = selector ("==" | "!=" | contains | not contains | matches | not matches) value
 //         | selector (is empty | is not empty) | value (in | not in) selector
 //   selector = name { "." name | "[" string "]" }     value = selector | number | string
-// As in the original, words are not reserved, alternatives are tried in order, and the error names the farthest place
-// that was reached and all that could have stood there. Unlike it, the time is linear and the nesting bounded.
+// As in the original, words are not reserved, alternatives are tried in order, and errors name the farthest position
+// reached and the tokens expected there. Unlike the original, this parser runs in linear time and limits nesting.
 
 import { text as textOf, utf8 } from "../util/bytes.ts";
 import type { Expression, Match, MatchOperator } from "./expression.ts";
 
 const NESTING_MAX = 128;
 
-/** What is wrong with an expression, in go-bexpr's words: `1:5 (4): no match found, expected: …`. */
+/** A syntax error in go-bexpr's wording: `1:5 (4): no match found, expected: …`. */
 export class FilterSyntaxError extends Error {
   override readonly name: string = "FilterSyntaxError";
 }
@@ -43,10 +43,10 @@ class FilterParser {
   readonly #text: string;
   #at = 0;
   #nesting = 0;
-  /** The farthest place where something was missing, and what. */
+  /** The farthest position at which a match failed, and the tokens expected there. */
   #missedAt = 0;
   readonly #missed = new Set<string>();
-  /** Errors that no other alternative can undo. */
+  /** Errors that survive backtracking. */
   readonly #errors = new Set<string>();
 
   constructor(text: string) {
@@ -146,7 +146,7 @@ class FilterParser {
     return null;
   }
 
-  /** An operator of signs, which needs no space around it. */
+  /** Parses a symbolic operator, which needs no surrounding space. */
   #sign(operator: MatchOperator, sign: string): MatchOperator | null {
     const start = this.#at;
     this.#space();
@@ -158,7 +158,10 @@ class FilterParser {
     return null;
   }
 
-  /** The first of the operators whose words stand here, each after white space, and with some behind it if so asked. */
+  /**
+   * Parses the first matching keyword operator. Each word needs space before it; `spaceAfter` requires it at the end
+   * too.
+   */
   #word(operators: readonly Words[], spaceAfter: boolean): MatchOperator | null {
     const start = this.#at;
     for (const [operator, ...words] of operators) {
@@ -249,7 +252,7 @@ class FilterParser {
     return this.#at > start;
   }
 
-  /** A string in backticks, taken as it is, or in double quotes, with Go's escapes; neither can hold its own quote. */
+  /** Parses a raw string in backticks, or a double-quoted one with Go's escapes. Neither can contain its quote. */
   #string(): string | null {
     const start = this.#at;
     const mark = this.#literal("`") ? "`" : this.#literal('"') ? '"' : null;
@@ -270,7 +273,7 @@ class FilterParser {
     return "";
   }
 
-  /** White space, at least one; where it ends, more could have stood. */
+  /** Skips white space and returns whether there was any. Records that more could have followed. */
   #space(): boolean {
     const start = this.#at;
     for (;;) {
@@ -358,7 +361,7 @@ const simpleEscapes: ReadonlyMap<string, number> = new Map([
   ["\\", 0x5c],
 ]);
 
-/** Undoes the escapes of a Go string literal; null when it is none. */
+/** Decodes the escapes of a Go string literal. Returns null if it is invalid. */
 function unescape(content: string): string | null {
   if (content.includes("\n")) return null;
   if (!content.includes("\\")) return content;

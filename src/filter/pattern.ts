@@ -1,16 +1,16 @@
-// Regular expressions that users send, in RE2's language, which Go's users know and which takes linear time: linear in what a
-// pattern is once its repetitions are written out, and `(.{1000})` is short. So that is counted before anything is compiled.
+// User-supplied regular expressions, in the RE2 syntax that Go users know. RE2's cost is linear in the pattern with its
+// repetitions expanded, which can be large even for a short one like `(.{1000})`. We check that size before compiling.
 import { RE2JS } from "re2js";
 
 const CHARS_MAX = 1024;
-/** What the patterns of one request may have together, written out: some ten milliseconds. */
+/** The limit on the total expanded size of one request's patterns. It costs on the order of ten milliseconds. */
 const SIZE_MAX = 10_000;
 
-/** An escape or a quoted text, a class, a repetition, or any other character. */
+/** Matches an escape, quoted text, a class, a repetition or any other character. */
 const TOKEN =
   /\\Q[^]*?(?:\\E|$)|\\(?:[pPx]\{[^}]*\}|[^])|\[\^?\]?(?:\\[^]|\[:\w+:\]|[^\]\\])*\]|\{(\d+)(?:,(\d*))?\}|[^]/g;
 
-/** @throws Error when it would cost too much to compile these, or to match them. */
+/** @throws Error if the patterns are too expensive to compile or match. */
 export function checkPatterns(patterns: readonly string[]): void {
   if (patterns.some(({ length }) => length > CHARS_MAX))
     throw new Error(`Failed to compile regular expression: it is longer than ${CHARS_MAX} characters`);
@@ -18,12 +18,12 @@ export function checkPatterns(patterns: readonly string[]): void {
     throw new Error(`Failed to compile regular expression: its repetitions make it larger than ${SIZE_MAX} characters`);
 }
 
-/** Characters of a pattern whose repetitions are written out, or a few more. */
+/** Returns a pattern's length with repetitions expanded. It may overestimate slightly. */
 function sizeOf(pattern: string): number {
-  /** Of each group that is open, what came before it. */
+  /** The size that precedes each open group. */
   const before: number[] = [];
   let size = 0;
-  /** Of what a repetition would repeat. */
+  /** The size of the last repeatable item. */
   let last = 0;
   for (const [token, least, most] of pattern.matchAll(TOKEN)) {
     if (token === "(") {
@@ -37,7 +37,7 @@ function sizeOf(pattern: string): number {
       last += more;
       size += more;
     } else {
-      // However long a class is written, it is one character.
+      // A class repeats as one character, however long its source is.
       last = token === "*" || token === "+" || token === "?" ? last + 1 : 1;
       size += token.length;
     }
@@ -45,13 +45,13 @@ function sizeOf(pattern: string): number {
   return before.reduce((sum, part) => sum + part, size);
 }
 
-/** The regular expression that a user wrote. @throws Error for one that is none, or would cost too much. */
+/** Compiles a user's regular expression. @throws Error if it is invalid or too expensive. */
 export function compilePattern(pattern: string): RE2JS {
   checkPatterns([pattern]);
   return RE2JS.compile(pattern);
 }
 
-/** True when some part of the text matches. A pattern that is none matches nothing; the empty one matches all. */
+/** True if any part of the text matches. An invalid pattern matches nothing; an empty one matches everything. */
 export function matchesPattern(pattern: string, text: string): boolean {
   if (pattern === "") return true;
   try {
