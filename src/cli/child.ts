@@ -1,7 +1,7 @@
-// Programs that a command starts: by the shell, as people write command lines, or as they are.
+// Builds the command line and environment of a child process.
 import type { CliIo } from "./io.ts";
 
-/** How to start `words`: joined and given to the user's shell, or themselves. */
+/** Returns the arguments that run `words`, either through the user's shell or directly. */
 export function commandLine(io: CliIo, words: readonly string[], shell: boolean): string[] {
   if (!shell) return [...words];
   const script = words.join(" ");
@@ -9,7 +9,7 @@ export function commandLine(io: CliIo, words: readonly string[], shell: boolean)
   return [io.env.SHELL || "/bin/sh", "-c", script];
 }
 
-/** This program's environment with more. */
+/** Returns this process's environment with `more` added. */
 export function childEnv(io: CliIo, more: Record<string, string>): Record<string, string> {
   const env: Record<string, string> = {};
   for (const [name, value] of Object.entries(io.env)) if (value !== undefined) env[name] = value;

@@ -1,11 +1,11 @@
-// What a command throws to end with a message rather than a stack.
+// Errors that end a command with a message instead of a stack trace.
 
-/** A failure whose text is all there is to say; exit code 1. */
+/** A failure that prints only its message and exits with 1. */
 export class CliError extends Error {
   override readonly name: string = "CliError";
 }
 
-/** Words that do not fit the command; the text is followed by how to see its help. */
+/** Invalid arguments. The message is followed by a pointer to the command's help. */
 export class UsageError extends Error {
   override readonly name: string = "UsageError";
 }

@@ -1,4 +1,4 @@
-// All commands: the table that words are looked up in and that the help is made from.
+// The table of all commands, used for dispatch and to generate help.
 import type { Command } from "./command.ts";
 import { agent } from "./commands/agent.ts";
 import { catalogDatacenters } from "./commands/catalog-datacenters.ts";
@@ -38,8 +38,8 @@ const groups: readonly Command[] = [
   { name: "catalog", synopsis: "Reads the catalog of nodes and services" },
   { name: "config", synopsis: "Reads and writes configuration entries" },
   { name: "kv", synopsis: "Reads and writes the key-value store" },
-  { name: "operator", synopsis: "Tools for those who run the servers" },
-  { name: "operator autopilot", synopsis: "Shows and changes how servers are cared for" },
+  { name: "operator", synopsis: "Tools for cluster operators" },
+  { name: "operator autopilot", synopsis: "Shows and changes the autopilot configuration" },
   { name: "operator primary", synopsis: "Shows and moves the primary datacenter" },
   { name: "operator raft", synopsis: "Shows and changes the servers of the Raft configuration" },
   { name: "services", synopsis: "Registers and deregisters services" },

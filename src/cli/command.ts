@@ -1,5 +1,5 @@
-// What a command is, and what it is given when it runs. The table of all of them is `command-table.ts`; parsing of words,
-// help and errors are the same for each and live in `run.ts`.
+// The command interface and the context that a command runs in. command-table.ts lists the commands; run.ts has the
+// argument parsing, help and error handling that they share.
 import type { Client } from "../client/client.ts";
 import type { ReadOptions } from "../client/transport.ts";
 import type { FlagSpec, FlagValues } from "../config/flags.ts";
@@ -15,24 +15,24 @@ export const program = "proconsul";
 
 /** An entry of the command table. */
 export interface Command {
-  /** The words that call it: "kv get". */
+  /** The full name, such as "kv get". */
   readonly name: string;
   /** One line, for the list of commands. */
   readonly synopsis: string;
-  /** What follows the name in the usage line, "[options] KEY [DATA]"; no more operands are taken than it names. */
+  /** The rest of the usage line, such as "[options] KEY [DATA]". It also limits the number of operands. */
   readonly operands?: string;
   /** Paragraphs for the help, with examples indented. */
   readonly help?: string;
   readonly flags?: readonly FlagSpec[];
-  /** It talks to an agent: it takes the flags of the connection too. */
+  /** The command talks to an agent, so it also takes the connection flags. */
   readonly http?: boolean;
-  /** The words after the first that is no flag belong to another program, so `-h` among them asks for no help. */
+  /** Arguments after the first operand belong to another program, so `-h` there does not print help. */
   readonly passthrough?: boolean;
-  /** No word is read as a flag here: all come as `args`. */
+  /** Skips flag parsing and passes every argument in `args`. */
   readonly raw?: boolean;
   /** Left out of the lists of commands. */
   readonly hidden?: boolean;
-  /** Absent for a mere group of commands. Gives the exit code. @throws CliError, UsageError, ClientError */
+  /** Returns the exit code. Absent for a command group. @throws CliError, UsageError, ClientError */
   run?(call: Invocation): Promise<number>;
 }
 
@@ -47,7 +47,7 @@ export class Invocation {
     this.flags = flags;
   }
 
-  /** The words after the flags. */
+  /** The arguments after the flags. */
   get args(): readonly string[] {
     return this.flags.args;
   }
@@ -62,7 +62,7 @@ export class Invocation {
     this.io.stderr(`${line}\n`);
   }
 
-  /** The client that flags and environment describe; made once. @throws CliError when they make no sense. */
+  /** Creates the client from flags and environment on first use. @throws CliError if they are invalid. */
   client(): Promise<Client> {
     this.#client ??= connect(this.io, this.flags);
     return this.#client;
@@ -78,18 +78,18 @@ export class Invocation {
     }
   }
 
-  /** What an operand stands for: "-" standard input, "@path" a file, all else itself. @throws CliError */
+  /** Reads an operand: "-" is standard input, "@path" is a file, anything else is literal. @throws CliError */
   async readOperand(operand: string): Promise<Uint8Array> {
     if (operand === "-") return this.io.stdin();
     return operand.startsWith("@") ? this.readFile(operand.slice(1)) : utf8(operand);
   }
 
-  /** What `-stale` asks of every read. */
+  /** The read options implied by `-stale`. */
   get reads(): ReadOptions {
     return this.flags.bool("stale") ? { consistency: "stale" } : {};
   }
 
-  /** A signal that is aborted when the user wants the command to end, while `act` runs. */
+  /** Runs `act` with a signal that aborts when the user interrupts the command. */
   async interruptible<T>(act: (signal: AbortSignal) => Promise<T>): Promise<T> {
     const controller = new AbortController();
     const off = this.io.onSignal(() => controller.abort());

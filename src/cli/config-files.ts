@@ -1,4 +1,4 @@
-// Files of HCL and JSON that commands name, by the file system that the command line has.
+// Reads the HCL and JSON files named on the command line, through `CliIo`.
 import { type ConfigFiles, type FileAnswer, type FileQuestion, readConfigPaths } from "../config/config-paths.ts";
 import { fileText } from "../config/file-text.ts";
 import type { ConfigFormat } from "../config/merge.ts";
@@ -8,9 +8,9 @@ import type { CliIo } from "./io.ts";
 type FileIo = Pick<CliIo, "readFile" | "listDir" | "stat">;
 
 /**
- * Reads files and folders as the agent does.
- * @param forced the format of all files, whatever their extension.
- * @throws CliError when one cannot be read.
+ * Reads files and directories as the agent does.
+ * @param forced the format of all files, regardless of extension.
+ * @throws CliError if one cannot be read.
  */
 export async function readConfigFiles(
   io: FileIo,
@@ -41,7 +41,7 @@ async function ask(io: FileIo, { type, path }: FileQuestion): Promise<FileAnswer
   return info && (info.isDirectory ? "directory" : "file");
 }
 
-/** The text of an operand that is a file of HCL or JSON, or of standard input. @throws CliError when it is none. */
+/** Reads a configuration file or standard input as text. @throws CliError if it cannot be read or decoded. */
 export async function readText(call: Invocation, path: string): Promise<string> {
   const bytes = await call.readFile(path);
   try {

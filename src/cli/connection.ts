@@ -1,4 +1,4 @@
-// How the commands find their agent: flags first, then the environment, then http://127.0.0.1:8500, with the names of
+// Locates the agent: flags first, then the environment, then http://127.0.0.1:8500. Variable names follow
 // https://developer.hashicorp.com/consul/commands#environment-variables
 import type { Client } from "../client/client.ts";
 import { createClient } from "../client/client.ts";
@@ -19,13 +19,13 @@ export const connectionFlags: readonly FlagSpec[] = [
     placeholder: "address",
     group,
     usage:
-      "Address and port of the agent: an IP address or a DNS name, with http:// or https:// before it if need be, or unix:// and the path of a socket. Also CONSUL_HTTP_ADDR. The default is http://127.0.0.1:8500.",
+      "Address and port of the agent: an IP address or a DNS name, optionally prefixed with http:// or https://, or unix:// and the path of a socket. Also CONSUL_HTTP_ADDR. The default is http://127.0.0.1:8500.",
   },
   {
     name: "token",
     type: "string",
     group,
-    usage: "ACL token of the requests. Also CONSUL_HTTP_TOKEN. Without one the agent's own token counts.",
+    usage: "ACL token of the requests. Also CONSUL_HTTP_TOKEN. Without one the agent's own token is used.",
   },
   {
     name: "token-file",
@@ -39,21 +39,21 @@ export const connectionFlags: readonly FlagSpec[] = [
     type: "string",
     placeholder: "path",
     group,
-    usage: "Certificates of authorities to trust, PEM. Also CONSUL_CACERT.",
+    usage: "PEM file of CA certificates to trust. Also CONSUL_CACERT.",
   },
   {
     name: "ca-path",
     type: "string",
     placeholder: "path",
     group,
-    usage: "Directory of such certificates. Also CONSUL_CAPATH.",
+    usage: "Directory of CA certificates to trust. Also CONSUL_CAPATH.",
   },
   {
     name: "client-cert",
     type: "string",
     placeholder: "path",
     group,
-    usage: "Certificate to show to an agent that asks for one, PEM; needs -client-key. Also CONSUL_CLIENT_CERT.",
+    usage: "PEM client certificate to present to the agent; needs -client-key. Also CONSUL_CLIENT_CERT.",
   },
   {
     name: "client-key",
@@ -67,7 +67,7 @@ export const connectionFlags: readonly FlagSpec[] = [
     type: "string",
     placeholder: "name",
     group,
-    usage: "Name that the agent's certificate must be for. Also CONSUL_TLS_SERVER_NAME.",
+    usage: "Name that the agent's certificate must match. Also CONSUL_TLS_SERVER_NAME.",
   },
   {
     name: "datacenter",
@@ -81,40 +81,42 @@ export const connectionFlags: readonly FlagSpec[] = [
     type: "string",
     placeholder: "name",
     group,
-    usage: 'Kept for compatibility: there is one, "default". Also CONSUL_NAMESPACE.',
+    usage: 'Kept for compatibility: only "default" exists. Also CONSUL_NAMESPACE.',
   },
   {
     name: "partition",
     type: "string",
     placeholder: "name",
     group,
-    usage: 'Kept for compatibility: there is one, "default". Also CONSUL_PARTITION.',
+    usage: 'Kept for compatibility: only "default" exists. Also CONSUL_PARTITION.',
   },
   {
     name: "stale",
     type: "bool",
     group,
-    usage: "Let any server answer, not only the leader. Faster and possible without a leader, but maybe old.",
+    usage:
+      "Let any server answer, not only the leader. This is faster and works without a leader, but the answer may be stale.",
   },
 ];
 
-/** Where an agent is. */
+/** How to reach an agent. */
 export interface Connection {
   address: string;
   token: string | undefined;
   datacenter: string | undefined;
   headers: Record<string, string>;
-  /** What plain `fetch` cannot do; null when it can. */
+  /** Options that plain `fetch` does not support, or null if none are needed. */
   transport: TransportOptions | null;
 }
 
-/** @throws CliError when an address, a file or a variable makes no sense, or this runtime lacks what they need. */
+/** @throws CliError if an address, file or variable is invalid, or the runtime lacks the transport. */
 export async function connect(io: CliIo, flags: FlagValues): Promise<Client> {
   const connection = await resolveConnection(io, flags);
   let fetch: Fetch = io.fetch;
   if (connection.transport !== null) {
-    const what = connection.transport.unixSocket === undefined ? "Own certificates" : "Unix sockets";
-    if (io.transport === undefined) throw new CliError(`${what} are unsupported: this runtime cannot connect so`);
+    const what = connection.transport.unixSocket === undefined ? "Custom certificates" : "Unix sockets";
+    if (io.transport === undefined)
+      throw new CliError(`${what} are unsupported: this runtime cannot make such connections`);
     fetch = await io.transport(connection.transport);
   }
   return createClient({ ...connection, fetch });
@@ -148,7 +150,7 @@ async function resolveConnection(io: CliIo, flags: FlagValues): Promise<Connecti
   };
 }
 
-/** Asking for another namespace and getting the only one would be worse than an error. */
+/** Refuses any name but "default". Silently using the default instead would be worse. */
 function refuseTenancy(what: string, name: string | undefined): void {
   if (name && name !== "default")
     throw new CliError(
@@ -156,7 +158,7 @@ function refuseTenancy(what: string, name: string | undefined): void {
     );
 }
 
-/** A flag beats the environment, and at each level a file beats a bare token. */
+/** Flags override the environment. Within each, a token file overrides a literal token. */
 async function resolveToken(io: CliIo, flags: FlagValues): Promise<string | undefined> {
   const flagFile = flags.string("token-file");
   const flagToken = flags.string("token");
@@ -202,6 +204,6 @@ function envBool(env: CliIo["env"], name: string): boolean | null {
   const value = env[name];
   if (value === undefined || value === "") return null;
   const parsed = parseBool(value);
-  if (parsed === null) throw new CliError(`Could not parse ${name}: "${value}" is no boolean`);
+  if (parsed === null) throw new CliError(`Could not parse ${name}: "${value}" is not a boolean`);
   return parsed;
 }

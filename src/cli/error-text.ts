@@ -1,5 +1,5 @@
-// Errors as Consul's command line says them: runtimes differ in how they report a refused connection, scripts should not
-// have to.
+// Formats errors like Consul's command line. Runtimes report connection failures differently, and scripts should not
+// have to care.
 import { ClientError } from "../client/transport.ts";
 
 const reasons: readonly [RegExp, string][] = [
@@ -11,10 +11,10 @@ const reasons: readonly [RegExp, string][] = [
   [/ETIMEDOUT|timed out|Timeout/i, "i/o timeout"],
 ];
 
-/** A TLS client was answered by something else, in each runtime's words. */
+/** Matches each runtime's error for a TLS handshake with a server that does not speak TLS. */
 const PLAIN = /wrong[ _]version[ _]number|InvalidContentType|packet length too long/i;
 
-/** The text of any error; that of a request that got no answer is Go's. */
+/** Returns the message of any error. Connection failures use Go's wording. */
 export function errorText(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
   if (!(error instanceof ClientError) || error.status !== 0 || error.cause === undefined) return error.message;

@@ -1,4 +1,4 @@
-// The texts of `-help`, generated from the command table.
+// Generates the `-help` output from the command table.
 import type { FlagSpec } from "../config/flags.ts";
 import { usageText } from "../config/flags.ts";
 import type { Command } from "./command.ts";
@@ -11,12 +11,12 @@ export function flagsOf(command: Command): readonly FlagSpec[] {
   return command.http ? [...own, ...connectionFlags] : own;
 }
 
-/** The help of the program: every command of one word. */
+/** The program's help, which lists the top-level commands. */
 export function programHelp(table: readonly Command[]): string {
   return `Usage: ${program} [--version] [--help] <command> [<args>]\n\nAvailable commands are:\n${list(table, "")}`;
 }
 
-/** The help of one command or group. */
+/** The help for one command or group. */
 export function commandHelp(table: readonly Command[], command: Command): string {
   const isGroup = command.run === undefined;
   const operands = isGroup ? "<subcommand> [options] [args]" : (command.operands ?? "[options]");
@@ -26,12 +26,12 @@ export function commandHelp(table: readonly Command[], command: Command): string
   return `${head}\n\n${body}\n\nSubcommands:\n${list(table, `${command.name} `)}`;
 }
 
-/** One line under an error: where the options are explained. */
+/** The line after an error that points to the command's help. */
 export function helpHint({ name }: Pick<Command, "name">): string {
   return `Help: ${program} ${name} -h`;
 }
 
-/** The commands whose names are `prefix` and one more word. */
+/** Lists the direct subcommands of `prefix`. */
 function list(table: readonly Command[], prefix: string): string {
   const rows = table
     .filter(({ name, hidden }) => !hidden && name.startsWith(prefix) && !name.slice(prefix.length).includes(" "))

@@ -1,17 +1,17 @@
-// Everything the command line asks of the place it runs in. A runtime's `main` builds one `CliIo` and calls `runCli(io)`;
-// tests give a scripted one. `src/cli` reaches the outside through nothing else.
+// The command line's only interface to the outside world. A runtime's `main` builds a `CliIo` and calls `runCli(io)`;
+// tests pass a scripted one.
 
 import type { ClientStorage } from "../client/storage.ts";
 import type { InterfaceAddress } from "../config/address-template/network-interface.ts";
 
-/** The part of `fetch` that is used: an absolute address and the usual options. */
+/** The subset of `fetch` that we use: an absolute URL and the usual options. */
 export type Fetch = (url: string, init?: RequestInit) => Promise<Response>;
 
 /** Signals a user or a supervisor sends. */
 export type CliSignal = "SIGINT" | "SIGTERM" | "SIGHUP";
 
 export interface CliIo {
-  /** The words after the program's name. */
+  /** The arguments after the program's name. */
   readonly args: readonly string[];
   readonly env: Readonly<Record<string, string | undefined>>;
   readonly version: VersionInfo;
@@ -19,35 +19,35 @@ export interface CliIo {
   /** Writes in order and never throws. The caller of `runCli` drains both streams before the process ends. */
   stdout(chunk: string | Uint8Array): void;
   stderr(text: string): void;
-  /** All of standard input, read to its end. */
+  /** Reads standard input to the end. */
   stdin(): Promise<Uint8Array>;
 
   /** @throws Error with a readable message such as `open x: no such file or directory`. */
   readFile(path: string): Promise<Uint8Array>;
   /**
-   * Writes a whole file, replacing it only when all of it is there: first under another name, synced, then renamed.
-   * `mode` is the Unix permission bits, 0o666 less the umask when not given. A stream that fails leaves no file.
+   * Replaces a file atomically: writes a temporary file, syncs it, then renames it. `mode` is the Unix permission bits,
+   * by default 0o666 less the umask. If the stream fails, no file is left behind.
    */
   writeFile(path: string, content: Uint8Array | ReadableStream<Uint8Array>, mode?: number): Promise<void>;
   /**
-   * A place outside the file system that a URL names, such as `s3://bucket/path`, for whole values under names. Missing:
-   * unsupported. @throws Error that says what is not set or not installed.
+   * Opens the blob storage at a URL such as `s3://bucket/path`. Absent if the runtime does not support it.
+   * @throws Error naming the missing setting or package.
    */
   storage?(url: string): Promise<ClientStorage>;
   /** Names in a directory, sorted, without "." and "..". */
   listDir(path: string): Promise<string[]>;
-  /** Null when nothing is there. */
+  /** Returns null if the path does not exist. */
   stat(path: string): Promise<FileInfo | null>;
 
-  /** Starts `args[0]` with the rest as arguments, no shell. Output is inherited: the child writes where this program does. */
+  /** Starts `args[0]` with the rest as arguments, without a shell. The child inherits stdout and stderr. */
   spawn(args: readonly string[], options: SpawnOptions): ChildHandle;
 
   /**
-   * HTTP over TCP with the runtime's own trust in certificates. Best without time limits of its own: a blocking query or
-   * the log may be silent for minutes.
+   * HTTP over TCP, using the runtime's trust store. It should have no timeout of its own, because a blocking query or
+   * log stream may be silent for minutes.
    */
   readonly fetch: Fetch;
-  /** A `fetch` for what the plain one cannot do: a Unix socket, an own CA, a client certificate. Missing: unsupported. */
+  /** Returns a `fetch` for a Unix socket, custom CA or client certificate. Absent if unsupported. */
   transport?(options: TransportOptions): Promise<Fetch>;
 
   /** Cryptographically random bytes. */
@@ -58,13 +58,13 @@ export interface CliIo {
   wall(): number;
   /** Resolves after `ms`, or at once when `signal` is aborted; never rejects. */
   sleep(ms: number, signal?: AbortSignal): Promise<void>;
-  /** While a listener is there the signal does not end the process. Gives back a function that takes it off. */
+  /** Adds a listener, which stops signals from ending the process. Returns a function that removes it. */
   onSignal(listener: (signal: CliSignal) => void): () => void;
 
-  /** The machine's name and the addresses of its interfaces; missing where the runtime cannot know them. */
+  /** Returns the host name and interface addresses. Absent if the runtime does not expose them. */
   machine?(): MachineInfo;
 
-  /** `agent`: runs an agent with these arguments until it ends; gives the exit code. */
+  /** Runs an agent with these arguments until it stops, and returns the exit code. */
   runAgent(args: readonly string[]): Promise<number>;
 }
 
@@ -90,7 +90,7 @@ export interface FileInfo {
 export interface SpawnOptions {
   /** The child's whole environment. */
   env: Record<string, string>;
-  /** Bytes are written and the stream closed; "inherit" hands on this program's input; "none" gives an empty one. */
+  /** Bytes to write before closing the stream, "inherit" for this process's input, or "none" for empty input. */
   stdin: "inherit" | "none" | Uint8Array;
 }
 
@@ -108,13 +108,13 @@ export interface ChildExit {
 }
 
 export interface TransportOptions {
-  /** Path of a Unix socket to connect to whatever the URL's host says. */
+  /** The path of a Unix socket to connect to, instead of the URL's host. */
   unixSocket?: string;
   /** PEM text. */
   ca?: string;
   cert?: string;
   key?: string;
   serverName?: string;
-  /** True: accept any certificate. */
+  /** Accept any certificate. */
   insecure?: boolean;
 }

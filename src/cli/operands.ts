@@ -1,10 +1,10 @@
-// How many operands a command takes: as many as its usage line names, "..." for any number. So a command cannot take one that
-// it does not tell of, and ignore it.
+// Checks the operand count against the command's usage line, where "..." means any number. This stops a command from
+// silently ignoring an undocumented operand.
 import type { FlagSpec } from "../config/flags.ts";
 import type { Command } from "./command.ts";
 import { program } from "./command.ts";
 
-/** What is wrong with the words after the flags: too many, or a flag among them; null when nothing is. */
+/** Returns an error message if there are too many operands or a flag follows them, otherwise null. */
 export function operandsFault(command: Command, flags: readonly FlagSpec[], words: readonly string[]): string | null {
   if (command.passthrough || command.raw) return null;
   const { name, operands = "" } = command;

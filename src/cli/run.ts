@@ -1,4 +1,5 @@
-// From words to a command and its exit code: 0 done, 1 failed, 127 no such command; a command may have codes of its own.
+// Dispatches arguments to a command. Exit codes are 0 for success, 1 for failure and 127 for an unknown command. A
+// command may define more.
 import { ClientError } from "../client/transport.ts";
 import { FlagValues, parseFlags } from "../config/flags.ts";
 import { OperationalError } from "../types/error.ts";
@@ -14,7 +15,7 @@ import { findCommand, misplacedFlag, unknownCommand } from "./suggest.ts";
 
 const NO_SUCH_COMMAND = 127;
 
-/** Runs the command that `io.args` name; gives the exit code. Only a bug makes it reject. */
+/** Runs the command named by `io.args` and returns its exit code. Rejects only on a bug. */
 export async function runCli(io: CliIo, table: readonly Command[] = commandTable): Promise<number> {
   const { args } = io;
   const first = args[0];
@@ -82,7 +83,7 @@ function isHelpFlag(word: string): boolean {
   return word === "-h" || word === "-help" || word === "--help";
 }
 
-/** Help after operands: "kv get key -h". */
+/** Detects a help flag after the operands, as in "kv get key -h". */
 function asksHelp(words: readonly string[]): boolean {
   const end = words.indexOf("--");
   return (end < 0 ? words : words.slice(0, end)).some(isHelpFlag);

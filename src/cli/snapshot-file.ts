@@ -1,5 +1,5 @@
-// Snapshot files as `snapshot save` writes them: gzip around the archive of util/snapshot-archive.ts, in it the store's
-// records as server/snapshots/snapshot-store.ts frames them.
+// Reads the files that `snapshot save` writes. Each is a gzipped archive (util/snapshot-archive.ts) of the store's
+// records, framed as in server/snapshots/snapshot-store.ts.
 import { FrameReader } from "../codec/frame.ts";
 import { decode, encode } from "../codec/value.ts";
 import type { SnapshotRecord } from "../state/snapshot.ts";
@@ -8,16 +8,16 @@ import type { SnapshotMeta } from "../util/snapshot-archive.ts";
 import { SnapshotArchiveReader } from "../util/snapshot-archive.ts";
 import { CliError } from "./command.ts";
 
-/** What `state.bin` begins with when this program wrote it; Consul's own begins otherwise. */
+/** The first bytes of our `state.bin`. They distinguish it from Consul's. */
 const STATE_MAGIC = new TextEncoder().encode("PCSNAP");
 
-/** Passes the bytes of a snapshot on unchanged; the stream fails at its end when they are no whole snapshot. */
+/** Passes bytes through unchanged. The stream fails at the end unless they form a complete snapshot. */
 export function verifying(verified: (meta: SnapshotMeta) => void): TransformStream<Uint8Array, Uint8Array> {
-  // The types of compression streams and those of byte streams differ in what they say of shared memory.
+  // The types of compression streams and byte streams disagree about shared memory.
   const gunzip = new DecompressionStream("gzip") as unknown as TransformStream<Uint8Array, Uint8Array>;
   const input = gunzip.writable.getWriter();
   const meta = readArchive(gunzip.readable, () => {});
-  // Looked at when the stream ends; a failure before that is no unhandled one.
+  // `flush` awaits this. An earlier failure must not become an unhandled rejection.
   meta.catch(() => {});
   return new TransformStream({
     async transform(chunk, controller) {
@@ -31,17 +31,17 @@ export function verifying(verified: (meta: SnapshotMeta) => void): TransformStre
   });
 }
 
-/** What a snapshot holds. */
+/** A summary of a snapshot file. */
 export interface SnapshotContent {
   meta: SnapshotMeta;
   stateBytes: number;
-  /** False: another program wrote the records, and they were not read. */
+  /** False if another program wrote the records, which are then skipped. */
   readable: boolean;
 }
 
 /**
- * Reads a whole snapshot file. `record` gets each record and the bytes it takes.
- * @throws CliError when it is none, or is damaged.
+ * Reads a whole snapshot file and calls `record` with each record and its size in bytes.
+ * @throws CliError if the file is damaged or not a snapshot.
  */
 export async function readSnapshot(
   file: Uint8Array,
@@ -66,7 +66,7 @@ export async function readSnapshot(
     if (!readable) return;
     for (const payload of frames.push(piece)) {
       for (const item of decode(payload) as unknown[]) {
-        // The very first says where in the log the snapshot stands.
+        // The first item is the snapshot's log position, not a record.
         if (!first) record(item as SnapshotRecord, encode(item).length);
         first = false;
       }
@@ -82,7 +82,7 @@ export async function readSnapshot(
   return { meta, stateBytes, readable };
 }
 
-/** @throws OperationalError when the archive is not whole; CliError when it is not gzip. */
+/** @throws OperationalError if the archive is incomplete, or CliError if it is not gzip. */
 async function readArchive(
   input: ReadableStream<Uint8Array>,
   state: (piece: Uint8Array) => void,
@@ -91,7 +91,9 @@ async function readArchive(
   const reader = input.getReader();
   for (;;) {
     const { done, value } = await reader.read().catch((error: unknown) => {
-      throw new CliError("not a snapshot: it is not compressed by gzip, or it is cut or damaged", { cause: error });
+      throw new CliError("not a snapshot: it is not compressed by gzip, or it is truncated or damaged", {
+        cause: error,
+      });
     });
     if (done) return archive.finish();
     for (const piece of archive.push(value)) state(piece);

@@ -1,10 +1,10 @@
-// What to type instead of words that are no command, or of flags in the wrong place.
+// Suggestions for unknown commands and misplaced flags.
 import { agentFlagSpecs } from "../config/agent-flags.ts";
 import { eitherOf, nearest } from "../util/nearest.ts";
 import type { Command } from "./command.ts";
 import { program } from "./command.ts";
 
-/** The command with the longest name that `words` begin with. */
+/** Returns the command whose name is the longest prefix of `words`. */
 export function findCommand(table: readonly Command[], words: readonly string[]): Command | null {
   let found: Command | null = null;
   for (const command of table) {
@@ -15,19 +15,19 @@ export function findCommand(table: readonly Command[], words: readonly string[])
   return found;
 }
 
-/** One line for a word that is no command, or none of the group whose name `prefix` is: "kv " or "". */
+/** The error line for an unknown command. `prefix` is its group, such as "kv ", or "" at the top level. */
 export function unknownCommand(table: readonly Command[], prefix: string, word: string): string {
   const names = table.filter(({ hidden }) => !hidden).map(({ name }) => name);
   const siblings = names.filter((name) => name.startsWith(prefix) && !name.slice(prefix.length).includes(" "));
   const meant = nearest(prefix + word, siblings);
-  // "put" for "kv put".
+  // Suggest "kv put" for "put".
   if (meant.length === 0) meant.push(...names.filter((name) => name.endsWith(` ${word}`)).slice(0, 3));
   const known = `Unknown command "${prefix}${word}".`;
-  if (meant.length === 0) return `${known} "${program} ${prefix}-h" lists those that there are.`;
+  if (meant.length === 0) return `${known} "${program} ${prefix}-h" lists the available commands.`;
   return `${known} Did you mean ${eitherOf(meant.map((name) => `"${program} ${name}"`))}?`;
 }
 
-/** One line for a flag that stands before the command. */
+/** The error line for a flag given before the command. */
 export function misplacedFlag(table: readonly Command[], words: readonly string[]): string {
   const flag = (words[0] as string).replace(/=.*/s, "");
   const commands = words.map((_, at) => findCommand(table, words.slice(at)));

@@ -5,7 +5,7 @@ export function columns(rows: readonly (readonly string[])[]): string {
   return align(rows, 2);
 }
 
-/** The form of Go's tabwriter as Consul sets it: six spaces between the longest cell and the next column. */
+/** Matches Consul's use of Go's tabwriter: six spaces between the longest cell and the next column. */
 export function wideColumns(rows: readonly (readonly string[])[]): string {
   return align(rows, 6);
 }
@@ -25,7 +25,7 @@ function align(rows: readonly (readonly string[])[], gap: number): string {
   return lines.join("\n");
 }
 
-/** Characters, not UTF-16 units. */
+/** Counts characters, not UTF-16 units. */
 function width(cell: string): number {
   return [...cell].length;
 }

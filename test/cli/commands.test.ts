@@ -344,7 +344,12 @@ dc1 (LAN):
   },
   "keyring without a task": { line: "keyring", code: 1, err: /one is needed/, asked: [] },
   "keyring with two tasks": { line: "keyring -list -use=k", code: 1, err: /^Only one of -list/, asked: [] },
-  "keyring -use -local-only": { line: "keyring -use=k -local-only", code: 1, err: /for lists alone/, asked: [] },
+  "keyring -use -local-only": {
+    line: "keyring -use=k -local-only",
+    code: 1,
+    err: /requires -list or -list-primary/,
+    asked: [],
+  },
   members: {
     line: "members",
     answer: { "GET /v1/agent/members": pool },
@@ -710,15 +715,15 @@ dc1         true       dc1      0     dc1
 
 dc2 has all configuration entries of dc1.
 
-Done: dc2 is the primary (move 1). All datacenters hear of it by themselves;
-primary_datacenter in their files no longer counts: change it when it suits.
+Done: dc2 is the primary (move 1). All datacenters learn of it automatically;
+primary_datacenter in their files is now ignored: update it when convenient.
 `,
   },
   "operator primary move against which something speaks": {
     line: "operator primary move dc2",
     answer: { "GET /v1/operator/primary?to=dc2": { body: movePlan({ Behind: 2, Refusals: ["dc2 is behind"] }) } },
     code: 1,
-    err: "The primary is not moved for these reasons. -force moves it all the same.\n",
+    err: "The primary was not moved, for the reasons above. Use -force to move it anyway.\n",
     asked: ["GET /v1/operator/primary?to=dc2"],
   },
   "operator primary move by force, not taken over yet": {

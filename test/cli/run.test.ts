@@ -19,12 +19,12 @@ test("what is no command is told in one line that says what to type, with Consul
   const rows: [line: string, code: number, err: string][] = [
     ["agnet -dev", 127, 'Unknown command "agnet". Did you mean "proconsul agent"?'],
     ["put a b", 127, 'Unknown command "put". Did you mean "proconsul kv put"?'],
-    ["nope kv", 127, 'Unknown command "nope". "proconsul -h" lists those that there are.'],
+    ["nope kv", 127, 'Unknown command "nope". "proconsul -h" lists the available commands.'],
     ["kv gte a", 1, 'Unknown command "kv gte". Did you mean "proconsul kv get"?'],
     [
       "operator raft x",
       1,
-      'Unknown command "operator raft x". "proconsul operator raft -h" lists those that there are.',
+      'Unknown command "operator raft x". "proconsul operator raft -h" lists the available commands.',
     ],
     ["-dev", 127, "Options come after the command: proconsul agent -dev"],
     ["-http-addr=x kv get a", 127, "Options come after the command: proconsul kv get -http-addr"],

@@ -236,11 +236,11 @@ test("a snapshot goes to the place that a URL names, and is inspected and restor
 test("a place that loses bytes, has none, or is not there is an error", async () => {
   const cut = withPlaces(new Map(), (bytes) => bytes.subarray(1));
   const lost = await run("snapshot save redis://host:6379/0/s.snap", answer(good), cut);
-  assert.match(lost.err, /what is stored is not what was written/);
+  assert.match(lost.err, /the stored snapshot differs from the one written/);
   const none = await run("snapshot restore https://host/a/s.snap", {}, withPlaces(new Map()));
   assert.match(none.err, /no such snapshot/);
   const unnamed = await run("snapshot save s3://bucket/", answer(good), withPlaces(new Map()));
-  assert.match(unnamed.err, /names no snapshot/);
+  assert.match(unnamed.err, /has no snapshot name/);
   const unable = await run("snapshot save s3://bucket/s.snap", answer(good));
   assert.match(unable.err, /no storage by URL/);
   for (const { code } of [lost, none, unnamed, unable]) assert.equal(code, 1);

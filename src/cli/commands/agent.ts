@@ -1,4 +1,4 @@
-// `agent`: the words are checked here; running it is the runtime's.
+// `agent`: validates the arguments and hands them to the runtime, which runs the agent.
 import { agentUsage, parseAgentFlags } from "../../config/agent-flags.ts";
 import type { Command } from "../command.ts";
 import { program } from "../command.ts";
@@ -20,7 +20,7 @@ export const agent: Command = {
     }
     const extra = parsed.values.args;
     if (extra.length > 0) {
-      const how = "options begin with a dash and have their values after =, as in -server=true";
+      const how = "options begin with a dash and take their values after =, as in -server=true";
       call.warn(`==> Unexpected extra arguments: [${extra.join(" ")}]: ${how}`);
       return 1;
     }

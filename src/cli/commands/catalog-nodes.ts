@@ -9,25 +9,25 @@ import { columns } from "../table.ts";
 export const catalogNodes: Command = {
   name: "catalog nodes",
   synopsis: "Lists the nodes of a datacenter",
-  help: `Lists nodes, all or those that fit.
+  help: `Lists nodes, optionally filtered.
 
     $ proconsul catalog nodes -service=web -near=_agent`,
   flags: [
-    { name: "detailed", type: "bool", usage: "Print whole ids, tagged addresses and metadata." },
-    { name: "filter", type: "string", placeholder: "expression", usage: "Only nodes that fulfil this expression." },
+    { name: "detailed", type: "bool", usage: "Print full ids, tagged addresses and metadata." },
+    { name: "filter", type: "string", placeholder: "expression", usage: "Only nodes that match this expression." },
     {
       name: "near",
       type: "string",
       placeholder: "node",
-      usage: 'Nearest to this node first; "_agent" for the agent\'s own.',
+      usage: 'Sort by distance from this node; "_agent" for the agent\'s own.',
     },
     {
       name: "node-meta",
       type: "string-map",
       placeholder: "key=value",
-      usage: "Only nodes with this metadata. May be given repeatedly: all must fit.",
+      usage: "Only nodes with this metadata. May be given repeatedly: all must match.",
     },
-    { name: "service", type: "string", placeholder: "name", usage: "Only nodes that have an instance of it." },
+    { name: "service", type: "string", placeholder: "name", usage: "Only nodes that run this service." },
   ],
   http: true,
   async run(call) {

@@ -8,7 +8,7 @@ import { wideColumns } from "../table.ts";
 export const catalogServices: Command = {
   name: "catalog services",
   synopsis: "Lists the services of a datacenter",
-  help: `Lists the names of services, all or those that fit.
+  help: `Lists the names of services, optionally filtered.
 
     $ proconsul catalog services -node=web-1 -tags`,
   flags: [
@@ -17,7 +17,7 @@ export const catalogServices: Command = {
       name: "node-meta",
       type: "string-map",
       placeholder: "key=value",
-      usage: "Only services of nodes with this metadata. May be given repeatedly: all must fit.",
+      usage: "Only services of nodes with this metadata. May be given repeatedly: all must match.",
     },
     { name: "tags", type: "bool", usage: "Print the tags of each service too." },
   ],
@@ -42,7 +42,7 @@ export const catalogServices: Command = {
   },
 };
 
-/** Name to tags. */
+/** Returns the tags of each service, by name. */
 async function find(call: Invocation, { catalog }: Client): Promise<Map<string, Set<string>>> {
   const { flags } = call;
   const options = { ...call.reads, nodeMeta: Object.fromEntries(flags.map("node-meta")) };

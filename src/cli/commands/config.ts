@@ -66,7 +66,7 @@ const list: Command = {
   synopsis: "Lists the configuration entries of a kind",
   flags: [
     kindFlag,
-    { name: "filter", type: "string", placeholder: "expression", usage: "Only entries that fulfil this expression." },
+    { name: "filter", type: "string", placeholder: "expression", usage: "Only entries that match this expression." },
   ],
   http: true,
   async run(call) {
@@ -86,7 +86,7 @@ const list: Command = {
 const remove: Command = {
   name: "config delete",
   synopsis: "Deletes a configuration entry",
-  help: `Deletes the entry of a kind and a name, or the one that a file describes.`,
+  help: `Deletes the entry with the given kind and name, or the one that a file describes.`,
   flags: [
     kindFlag,
     nameFlag,
@@ -131,7 +131,7 @@ function casOptions(call: Invocation): { cas?: number | bigint } {
   return call.flags.bool("cas") ? { cas: call.flags.uint("modify-index") } : {};
 }
 
-/** The entry as it was written: the server knows the fields of each kind, in either spelling. */
+/** Returns the entry as written. The server validates its fields and accepts either spelling. */
 async function readEntry(call: Invocation, path: string): Promise<RawObject> {
   const source = await readText(call, path);
   try {

@@ -8,10 +8,10 @@ export const event: Command = {
   synopsis: "Fires an event",
   operands: "[options] [PAYLOAD]",
   help: `Tells every node of the datacenter that something has happened; watches of
-the type "event" hear it. It is delivered by gossip: quickly, but without
-guarantee, and the payload may be a few hundred bytes.`,
+the type "event" receive it. Delivery is by gossip, so it is fast but not
+guaranteed. The payload is limited to a few hundred bytes.`,
   flags: [
-    { name: "name", type: "string", usage: "Name of the event; needed." },
+    { name: "name", type: "string", usage: "Name of the event. Required." },
     { name: "node", type: "string", placeholder: "regexp", usage: "Only nodes whose name matches." },
     { name: "service", type: "string", placeholder: "regexp", usage: "Only nodes with a service that matches." },
     {

@@ -1,6 +1,6 @@
-// `exec`: runs a command on many nodes. The job is a key of a session, an event tells the agents of it, and what they do
-// comes back as keys; agents take part only where remote execution is allowed
-// (https://developer.hashicorp.com/consul/commands/exec).
+// `exec`: runs a command on many nodes. The job is stored in a key held by a session and announced by an event. Agents
+// that allow remote execution write their results back as keys.
+// https://developer.hashicorp.com/consul/commands/exec
 import type { Client } from "../../client/client.ts";
 import { holdSession } from "../../client/held-session.ts";
 import { text } from "../../util/bytes.ts";
@@ -18,27 +18,27 @@ export const exec: Command = {
   name: "exec",
   synopsis: "Runs a command on many nodes",
   operands: "[options] [-|COMMAND...]",
-  help: `Runs a command on every node that fits and whose agent allows it: Consul's
-agents with disable_remote_exec = false. Those of this build never do. "-"
+  help: `Runs a command on every matching node that allows it, that is, on Consul
+agents with disable_remote_exec = false. Proconsul agents never do. "-"
 reads a script from standard input. The exit code is 2 when the command failed
 on a node.`,
   flags: [
     { name: "node", type: "string", placeholder: "regexp", usage: "Only nodes whose name matches." },
-    { name: "prefix", type: "string", usage: "Where in the store the job is kept. The default is _rexec." },
+    { name: "prefix", type: "string", usage: "Key prefix for the job's data. The default is _rexec." },
     { name: "service", type: "string", placeholder: "regexp", usage: "Only nodes with a service that matches." },
-    { name: "shell", type: "bool", usage: "Run the command by the shell. The default is true." },
+    { name: "shell", type: "bool", usage: "Run the command through a shell. The default is true." },
     {
       name: "tag",
       type: "string",
       placeholder: "regexp",
       usage: "Only nodes where that service has a tag that matches; needs -service.",
     },
-    { name: "verbose", type: "bool", usage: "Say what happens." },
+    { name: "verbose", type: "bool", usage: "Print progress messages." },
     {
       name: "wait",
       type: "duration",
       placeholder: "duration",
-      usage: "End when nothing has been heard for this long. The default is 2s.",
+      usage: "Stop when no node has responded for this long. The default is 2s.",
     },
     {
       name: "wait-repl",
@@ -80,7 +80,7 @@ on a node.`,
   },
 };
 
-/** The job as agents read it: bytes are base64, durations nanoseconds. */
+/** Encodes the job for the agents, with bytes in base64 and durations in nanoseconds. */
 async function jobSpec(call: Invocation): Promise<string> {
   const { args, flags, io } = call;
   const Wait = flags.number("wait", 2000 * nsPerMs);
@@ -88,7 +88,7 @@ async function jobSpec(call: Invocation): Promise<string> {
   return stringifyJson(flags.bool("shell", true) ? { Command: args.join(" "), Wait } : { Args: args, Wait });
 }
 
-/** A session of another datacenter must be bound to a node there; null in the agent's own. */
+/** Picks the node that a session in a remote datacenter must be bound to. Null for the local datacenter. */
 async function sessionNode(call: Invocation, client: Client, own: string): Promise<string | null> {
   const wanted = call.flags.string("datacenter");
   if (wanted === "" || wanted === own) return null;
@@ -122,7 +122,7 @@ function say(call: Invocation, line: string): void {
   if (call.flags.bool("verbose")) call.print(line);
 }
 
-/** Reads what the nodes report, until they have been quiet for long enough. */
+/** Collects results until the nodes have been quiet for long enough. */
 class Job {
   readonly #call: Invocation;
   readonly #client: Client;
@@ -138,13 +138,13 @@ class Job {
     this.#dir = dir;
   }
 
-  /** The exit code. */
+  /** Returns the exit code. */
   async wait(signal: AbortSignal): Promise<number> {
     const { io, flags } = this.#call;
     const quietMs = flags.number("wait", 2000 * nsPerMs) / nsPerMs;
     let index: number | bigint | undefined;
     for (;;) {
-      // Nodes that have begun and not ended may be silent for longer.
+      // Wait longer while some nodes are still running the job.
       const waitMs = this.#acknowledged > this.#completed ? 2 * quietMs : quietMs;
       const quiet = new AbortController();
       const reading = AbortSignal.any([signal, quiet.signal]);
@@ -172,7 +172,7 @@ class Job {
       say(this.#call, `    ${node}: acknowledged event`);
     } else if (kind === "out") {
       const written = text(await this.#value(key));
-      // An empty piece is a sign of life.
+      // Empty output is a heartbeat.
       if (written === "") say(this.#call, `    ${node}: heartbeat received`);
       else for (const line of written.replace(/\n$/, "").split("\n")) this.#call.print(`    ${node}: ${line}`);
     } else if (kind === "exit") {

@@ -1,17 +1,17 @@
-// `force-leave`: gives up a failed member.
+// `force-leave`: marks a failed member as left.
 import type { Command } from "../command.ts";
 import { CliError, UsageError } from "../command.ts";
 import { errorText } from "../error-text.ts";
 
 export const forceLeave: Command = {
   name: "force-leave",
-  synopsis: "Forces a failed member to the state left",
+  synopsis: "Marks a failed member as left",
   operands: "[options] NODE",
-  help: `Makes the cluster give up a member that has failed, sooner than it would by
-itself. A member that is alive comes back.`,
+  help: `Marks a failed member as left without waiting for it to time out. A member
+that is still alive rejoins.`,
   flags: [
     { name: "prune", type: "bool", usage: "Remove it from the list of members at once." },
-    { name: "wan", type: "bool", usage: "Only in the pool that joins datacenters." },
+    { name: "wan", type: "bool", usage: "Only in the WAN pool." },
   ],
   http: true,
   async run(call) {

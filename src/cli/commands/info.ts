@@ -3,7 +3,7 @@ import type { Command } from "../command.ts";
 
 export const info: Command = {
   name: "info",
-  synopsis: "Prints figures of the agent for operators",
+  synopsis: "Prints agent statistics for operators",
   http: true,
   async run(call) {
     const { agent } = await call.client();

@@ -1,4 +1,4 @@
-// `join`: makes the agent join the pool that another is in.
+// `join`: makes the agent join another agent's pool.
 import type { Command } from "../command.ts";
 import { UsageError } from "../command.ts";
 import { errorText } from "../error-text.ts";
@@ -8,7 +8,7 @@ export const join: Command = {
   synopsis: "Makes the agent join a cluster",
   operands: "[options] ADDRESS ...",
   help: `Tells the agent to join the cluster of at least one of the given members.`,
-  flags: [{ name: "wan", type: "bool", usage: "Join two datacenters: the agent and the members are servers." }],
+  flags: [{ name: "wan", type: "bool", usage: "Join the WAN pool. Both sides must be servers." }],
   http: true,
   async run(call) {
     if (call.args.length === 0) throw new UsageError("At least one address to join must be specified.");

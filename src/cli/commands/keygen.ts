@@ -1,10 +1,10 @@
-// `keygen`: a key for the encryption of gossip.
+// `keygen`: generates a gossip encryption key.
 import { encodeBase64 } from "../../util/base64.ts";
 import type { Command } from "../command.ts";
 
 export const keygen: Command = {
   name: "keygen",
-  synopsis: "Makes a new key for the encryption of gossip",
+  synopsis: "Generates a gossip encryption key",
   help: `Prints 32 random bytes in base64, for "encrypt" in the configuration.`,
   async run(call) {
     call.print(encodeBase64(call.io.random(32)));

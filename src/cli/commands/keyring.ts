@@ -1,4 +1,5 @@
-// `keyring`: the gossip keys of all datacenters, listed and changed: https://developer.hashicorp.com/consul/commands/keyring
+// `keyring`: lists and changes the gossip keys of all datacenters.
+// https://developer.hashicorp.com/consul/commands/keyring
 import type { KeyringResponse } from "../../client/types.ts";
 import { type Command, CliError, type Invocation } from "../command.ts";
 import { errorText } from "../error-text.ts";
@@ -9,21 +10,21 @@ const RELAY_FACTOR_MAX = 5;
 export const keyring: Command = {
   name: "keyring",
   synopsis: "Lists and changes the keys that agents encrypt with",
-  help: `Asks all agents of all datacenters, or has them change their keys. To rotate a
-key: install the new one, use it, remove the old one, and each step only when
-the one before it is done everywhere. A key that somebody encrypts with is not
-removed.`,
+  help: `Lists or changes the keys of all agents in all datacenters. To rotate a key,
+install the new one, use it, then remove the old one. Let each step finish
+everywhere before the next. A key that an agent still encrypts with cannot
+be removed.`,
   flags: [
-    { name: "install", type: "string", placeholder: "key", usage: "Install a new key: what it encrypts can be read." },
+    { name: "install", type: "string", placeholder: "key", usage: "Install a new key that agents can decrypt with." },
     { name: "list", type: "bool", usage: "List all keys that are in use, and how many agents have each." },
     { name: "list-primary", type: "bool", usage: "List the keys that agents encrypt with." },
-    { name: "remove", type: "string", placeholder: "key", usage: "Remove a key that nobody encrypts with." },
+    { name: "remove", type: "string", placeholder: "key", usage: "Remove a key that no agent encrypts with." },
     { name: "use", type: "string", placeholder: "key", usage: "Encrypt with this key, which must be installed." },
     {
       name: "relay-factor",
       type: "int",
       placeholder: "number",
-      usage: "Have so many others, 0 to 5, ask an agent that cannot be reached. The default is 0.",
+      usage: "Number of agents, 0 to 5, that relay the request to an unreachable agent. The default is 0.",
     },
     { name: "local-only", type: "bool", usage: "With -list and -list-primary: only the agents of this datacenter." },
   ],
@@ -38,7 +39,7 @@ removed.`,
     if (relayFactor < 0 || relayFactor > RELAY_FACTOR_MAX)
       throw new CliError(`Error parsing relay factor: it must be 0 to ${RELAY_FACTOR_MAX}`);
     const localOnly = flags.bool("local-only");
-    if (localOnly && !isListing) throw new CliError("Error: -local-only is for lists alone");
+    if (localOnly && !isListing) throw new CliError("Error: -local-only requires -list or -list-primary");
     const { operator } = await call.client();
     if (isListing) {
       call.print("==> Gathering installed encryption keys...");
@@ -66,7 +67,7 @@ async function attempt<T>(asked: Promise<T>): Promise<T> {
   }
 }
 
-/** A block for each pool; what could not be asked is said after them, and is a failure. */
+/** Prints one block per pool, then fails if any pool reported an error. */
 function list(call: Invocation, pools: readonly KeyringResponse[], isPrimary: boolean): number {
   const faults: string[] = [];
   for (const pool of pools) {

@@ -7,11 +7,11 @@ export const kvDelete: Command = {
   name: "kv delete",
   synopsis: "Deletes a key, or the keys below a prefix",
   operands: "[options] KEY_OR_PREFIX",
-  help: `Deletes a key. It is no error when there is none.
+  help: `Deletes a key. A missing key is not an error.
 
     $ proconsul kv delete app/name
 
-With -recurse, all keys that begin with the prefix; the empty prefix
+With -recurse, deletes all keys that begin with the prefix. An empty prefix
 deletes everything.
 
     $ proconsul kv delete -recurse app/`,

@@ -28,7 +28,7 @@ the keys.
       name: "separator",
       type: "string",
       placeholder: "string",
-      usage: 'With -keys: print keys only up to this, once each. The default is "/".',
+      usage: 'With -keys: truncate keys at this separator and drop duplicates. The default is "/".',
     },
   ],
   http: true,
@@ -58,7 +58,7 @@ the keys.
   },
 };
 
-/** Keys never begin with a slash, but people write them so. */
+/** Strips a leading slash. Keys never have one, but users often type it. */
 export function withoutSlash(key: string): string {
   return key.startsWith("/") ? key.slice(1) : key;
 }

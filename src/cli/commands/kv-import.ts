@@ -1,11 +1,11 @@
-// `kv import`: what `kv export` wrote, back into the store.
+// `kv import`: writes the output of `kv export` back into the store.
 import { decodeBase64 } from "../../util/base64.ts";
 import { text } from "../../util/bytes.ts";
 import { parseJson } from "../../util/json.ts";
 import type { Command } from "../command.ts";
 import { CliError } from "../command.ts";
 
-/** As `kv export` writes it, and as the API lists it. */
+/** An entry in the format of either `kv export` or the API. */
 interface Exported {
   key: string;
   flags: number | bigint;
@@ -17,14 +17,14 @@ interface Exported {
 
 export const kvImport: Command = {
   name: "kv import",
-  synopsis: "Reads a tree that was exported",
+  synopsis: "Imports an exported tree",
   operands: "[options] DATA",
   help: `Writes every entry of DATA: the JSON of "kv export", or that of the API's
 /v1/kv/?recurse. "@path" takes it from a file, "-" from standard input.
-Entries that are there already are overwritten.
+Existing entries are overwritten.
 
     $ proconsul kv import @app.json`,
-  flags: [{ name: "prefix", type: "string", usage: "Put this, and a slash, before every key." }],
+  flags: [{ name: "prefix", type: "string", usage: "Prepend this prefix and a slash to every key." }],
   http: true,
   async run(call) {
     const [operand] = call.args;
@@ -40,7 +40,7 @@ Entries that are there already are overwritten.
   },
 };
 
-/** Everything is read before anything is written. */
+/** Parses the whole input up front, so that bad input writes nothing. */
 function parseExport(json: string): { key: string; flags: number | bigint; value: Uint8Array }[] {
   let parsed: unknown;
   try {
@@ -64,7 +64,7 @@ function parseExport(json: string): { key: string; flags: number | bigint; value
   });
 }
 
-/** A slash between, and none doubled: a store does not know folders, but people do. */
+/** Joins prefix and key with exactly one slash, since users treat prefixes as folders. */
 function underPrefix(prefix: string, key: string): string {
   if (prefix === "") return key;
   return `${prefix.replace(/^\/+|\/+$/g, "")}/${key.replace(/^\/+/, "")}`;

@@ -1,4 +1,4 @@
-// `kv put`: writes a value, also by check-and-set or under a lock.
+// `kv put`: writes a value, optionally with check-and-set or a lock.
 import type { PutOptions } from "../../client/kv.ts";
 import { decodeBase64 } from "../../util/base64.ts";
 import { text } from "../../util/bytes.ts";
@@ -15,7 +15,7 @@ from a file, "-" from standard input.
     $ proconsul kv put app/name hello
     $ proconsul kv put app/config @config.json
 
-Only when nobody has changed it since it was read:
+To write only if the key has not changed since it was read:
 
     $ proconsul kv put -cas -modify-index=844 app/name hello`,
   flags: [
@@ -24,11 +24,11 @@ Only when nobody has changed it since it was read:
     {
       name: "cas",
       type: "bool",
-      usage: "Write only if the key's index is -modify-index, or if it is not there when that is 0.",
+      usage: "Write only if the key's index is -modify-index. An index of 0 means the key must not exist.",
     },
     { name: "flags", type: "uint", placeholder: "uint", usage: "A number to keep with the value. The default is 0." },
     { name: "modify-index", type: "uint", placeholder: "uint", usage: "Index for -cas. The default is 0." },
-    { name: "release", type: "bool", usage: "Give the key's lock back; needs -session." },
+    { name: "release", type: "bool", usage: "Release the key's lock; needs -session." },
     { name: "session", type: "string", placeholder: "id", usage: "Session for -acquire and -release." },
   ],
   http: true,

@@ -1,4 +1,4 @@
-// `leave`: the agent leaves its cluster and ends.
+// `leave`: makes the agent leave its cluster and shut down.
 import type { Command } from "../command.ts";
 import { CliError } from "../command.ts";
 import { errorText } from "../error-text.ts";
@@ -6,9 +6,9 @@ import { errorText } from "../error-text.ts";
 export const leave: Command = {
   name: "leave",
   synopsis: "Makes the agent leave the cluster and shut down",
-  help: `The agent tells the others that it goes, so that it is not taken for failed,
-and shuts down. It is the agent that is asked, here or at -http-addr, which
-leaves; "force-leave" gives up another that has failed.`,
+  help: `The agent announces that it is leaving, so that it is not marked as failed,
+and shuts down. This applies to the local agent, or the one at -http-addr.
+Use "force-leave" to remove another member that has failed.`,
   http: true,
   async run(call) {
     const { agent } = await call.client();

@@ -1,4 +1,4 @@
-// `lock`: runs a program while a lock, or one of a semaphore's slots, is held (the recipe is in client/lock.ts).
+// `lock`: runs a program while holding a lock or a semaphore slot. See client/lock.ts for the algorithm.
 import type { Client } from "../../client/client.ts";
 import type { Lock, LockOptions } from "../../client/lock.ts";
 import { acquireLock } from "../../client/lock.ts";
@@ -10,7 +10,7 @@ import { CliError, UsageError } from "../command.ts";
 import { errorText } from "../error-text.ts";
 import type { ChildHandle } from "../io.ts";
 
-/** A program that was asked to end has this long before it is killed. */
+/** The grace period between SIGTERM and SIGKILL. */
 const KILL_AFTER_MS = 5_000;
 const CHILD_FAILED = 2;
 
@@ -18,7 +18,7 @@ export const lock: Command = {
   name: "lock",
   synopsis: "Runs a program while holding a lock",
   operands: "[options] PREFIX COMMAND [ARGS...]",
-  help: `Waits for the lock at PREFIX, runs the command, and gives the lock back when
+  help: `Waits for the lock at PREFIX, runs the command, and releases the lock when
 it ends. If the lock is lost before that, the command gets SIGTERM and,
 five seconds later, SIGKILL. The command sees CONSUL_LOCK_HELD=true.
 
@@ -30,27 +30,26 @@ the same number.`,
     {
       name: "child-exit-code",
       type: "bool",
-      usage: "Exit with 2 if the command fails. Otherwise its failure does not count.",
+      usage: "Exit with 2 if the command fails. Otherwise its exit code is ignored.",
     },
     {
       name: "monitor-retry",
       type: "int",
       placeholder: "int",
-      usage:
-        "How many failed requests, a second apart, do not mean that the lock is lost. 0 for none. The default is 3.",
+      usage: "Number of retries, one second apart, before the lock is considered lost. 0 for none. The default is 3.",
     },
-    { name: "n", type: "int", placeholder: "int", usage: "How many may hold it. The default is 1." },
+    { name: "n", type: "int", placeholder: "int", usage: "Maximum number of lock holders. The default is 1." },
     { name: "name", type: "string", usage: "Name of the session." },
-    { name: "pass-stdin", type: "bool", usage: "Hand standard input on to the command." },
-    { name: "shell", type: "bool", usage: "Run the command by the shell. The default is true." },
+    { name: "pass-stdin", type: "bool", usage: "Pass standard input to the command." },
+    { name: "shell", type: "bool", usage: "Run the command through a shell. The default is true." },
     { name: "timeout", type: "duration", placeholder: "duration", usage: "The same as -try." },
     {
       name: "try",
       type: "duration",
       placeholder: "duration",
-      usage: "Give up after this. Without it, wait for the lock however long it takes.",
+      usage: "How long to wait for the lock. The default is no limit.",
     },
-    { name: "verbose", type: "bool", usage: "Say what happens." },
+    { name: "verbose", type: "bool", usage: "Print progress messages." },
   ],
   http: true,
   passthrough: true,
@@ -109,7 +108,7 @@ async function acquire(
   }
 }
 
-/** Its exit code; null when it was killed. */
+/** Returns the child's exit code, or null if it was killed. */
 async function runChild(
   call: Invocation,
   words: readonly string[],
@@ -138,7 +137,7 @@ async function runChild(
   }
 }
 
-/** Waits for `over` or `ended`; after `over`, ends the child. */
+/** Terminates the child if `over` aborts before `ended`. */
 async function killWhen(
   call: Invocation,
   child: ChildHandle,

@@ -1,4 +1,4 @@
-// `maint`: takes a node or a service out of service and back, or shows what is out.
+// `maint`: enables, disables or shows maintenance mode for a node or service.
 import type { Command, Invocation } from "../command.ts";
 import { CliError, UsageError } from "../command.ts";
 import { errorText } from "../error-text.ts";
@@ -8,7 +8,7 @@ const serviceCheckPrefix = "_service_maintenance:";
 
 export const maint: Command = {
   name: "maint",
-  synopsis: "Puts a node or a service into maintenance, or back",
+  synopsis: "Controls maintenance mode for a node or service",
   help: `A node or service in maintenance is critical: discovery leaves it out. The
 state outlives a restart of the agent. Without flags, shows what is in
 maintenance on the agent's node.
@@ -17,7 +17,7 @@ maintenance on the agent's node.
   flags: [
     { name: "disable", type: "bool", usage: "End maintenance." },
     { name: "enable", type: "bool", usage: "Begin maintenance." },
-    { name: "reason", type: "string", placeholder: "text", usage: "Why, for others to read; with -enable." },
+    { name: "reason", type: "string", placeholder: "text", usage: "Reason for the maintenance; needs -enable." },
     { name: "service", type: "string", placeholder: "id", usage: "Id of a service. Without it, the whole node." },
   ],
   http: true,

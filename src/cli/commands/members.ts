@@ -10,10 +10,10 @@ export const members: Command = {
   name: "members",
   synopsis: "Lists the members of the gossip pool",
   help: `Lists the members that the agent knows of, servers first. The exit code is
-2 when none fits.`,
+2 if no member matches.`,
   flags: [
     { name: "detailed", type: "bool", usage: "Print all tags instead of the usual columns." },
-    { name: "filter", type: "string", placeholder: "expression", usage: "Only members that fulfil this expression." },
+    { name: "filter", type: "string", placeholder: "expression", usage: "Only members that match this expression." },
     { name: "segment", type: "string", placeholder: "name", usage: "Only members of this network segment." },
     {
       name: "status",
@@ -21,7 +21,7 @@ export const members: Command = {
       placeholder: "regexp",
       usage: "Only members whose status matches. The default is .*",
     },
-    { name: "wan", type: "bool", usage: "Ask for the pool that joins datacenters; the agent must be a server." },
+    { name: "wan", type: "bool", usage: "List the WAN pool; the agent must be a server." },
   ],
   http: true,
   async run(call) {
@@ -94,7 +94,7 @@ function hostPort({ Addr, Port }: AgentMember): string {
   return Addr.includes(":") ? `[${Addr}]:${Port}` : `${Addr}:${Port}`;
 }
 
-/** Servers, then by partition, segment and name. */
+/** Sorts servers first, then by partition, segment and name. */
 function compareMembers(a: AgentMember, b: AgentMember): number {
   const keys = (member: AgentMember): string[] => [
     typeName(member) === "server" ? "0" : "1",

@@ -1,4 +1,4 @@
-// `monitor`: the agent's log, as it is written.
+// `monitor`: streams the agent's log.
 import type { Command } from "../command.ts";
 import { CliError } from "../command.ts";
 import { errorText } from "../error-text.ts";
@@ -9,7 +9,7 @@ export const monitor: Command = {
   help: `Prints log lines from now on, until it is interrupted or the agent ends. The
 level may be below the one the agent itself logs at.`,
   flags: [
-    { name: "log-json", type: "bool", usage: "Lines in JSON." },
+    { name: "log-json", type: "bool", usage: "Print log lines as JSON." },
     {
       name: "log-level",
       type: "string",

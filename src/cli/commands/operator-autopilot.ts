@@ -1,4 +1,4 @@
-// `operator autopilot`: how dead servers are cleaned up and new ones let in.
+// `operator autopilot`: controls how dead servers are removed and new ones are promoted.
 import type { OperatorArea } from "../../client/operator.ts";
 import type { AutopilotConfiguration, AutopilotServer, AutopilotState } from "../../client/types.ts";
 import { formatDuration } from "../../util/duration.ts";
@@ -32,18 +32,18 @@ const setConfig: Command = {
   help: "Changes what is given and leaves the rest as it is.",
   flags: [
     { name: "cleanup-dead-servers", type: "bool", usage: "Remove a dead server when a new one takes its place." },
-    { name: "disable-upgrade-migration", type: "bool", usage: "Kept for compatibility; without effect." },
+    { name: "disable-upgrade-migration", type: "bool", usage: "Kept for compatibility; has no effect." },
     {
       name: "last-contact-threshold",
       type: "duration",
       placeholder: "duration",
-      usage: "A server that was without the leader for longer is not healthy.",
+      usage: "A server is unhealthy after this long without contact with the leader.",
     },
     {
       name: "max-trailing-logs",
       type: "uint",
       placeholder: "uint",
-      usage: "A server that is behind the leader by more entries is not healthy.",
+      usage: "A server is unhealthy if it trails the leader by more than this many entries.",
     },
     {
       name: "min-quorum",
@@ -55,7 +55,7 @@ const setConfig: Command = {
       name: "redundancy-zone-tag",
       type: "string",
       placeholder: "name",
-      usage: "Kept for compatibility; without effect.",
+      usage: "Kept for compatibility; has no effect.",
     },
     {
       name: "server-stabilization-time",
@@ -67,7 +67,7 @@ const setConfig: Command = {
       name: "upgrade-version-tag",
       type: "string",
       placeholder: "name",
-      usage: "Kept for compatibility; without effect.",
+      usage: "Kept for compatibility; has no effect.",
     },
   ],
   http: true,

@@ -1,5 +1,5 @@
-// `operator primary` and `operator replication`: which datacenter is the primary, moving it, and how replication stands.
-// Consul has neither: there the primary is a setting in the files of all agents.
+// `operator primary` shows and moves the primary datacenter; `operator replication` shows replication status. Consul
+// has neither command: its primary is set in every agent's configuration.
 import type { PrimaryMovePlan, ReplicationLinkStatus, SeenDatacenter } from "../../client/types.ts";
 import type { Command } from "../command.ts";
 import { CliError } from "../command.ts";
@@ -8,7 +8,7 @@ import { columns } from "../table.ts";
 
 const status: Command = {
   name: "operator primary status",
-  synopsis: "Shows which datacenter each takes for the primary",
+  synopsis: "Shows each datacenter's view of the primary",
   http: true,
   async run(call) {
     const { operator } = await call.client();
@@ -17,7 +17,7 @@ const status: Command = {
       call.print(`${PrimaryDatacenter} is the primary${PrimaryEpoch === 0 ? "" : `, since move ${PrimaryEpoch}`}.\n`);
       call.print(seenTable(Datacenters));
     } catch (error) {
-      throw new CliError(`Error reading who the primary is: ${errorText(error)}`, { cause: error });
+      throw new CliError(`Error reading the primary datacenter: ${errorText(error)}`, { cause: error });
     }
     return 0;
   },
@@ -27,17 +27,19 @@ const move: Command = {
   name: "operator primary move",
   synopsis: "Makes another datacenter the primary",
   operands: "[options] DATACENTER",
-  help: `The present primary steps down, and the other datacenter takes over what it had and is the primary from then on. In
-between, for less than a second when the link is good, nobody is: writes of configuration entries wait.
+  help: `The current primary steps down, and DATACENTER takes over its data and role.
+In between there is no primary, and writes of configuration entries wait.
+On a good link this takes less than a second.
 
-Look with -dry-run. Without -force nothing is done while the present primary cannot be reached or the other datacenter is
-behind. With -force, and without the present primary, what only that has is lost: should it still run, it gives way as
-soon as it hears of the move.
+Preview the move with -dry-run. It is refused if the current primary is
+unreachable or DATACENTER is behind, unless you pass -force. Forcing a move
+from an unreachable primary loses its unreplicated data. If that primary is
+still running, it steps down as soon as it learns of the move.
 
   proconsul operator primary move -dry-run dc2`,
   flags: [
-    { name: "dry-run", type: "bool", usage: "Only say what would be done." },
-    { name: "force", type: "bool", usage: "Move it although something speaks against it." },
+    { name: "dry-run", type: "bool", usage: "Print the plan without changing anything." },
+    { name: "force", type: "bool", usage: "Move the primary even if the safety checks fail." },
   ],
   http: true,
   async run(call) {
@@ -53,15 +55,15 @@ soon as it hears of the move.
         return 0;
       }
       if (plan.Refusals.length > 0 && !isForced)
-        throw new CliError("The primary is not moved for these reasons. -force moves it all the same.");
+        throw new CliError("The primary was not moved, for the reasons above. Use -force to move it anyway.");
       const { PrimaryEpoch, TakenOver } = await operator.movePrimary(to, { force: isForced });
       if (!TakenOver)
         throw new CliError(
-          `${plan.From} has stepped down (move ${PrimaryEpoch}), but ${to} has not taken over yet: it does as soon as it hears of it. ` +
-            'Until then nobody is the primary; "proconsul operator primary status" shows it',
+          `${plan.From} has stepped down (move ${PrimaryEpoch}), but ${to} has not taken over yet: it will once it learns of the move. ` +
+            'Until then there is no primary; check with "proconsul operator primary status"',
         );
-      call.print(`\nDone: ${to} is the primary (move ${PrimaryEpoch}). All datacenters hear of it by themselves;`);
-      call.print("primary_datacenter in their files no longer counts: change it when it suits.");
+      call.print(`\nDone: ${to} is the primary (move ${PrimaryEpoch}). All datacenters learn of it automatically;`);
+      call.print("primary_datacenter in their files is now ignored: update it when convenient.");
     } catch (error) {
       if (error instanceof CliError) throw error;
       throw new CliError(`Error moving the primary: ${errorText(error)}`, { cause: error });
@@ -74,7 +76,7 @@ function planText({ From, To, Behind, Datacenters, Refusals, Impossible }: Prima
   const lines = [`The primary moves from ${From} to ${To}.\n`, seenTable(Datacenters)];
   if (Impossible !== "") return lines.slice(1).join("\n");
   if (Behind === 0) lines.push(`\n${To} has all configuration entries of ${From}.`);
-  for (const refusal of Refusals) lines.push(`\nAgainst it: ${refusal}.`);
+  for (const refusal of Refusals) lines.push(`\nBlocked: ${refusal}.`);
   return lines.join("\n");
 }
 
@@ -93,7 +95,7 @@ function seenTable(seen: readonly SeenDatacenter[]): string {
 
 const replication: Command = {
   name: "operator replication",
-  synopsis: "Shows what is taken over from other datacenters",
+  synopsis: "Shows the status of replication from other datacenters",
   http: true,
   async run(call) {
     const { operator } = await call.client();
@@ -109,7 +111,7 @@ const replication: Command = {
       );
       for (const reason of reasons) call.print(`\n${reason}`);
     } catch (error) {
-      throw new CliError(`Error reading how replication stands: ${errorText(error)}`, { cause: error });
+      throw new CliError(`Error reading the replication status: ${errorText(error)}`, { cause: error });
     }
     return 0;
   },
@@ -129,5 +131,5 @@ function linkRow(link: ReplicationLinkStatus): string[] {
   ];
 }
 
-/** The commands. */
+/** The `operator primary` and `operator replication` commands. */
 export const operatorPrimary: readonly Command[] = [move, status, replication];

@@ -1,38 +1,38 @@
-// `operator raft recover`: makes a quorum out of the servers that are left. Consul has no such command; it has operators
-// write peers.json on every server by hand.
+// `operator raft recover`: restores quorum from the surviving servers. In Consul, operators instead write peers.json on
+// every server by hand.
 import type { RaftRecoveryPlan } from "../../client/types.ts";
 import type { Command } from "../command.ts";
 import { CliError } from "../command.ts";
 import { errorText } from "../error-text.ts";
 import { columns } from "../table.ts";
 
-/** The command. */
+/** Prints the recovery plan and, without `-dry-run`, carries it out. */
 export const operatorRaftRecover: Command = {
   name: "operator raft recover",
-  synopsis: "Makes a quorum out of the servers that are left",
-  help: `For when so many servers are gone for good that the rest elects no leader. Ask any server that is left: it finds the
-others, says what each holds, and the one with the newest log goes on alone and takes the others in again.
-Servers that do not answer are left out: should they come back, they are told so, and stop.
+  synopsis: "Restores quorum from the surviving servers",
+  help: `Use this when too many servers are permanently lost to elect a leader. Run it
+against any surviving server, which finds the others and reports on their logs.
+The server with the newest log continues alone, then adds the others back.
+Servers that do not answer are excluded, and stop if they ever return.
 
-Start every server that can still be started first, and look with -dry-run. While a quorum is there, nothing is done.`,
-  flags: [{ name: "dry-run", type: "bool", usage: "Only say what would be done." }],
+First start every server that can still run, and preview the plan with
+-dry-run. The command does nothing while a quorum exists.`,
+  flags: [{ name: "dry-run", type: "bool", usage: "Print the plan without changing anything." }],
   http: true,
   async run(call) {
     const { operator } = await call.client();
     try {
       const plan = await operator.raftRecoveryPlan();
       call.print(planText(plan));
-      if (plan.Refusal !== "") throw new CliError(`Nothing is to be done: ${plan.Refusal}`);
+      if (plan.Refusal !== "") throw new CliError(`Recovery refused: ${plan.Refusal}`);
       if (call.flags.bool("dry-run")) {
         call.print("\nThis was a dry run: nothing was changed.");
         return 0;
       }
       await operator.raftRecover(plan);
       const { Node, ID } = plan.Servers.find((server) => server.ID === plan.Lead) ?? { Node: "", ID: plan.Lead };
-      call.print(
-        `\nDone: ${Node || ID} leads. The others that follow get their votes once they have been stable for a while;`,
-      );
-      call.print('"proconsul operator raft list-peers" shows it.');
+      call.print(`\nDone: ${Node || ID} leads. The followers become voters once they have been stable for a while;`);
+      call.print('check with "proconsul operator raft list-peers".');
     } catch (error) {
       if (error instanceof CliError) throw error;
       throw new CliError(`Error recovering: ${errorText(error)}`, { cause: error });
@@ -64,12 +64,12 @@ function planText(plan: RaftRecoveryPlan): string {
     lines.push(`Lost for certain: the last ${plan.KnownLost} entries that were committed; no server left holds them.`);
   lines.push(
     plan.MayLoseWrites
-      ? `Writes after index ${plan.LastIndex} that only the servers now gone had acknowledged among themselves are lost.`
-      : "No acknowledged write is lost: every quorum there could have been had one of the servers that are left.",
+      ? `Writes after index ${plan.LastIndex} are lost if only the missing servers acknowledged them.`
+      : "No acknowledged write is lost: every possible quorum included a surviving server.",
   );
   if (plan.Uncommitted > 0)
     lines.push(
-      `The last ${plan.Uncommitted} entries of the log may not have been acknowledged to whoever wrote them; they are kept, and count as done.`,
+      `The last ${plan.Uncommitted} entries of the log may not have been acknowledged to their clients; they are kept and committed.`,
     );
   return lines.join("\n");
 }

@@ -41,7 +41,7 @@ const removePeer: Command = {
   name: "operator raft remove-peer",
   synopsis: "Removes a server from the Raft configuration",
   help: `Removes a server that is gone and did not leave, by its id or its address.
-Prefer "force-leave" when the server still is a member.`,
+Prefer "force-leave" when the server is still a member.`,
   flags: [
     { name: "address", type: "string", placeholder: "address", usage: "Address and port, as list-peers shows it." },
     { name: "id", type: "string", placeholder: "id", usage: "Id, as list-peers shows it." },

@@ -1,13 +1,13 @@
-// `reload`: the agent reads its configuration anew.
+// `reload`: makes the agent reload its configuration.
 import type { Command } from "../command.ts";
 import { CliError } from "../command.ts";
 import { errorText } from "../error-text.ts";
 
 export const reload: Command = {
   name: "reload",
-  synopsis: "Makes the agent read its configuration anew",
-  help: `The same as sending the agent the signal HUP. What cannot be changed while
-the agent runs stays as it is.`,
+  synopsis: "Makes the agent reload its configuration",
+  help: `The same as sending the agent SIGHUP. Settings that need a restart keep
+their current values.`,
   http: true,
   async run(call) {
     const { agent } = await call.client();

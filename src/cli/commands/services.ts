@@ -1,4 +1,4 @@
-// `services`: registers and deregisters at the local agent what files or flags describe.
+// `services`: registers and deregisters services with the local agent, from files or flags.
 import type { ServiceRegistration } from "../../client/types.ts";
 import { configFormat } from "../../config/merge.ts";
 import { parseHcl } from "../../config/syntax/hcl.ts";
@@ -17,17 +17,18 @@ import { errorText } from "../error-text.ts";
 
 const register: Command = {
   name: "services register",
-  synopsis: "Registers services at the agent",
+  synopsis: "Registers services with the agent",
   operands: "[options] [FILE_OR_DIRECTORY ...]",
   help: `Registers the services that files describe, as "service" or "services" in
-the agent's own configuration, or the one that flags describe. Of a directory
-the .json and .hcl files are read. "-" reads standard input. They last until they are deregistered.
+the agent's own configuration, or the one that flags describe. In a directory,
+the .json and .hcl files are read. "-" reads standard input. Services remain
+until they are deregistered.
 
     $ proconsul services register web.json
     $ proconsul services register -name=web -port=8080`,
   flags: [
-    { name: "address", type: "string", usage: "Where the service is, if not at the node's address." },
-    { name: "id", type: "string", usage: "Id of the instance. Without it, the name." },
+    { name: "address", type: "string", usage: "Address of the service. The default is the node's address." },
+    { name: "id", type: "string", usage: "Id of the instance. The default is the name." },
     { name: "kind", type: "string", usage: "Kind of the service, for proxies and gateways." },
     { name: "meta", type: "string-map", placeholder: "key=value", usage: "Metadata. May be given repeatedly." },
     { name: "name", type: "string", usage: "Name of the service." },
@@ -38,7 +39,7 @@ the .json and .hcl files are read. "-" reads standard input. They last until the
       name: "tagged-address",
       type: "string-map",
       placeholder: "name=address:port",
-      usage: "An address by its name, such as wan=203.0.113.9:80. May be given repeatedly.",
+      usage: "A named address, such as wan=203.0.113.9:80. May be given repeatedly.",
     },
   ],
   http: true,
@@ -90,7 +91,7 @@ const deregister: Command = {
   },
 };
 
-/** The services of all files and folders, in order; all are judged before any is sent. */
+/** Reads the services of all files and directories in order, and validates them all before any is sent. */
 async function servicesOf(call: Invocation): Promise<RawObject[]> {
   const services: RawObject[] = [];
   for (const path of call.args) {
@@ -101,7 +102,7 @@ async function servicesOf(call: Invocation): Promise<RawObject[]> {
   return services;
 }
 
-/** Those of a file, or of the .json and .hcl files of a folder: not each of these needs to have some. */
+/** Reads the services of a file, or of a directory's .json and .hcl files. Some of those may define none. */
 async function servicesAt(call: Invocation, path: string): Promise<RawObject[]> {
   const isFolder = path !== "-" && (await call.io.stat(path))?.isDirectory === true;
   if (!isFolder) return fileServices(path, await readText(call, path));
@@ -130,7 +131,7 @@ function fileServices(path: string, source: string): RawObject[] {
   }
 }
 
-/** @throws CliError that names the place. */
+/** Validates a service. @throws CliError with the file and position. */
 function judge(service: RawObject, places: Places): void {
   try {
     decodeServiceDefinition(service, { source: "file" });
@@ -141,7 +142,7 @@ function judge(service: RawObject, places: Places): void {
   }
 }
 
-/** HCL's single blocks of what is a list: other servers may not read one block as a list of one. */
+/** Wraps a single HCL block in a list where the API expects one. Other servers may not accept a bare block. */
 function withLists(service: RawObject): RawObject {
   const copy: RawObject = Object.create(null) as RawObject;
   for (const [key, value] of Object.entries(service)) {
@@ -181,7 +182,7 @@ function idOf(service: RawObject): string {
   return field(service, "id") || field(service, "name");
 }
 
-/** A field whatever the case of its name. */
+/** Looks up a string field, ignoring case. */
 function field(service: RawObject | ServiceRegistration, name: string): string {
   for (const [key, value] of Object.entries(service))
     if (key.toLowerCase() === name && typeof value === "string") return value;

@@ -1,4 +1,4 @@
-// `snapshot inspect`: what a snapshot file holds, without a cluster.
+// `snapshot inspect`: summarises a snapshot file without contacting a cluster.
 import type { SnapshotRecord } from "../../state/snapshot.ts";
 import { stringifyJson } from "../../util/json.ts";
 import type { Command } from "../command.ts";
@@ -9,7 +9,7 @@ import { readSnapshot } from "../snapshot-file.ts";
 import { isPlace, localPath, readPlace } from "../snapshot-place.ts";
 import { wideColumns } from "../table.ts";
 
-/** Tables under the names that Consul's records have. */
+/** Maps our tables to Consul's record type names. */
 const typeNames: Readonly<Record<SnapshotRecord["table"], string | null>> = {
   header: null,
   kv: "KVS",
@@ -40,15 +40,15 @@ export const snapshotInspect: Command = {
   name: "snapshot inspect",
   synopsis: "Shows what a snapshot file holds",
   operands: "[options] FILE",
-  help: `Shows where a snapshot stands and how much it holds of what; "-" reads
+  help: `Shows a snapshot's log position and its size by record type; "-" reads
 standard input.
 
     $ proconsul snapshot inspect -kvdetails backup.snap`,
   flags: [
     { name: "format", type: "string", placeholder: "format", usage: '"pretty" or "json". The default is pretty.' },
     { name: "kvdepth", type: "int", placeholder: "int", usage: "With -kvdetails: levels of keys. The default is 2." },
-    { name: "kvdetails", type: "bool", usage: "Show how much the keys take, by prefix." },
-    { name: "kvfilter", type: "string", placeholder: "prefix", usage: "With -kvdetails: only keys that begin so." },
+    { name: "kvdetails", type: "bool", usage: "Show the space used by keys, by prefix." },
+    { name: "kvfilter", type: "string", placeholder: "prefix", usage: "With -kvdetails: only keys with this prefix." },
   ],
   async run(call) {
     const { flags, io } = call;
@@ -86,7 +86,7 @@ function add(sums: Map<string, Sum>, name: string, bytes: number): void {
   sums.set(name, sum);
 }
 
-/** The largest first. */
+/** Sorts by size, largest first. */
 function bySize(sums: Map<string, Sum>): Sum[] {
   return [...sums.values()].sort((a, b) => b.Sum - a.Sum || (a.Name < b.Name ? -1 : 1));
 }

@@ -1,4 +1,4 @@
-// `snapshot`: saves, restores and shows the state of a cluster as a file.
+// `snapshot`: saves, restores and inspects snapshot files.
 import type { SnapshotRecord } from "../../state/snapshot.ts";
 import { stringifyJson } from "../../util/json.ts";
 import type { SnapshotMeta } from "../../util/snapshot-archive.ts";
@@ -33,7 +33,7 @@ the packages "unstorage" and "ioredis".`,
       name: "append-filename",
       type: "string",
       placeholder: "parts",
-      usage: "Facts to add to the file's name, separated by commas: version, dc, node, status.",
+      usage: "Details to add to the file's name, separated by commas: version, dc, node, status.",
     },
   ],
   http: true,
@@ -63,7 +63,7 @@ const restore: Command = {
   name: "snapshot restore",
   synopsis: "Restores the state of the cluster from a file",
   operands: "[options] FILE",
-  help: `Replaces everything that the cluster holds by what the file holds. Meant for
+  help: `Replaces the cluster's entire state with the snapshot in FILE. Meant for
 a new cluster after a disaster.
 
     $ proconsul snapshot restore backup.snap`,
@@ -107,7 +107,7 @@ async function openFile(call: Invocation, path: string): Promise<Uint8Array> {
   }
 }
 
-/** "backup.snap" with the parts asked for: "backup-1.2.3-dc1.snap". */
+/** Applies `-append-filename`: "backup.snap" becomes "backup-1.2.3-dc1.snap". */
 async function fileName(call: Invocation, { agent }: Client, file: string): Promise<string> {
   const wanted = call.flags.string("append-filename");
   if (wanted === "") return file;
@@ -121,7 +121,7 @@ async function fileName(call: Invocation, { agent }: Client, file: string): Prom
     node: Config.NodeName,
     status: Stats.raft?.state?.toLowerCase() ?? "client",
   };
-  // The query of a URL is no part of the name.
+  // A URL's query is not part of the name.
   const [, path = file, query = ""] = (isPlace(file) && /^([^?]*)(\?.*)$/s.exec(file)) || [];
   const [, stem = path, extension = ""] = /^(.*?)(\.[^./]*)?$/s.exec(path) ?? [];
   const added = nameParts.filter((part) => parts.includes(part)).map((part) => facts[part]);

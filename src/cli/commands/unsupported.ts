@@ -1,4 +1,4 @@
-// Commands of Consul that this build does not have: they are named, so that a script fails with a reason.
+// Consul commands that this build lacks. They are listed here so that scripts fail with a clear reason.
 import type { Command } from "../command.ts";
 import { CliError } from "../command.ts";
 
@@ -21,7 +21,7 @@ const names: readonly [name: string, what: string][] = [
   ["troubleshoot", "diagnosis of the mesh"],
 ];
 
-/** Each exits with 1 and says so; none is in a list of commands. */
+/** Hidden commands that print an "unsupported" error and exit with 1. */
 export const unsupported: readonly Command[] = names.map(([name, what]) => ({
   name,
   synopsis: "",

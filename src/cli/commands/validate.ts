@@ -1,4 +1,4 @@
-// `validate`: judges configuration files as the agent would, without starting one.
+// `validate`: checks configuration files as the agent would, without starting one.
 import { bootstrapEntries } from "../../agent/serving/bootstrap-config-entries.ts";
 import { refuseUnsupported } from "../../agent/unsupported-settings.ts";
 import type { ConfigFormat } from "../../config/merge.ts";
@@ -13,7 +13,7 @@ export const validate: Command = {
   name: "validate",
   synopsis: "Checks configuration files",
   operands: "[options] FILE_OR_DIRECTORY ...",
-  help: `Checks what the given files and directories say together, as the agent would
+  help: `Checks the given files and directories together, as the agent would
 when it starts. The exit code is 0 when it would start with them.`,
   flags: [
     {
@@ -22,7 +22,7 @@ when it starts. The exit code is 0 when it would start with them.`,
       placeholder: "format",
       usage: '"hcl" or "json": the format of all files, whatever their extension.',
     },
-    { name: "quiet", type: "bool", usage: "Say only what is wrong." },
+    { name: "quiet", type: "bool", usage: "Print only errors." },
   ],
   async run(call) {
     const { flags, args } = call;
@@ -41,13 +41,13 @@ when it starts. The exit code is 0 when it would start with them.`,
   },
 };
 
-/** Where the machine cannot be asked: files are not to be blamed for that it has no address. */
+/** Used when the runtime has no host information, so that valid files do not fail for lack of an address. */
 const someMachine: MachineInfo = {
   hostname: "localhost",
   interfaces: [{ name: "eth0", address: "10.0.0.1", prefixBits: 8, loopback: false }],
 };
 
-/** The warnings. @throws CliError with all that is wrong, OperationalError for what this build refuses. */
+/** Returns the warnings. @throws CliError listing every error, or OperationalError for unsupported settings. */
 async function judge(call: Invocation, format: ConfigFormat | null): Promise<string[]> {
   const { sources, warnings } = await readConfigFiles(call.io, call.args, format);
   const { hostname, interfaces } = call.io.machine?.() ?? someMachine;

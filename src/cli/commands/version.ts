@@ -1,4 +1,4 @@
-// `version`: what this program is.
+// `version`: prints the program and protocol versions.
 import { stringifyJson } from "../../util/json.ts";
 import { LEVELS, levelsText } from "../../version.ts";
 import type { Command } from "../command.ts";
@@ -19,7 +19,7 @@ export const version: Command = {
       const [core = "", prerelease = ""] = version.split(/-(.*)/s);
       const RPC = { Default: 2, Min: 2, Max: 3 };
       const own = { Version: core, Revision: revision, Prerelease: prerelease, BuildDate: buildDate };
-      // Consul's name for it is RPC; Protocol is the older one here.
+      // Consul calls the field RPC; Protocol is an alias for compatibility.
       const Level = { Min: LEVELS.min, Max: LEVELS.max };
       const facts = { ...own, RPC, Protocol: RPC, Level };
       call.print(stringifyJson(facts, true));
@@ -28,7 +28,7 @@ export const version: Command = {
   },
 };
 
-/** Several lines, without a last newline. */
+/** Formats the version as several lines, without a trailing newline. */
 export function versionText({ version, revision, buildDate }: VersionInfo): string {
   const lines = [`Proconsul v${version}`];
   if (revision !== "") lines.push(`Revision ${revision}`);

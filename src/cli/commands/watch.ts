@@ -1,5 +1,5 @@
-// `watch`: shows what a query gives, or runs a program each time that changes
-// (https://developer.hashicorp.com/consul/docs/dynamic-app-config/watches).
+// `watch`: prints the result of a query, or runs a program whenever the result changes.
+// https://developer.hashicorp.com/consul/docs/dynamic-app-config/watches
 import type { Client } from "../../client/client.ts";
 import type { Watched } from "../../client/watch.ts";
 import { watch as watchChanges } from "../../client/watch.ts";
@@ -28,10 +28,10 @@ Types and what they need: key (-key), keyprefix (-prefix), services, nodes,
 service (-service), checks (-service or -state), event (-name),
 agent_service (-service, an id).
 
-A watch of events runs COMMAND first with those that the agent still has, then
+An event watch runs COMMAND first with the agent's buffered events, then
 with each new one.`,
   flags: [
-    { name: "filter", type: "string", placeholder: "expression", usage: "Only entries that fulfil this expression." },
+    { name: "filter", type: "string", placeholder: "expression", usage: "Only entries that match this expression." },
     { name: "key", type: "string", usage: "Key to watch." },
     { name: "name", type: "string", usage: "Name of the event to watch for." },
     {
@@ -42,21 +42,21 @@ with each new one.`,
     },
     { name: "prefix", type: "string", usage: "Prefix of the keys to watch." },
     { name: "service", type: "string", usage: "Service to watch." },
-    { name: "shell", type: "bool", usage: "Run the command by the shell. The default is true." },
+    { name: "shell", type: "bool", usage: "Run the command through a shell. The default is true." },
     { name: "state", type: "string", usage: "State of the checks to watch: passing, warning, critical or any." },
     {
       name: "tag",
       type: "strings",
-      usage: "Only instances with this tag. May be given repeatedly: all must be there.",
+      usage: "Only instances with this tag. May be given repeatedly: all must match.",
     },
-    { name: "type", type: "string", usage: "What to watch; needed." },
+    { name: "type", type: "string", usage: "What to watch. Required." },
   ],
   http: true,
   passthrough: true,
   async run(call) {
     const client = await call.client();
     const read = watched(call, client);
-    // An agent that is not there is told now, and not retried.
+    // Fail now if the agent is unreachable, instead of retrying.
     await client.agent.self();
     return call.interruptible((signal) => follow(call, read, signal));
   },
@@ -82,7 +82,7 @@ async function follow(call: Invocation, read: Watched<unknown>, interrupted: Abo
   return 0;
 }
 
-/** True when the command ended well. */
+/** Runs the handler. Returns false if it failed. */
 async function handle(call: Invocation, value: unknown, index: Uint64, interrupted: AbortSignal): Promise<boolean> {
   const { io, args, flags } = call;
   const child = io.spawn(commandLine(io, args, flags.bool("shell", true)), {
@@ -103,7 +103,7 @@ async function handle(call: Invocation, value: unknown, index: Uint64, interrupt
   return false;
 }
 
-/** The query that the flags describe. @throws UsageError when they do not. */
+/** Builds the query from the flags. @throws UsageError if they are invalid. */
 function watched(call: Invocation, client: Client): Watched<unknown> {
   const { flags } = call;
   const type = flags.string("type");
@@ -153,13 +153,13 @@ function watched(call: Invocation, client: Client): Watched<unknown> {
   }
 }
 
-/** The events that came since the read before; the first time all that the agent still has. */
+/** Reads the events since the previous read. The first read returns all of the agent's buffered events. */
 function newEvents(client: Client, name: string | undefined): Watched<unknown[]> {
   let lastId: string | undefined;
   let shown: unknown[] | null = null;
   return async (options) => {
     const read = await client.event.list({ ...options, name });
-    // An event that is not in the list any more is older than all that are.
+    // If the last event seen has dropped off the list, every listed event is new.
     const fresh = read.value.slice(read.value.findIndex(({ ID }) => ID === lastId) + 1);
     lastId = read.value.at(-1)?.ID ?? lastId;
     // When nothing is new the answer stays the same, so the watch does not report it.
@@ -187,11 +187,11 @@ function passingOnly(flags: FlagValues): boolean {
   const given = flags.string("passingonly");
   if (given === "") return false;
   const passing = parseBool(given);
-  if (passing === null) throw new CliError(`Failed to parse -passingonly flag: "${given}" is no boolean`);
+  if (passing === null) throw new CliError(`Failed to parse -passingonly flag: "${given}" is not a boolean`);
   return passing;
 }
 
-/** An entry in the form that watches have always had: fields in this order, `Session` always there. */
+/** Converts an entry to Consul's watch format: fields in this order, and `Session` always present. */
 function entryOf(entry: KeyValue): Record<string, unknown> {
   const { Key, CreateIndex, ModifyIndex, LockIndex, Flags, Value, Session = "" } = entry;
   return { Key, CreateIndex, ModifyIndex, LockIndex, Flags, Value: orNull(Value), Session };
