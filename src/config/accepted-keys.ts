@@ -1,15 +1,15 @@
-// Keys that this build reads and checks but does nothing with: whoever sets one is told.
+// Warns about keys that this build validates but otherwise ignores.
 import { configKeys } from "./schema.ts";
 import type { Settings, SettingValue } from "./settings.ts";
 
-/** The keys without effect among those that the user set to something, in the order of their names. */
+/** Returns the ignored keys that the user set, sorted by name. */
 function acceptedKeys(settings: Settings, userKeys: ReadonlySet<string>): string[] {
   const found: string[] = [];
   for (const path of userKeys) {
     const spec = configKeys.get(path);
     const value = settings.get(path);
     if (spec?.support !== "accepted" || value === undefined) continue;
-    // Turning off what is not there, or saying what holds anyway, asks for nothing.
+    // Disabling a missing feature or restating a default needs no warning.
     const off =
       value === /\bdisable_/.test(path) ||
       value === "" ||
@@ -24,7 +24,7 @@ function isEmpty(value: SettingValue): boolean {
   return typeof value === "object" && Object.keys(value).length === 0;
 }
 
-/** One sentence that names them all; null when there are none. */
+/** Returns one warning that lists all ignored keys, or null if there are none. */
 export function acceptedKeysWarning(settings: Settings, userKeys: ReadonlySet<string>): string | null {
   const keys = acceptedKeys(settings, userKeys);
   return keys.length === 0 ? null : `these configuration keys have no effect in this build: ${keys.join(", ")}`;

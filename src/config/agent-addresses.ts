@@ -1,5 +1,5 @@
-// Which addresses an agent listens on and which it tells others, from the address settings, their templates and the
-// machine's interfaces. https://developer.hashicorp.com/consul/docs/reference/agent/configuration-file/address
+// Derives an agent's listen and advertise addresses from its settings, templates and network interfaces.
+// https://developer.hashicorp.com/consul/docs/reference/agent/configuration-file/address
 import { formatIp, type IpAddress, isUnspecified, joinHostPort, parseIp } from "../util/ip-address.ts";
 import { quote } from "../util/quote.ts";
 import type { UserMap } from "../types/records.ts";
@@ -25,7 +25,7 @@ type Expanded = { ip: IpAddress } | { unix: string };
 const unixPrefix = "unix://";
 const anyAddress = "0.0.0.0, :: or [::]";
 
-/** Resolves all addresses; what is wrong goes to the reader's errors, with Consul's texts. */
+/** Resolves all addresses. Adds errors to the reader, in Consul's wording. */
 export class AddressResolver {
   readonly #reader: SettingReader;
   readonly #interfaces: readonly InterfaceAddress[] | null;
@@ -74,7 +74,7 @@ export class AddressResolver {
     };
   }
 
-  /** The addresses of a join list, templates expanded. */
+  /** Returns the addresses of a join list, with templates expanded. */
   expandList(path: string): string[] {
     return this.#reader.strings(path).flatMap((text) => {
       if (!text.includes("{{")) return text === "" ? [] : [text];
@@ -97,7 +97,7 @@ export class AddressResolver {
     }
   }
 
-  /** What to write for an interface's name; "" for what is none. */
+  /** Returns a hint if `text` is an interface name, otherwise "". */
   #asInterface(text: string): string {
     const isName = this.#interfaces?.some(({ name }) => name === text) === true;
     return isName ? `, which is an interface: write {{ GetInterfaceIP ${quote(text)} }}` : "";
@@ -107,7 +107,7 @@ export class AddressResolver {
     try {
       return expandTemplate(text, this.#interfaces).trim() === "";
     } catch {
-      // Told where the address is wanted.
+      // The error is reported when the address is resolved.
       return false;
     }
   }
@@ -123,7 +123,7 @@ export class AddressResolver {
     return found;
   }
 
-  /** The one IP address of a key; null when it is not set. */
+  /** Returns a key's single IP address, or null if it is unset or invalid. */
   #firstIp(path: string): IpAddress | null {
     const found = this.#expand(path);
     const [first] = found;
@@ -151,15 +151,15 @@ export class AddressResolver {
     } else if (this.#reader.errors.length === faults) {
       this.#fault("bind_addr cannot be empty");
     }
-    // Whatever it is now, it will not be used.
+    // A placeholder: the configuration is already invalid.
     return { family: 4, bytes: new Uint8Array([127, 0, 0, 1]) };
   }
 
-  /** What other agents are told: `advertise_addr`, else what is bound to, else the machine's one private address. */
+  /** Picks `advertise_addr`, else the bind address, else the machine's only private address. */
   #advertised(bind: IpAddress): IpAddress {
     const faults = this.#reader.errors.length;
     const given = this.#firstIp("advertise_addr");
-    // What would count without it is not worth a word.
+    // Avoid follow-on errors from the fallbacks.
     if (this.#reader.errors.length > faults) return bind;
     if (given !== null && isUnspecified(given)) {
       this.#fault(`Advertise address cannot be ${anyAddress}`);
@@ -170,7 +170,7 @@ export class AddressResolver {
     const kind = wanted.family === 4 ? "private IPv4" : "public IPv6";
     if (this.#interfaces === null) {
       this.#fault(
-        `Error detecting ${kind} address: this runtime does not tell the machine's network interfaces. ` +
+        `Error detecting ${kind} address: this runtime does not expose the machine's network interfaces. ` +
           "Please configure one with 'bind' and/or 'advertise'.",
       );
       return wanted;
@@ -231,7 +231,7 @@ export class AddressResolver {
     return [...found];
   }
 
-  /** No two services may have one address. */
+  /** Two listeners must not share an address. */
   #refuseDuplicates(
     addresses: AgentAddresses["addresses"],
     lan: string,

@@ -1,5 +1,5 @@
-// From files, flags and the machine's facts to the configuration an agent runs with. All faults are collected, Consul's
-// first one first; the messages are Consul's where users know them.
+// Builds an agent's configuration from files, flags and host information. All errors are collected, starting with the
+// one that Consul would report. Well-known messages keep Consul's wording.
 // https://developer.hashicorp.com/consul/docs/reference/agent/configuration-file
 import { anchorOf, withAnchor } from "./anchor.ts";
 import { kvReplicationOf } from "./kv-replication.ts";
@@ -36,23 +36,23 @@ import { validateConfig } from "./validate-config.ts";
 export type * from "./config-types.ts";
 export type { InterfaceAddress } from "./address-template/network-interface.ts";
 
-/** What a configuration is made from. */
+/** The inputs to `buildConfig`. */
 export interface ConfigInput {
   /** The files, in order (see `orderConfigDir`). */
   sources: readonly ConfigSource[];
-  /** What `parseAgentFlags` gave; null for none, as `validate` has none. */
+  /** The result of `parseAgentFlags`, or null if there are no flags, as in `validate`. */
   flags: AgentFlags | null;
-  /** The machine's name, for a node without one. */
+  /** The default node name. */
   hostname: string;
-  /** The addresses of the interfaces that are up; null where the runtime cannot know them. */
+  /** The addresses of the interfaces that are up, or null if the runtime does not expose them. */
   interfaces: readonly InterfaceAddress[] | null;
-  /** Keys of Consul Enterprise are errors, or with `warn` warnings. Default `refuse`. */
+  /** Whether Consul Enterprise keys are errors (`refuse`, the default) or warnings (`warn`). */
   enterpriseKeys?: EnterpriseKeys;
 }
 
 export type ConfigResult = { config: types.AgentConfig; warnings: string[] } | { errors: string[] };
 
-/** Builds and checks the configuration. That `data_dir` can be used is for the caller to see. */
+/** Builds and validates the configuration. The caller must check that `data_dir` is usable. */
 export function buildConfig(input: ConfigInput): ConfigResult {
   const merged = mergeSources({
     sources: input.sources,

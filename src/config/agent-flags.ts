@@ -1,5 +1,5 @@
-// The flags of `agent` (https://developer.hashicorp.com/consul/commands/agent): each sets one configuration key, save the
-// few that say where configuration comes from.
+// The flags of `agent` (https://developer.hashicorp.com/consul/commands/agent). Each sets one configuration key, except
+// for the few that select configuration sources.
 import { type FlagSpec, type FlagType, type FlagValues, parseFlags, usageText } from "./flags.ts";
 import type { ConfigFormat } from "./merge.ts";
 import type { RawObject } from "./syntax/raw-value.ts";
@@ -17,10 +17,10 @@ interface AgentFlag {
 }
 
 const table: readonly AgentFlag[] = [
-  { name: "advertise", key: "advertise_addr", usage: "Address that other agents are told to reach this one at." },
-  { name: "advertise-wan", key: "advertise_addr_wan", usage: "The same for agents of other datacenters." },
+  { name: "advertise", key: "advertise_addr", usage: "Address to advertise to other agents." },
+  { name: "advertise-wan", key: "advertise_addr_wan", usage: "Address to advertise to other datacenters." },
   { name: "bind", key: "bind_addr", usage: "Address to listen on for other agents." },
-  { name: "server-port", key: "ports.server", usage: "Port that servers serve each other and clients on." },
+  { name: "server-port", key: "ports.server", usage: "Port on which a server accepts calls from other agents." },
   { name: "bootstrap", key: "bootstrap", usage: "Lets this server elect itself leader without others." },
   {
     name: "bootstrap-expect",
@@ -35,13 +35,13 @@ const table: readonly AgentFlag[] = [
   {
     name: "check_output_max_size",
     key: "check_output_max_size",
-    usage: "Bytes of output that are kept of a check.",
+    usage: "Maximum bytes of output to keep per check.",
   },
   {
     name: "config-dir",
     key: null,
     type: "strings",
-    // One list, since the order among files and directories counts.
+    // Files and directories share one list, because their relative order matters.
     sameAs: "config-file",
     usage: "Directory whose .hcl and .json files are read in the order of their names. May be given repeatedly.",
   },
@@ -62,13 +62,13 @@ const table: readonly AgentFlag[] = [
   {
     name: "default-query-time",
     key: "default_query_time",
-    usage: "How long a blocking query waits when it does not say so itself.",
+    usage: "How long a blocking query waits by default.",
   },
   { name: "dev", key: null, type: "bool", usage: "Runs a server for development: in memory, alone, on loopback." },
   {
     name: "disable-host-node-id",
     key: "disable_host_node_id",
-    usage: "Makes the node id at random rather than from the host.",
+    usage: "Generates the node id at random rather than from the host.",
   },
   { name: "disable-keyring-file", key: "disable_keyring_file", usage: "Does not keep the gossip keys on disk." },
   { name: "dns-port", key: "ports.dns", usage: "Port for DNS." },
@@ -90,15 +90,23 @@ const table: readonly AgentFlag[] = [
   { name: "grpc-tls-port", key: "ports.grpc_tls", usage: "Port for gRPC over TLS." },
   { name: "http-port", key: "ports.http", usage: "Port for HTTP." },
   { name: "https-port", key: "ports.https", usage: "Port for HTTPS." },
-  { name: "log-level", key: "log_level", usage: "Least important log lines to write: trace, debug, info, warn, err." },
+  { name: "log-level", key: "log_level", usage: "Minimum log level: trace, debug, info, warn, err." },
   { name: "log-json", key: "log_json", usage: "Writes log lines as JSON." },
   { name: "log-file", key: "log_file", usage: "File that log lines are written to." },
-  { name: "log-rotate-bytes", key: "log_rotate_bytes", usage: "Size at which a new log file is begun." },
-  { name: "log-rotate-duration", key: "log_rotate_duration", usage: "Time after which a new log file is begun." },
+  { name: "log-rotate-bytes", key: "log_rotate_bytes", usage: "Size at which the log file is rotated." },
+  { name: "log-rotate-duration", key: "log_rotate_duration", usage: "Time after which the log file is rotated." },
   { name: "log-rotate-max-files", key: "log_rotate_max_files", usage: "Number of old log files that are kept." },
-  { name: "max-query-time", key: "max_query_time", usage: "Longest that a blocking query may wait, before jitter." },
+  {
+    name: "max-query-time",
+    key: "max_query_time",
+    usage: "Maximum time that a blocking query may wait, before jitter.",
+  },
   { name: "node", key: "node_name", usage: "Name of this node, unique in its datacenter." },
-  { name: "node-id", key: "node_id", usage: "UUID of this node. Made once and kept in the data directory by default." },
+  {
+    name: "node-id",
+    key: "node_id",
+    usage: "UUID of this node. Generated once and stored in the data directory by default.",
+  },
   {
     name: "node-meta",
     key: "node_meta",
@@ -122,15 +130,15 @@ const table: readonly AgentFlag[] = [
   {
     name: "retry-join",
     key: "retry_join",
-    usage: "Agent to join at the start, tried until it works. May be given repeatedly.",
+    usage: "Agent to join at the start, with retries. May be given repeatedly.",
   },
   {
     name: "retry-join-wan",
     key: "retry_join_wan",
-    usage: "Server of another datacenter to join, tried until it works. May be given repeatedly.",
+    usage: "Server of another datacenter to join, with retries. May be given repeatedly.",
   },
-  { name: "retry-max", key: "retry_max", usage: "Attempts to join before the agent gives up; 0 for no end." },
-  { name: "retry-max-wan", key: "retry_max_wan", usage: "The same for other datacenters." },
+  { name: "retry-max", key: "retry_max", usage: "Attempts to join before the agent gives up; 0 for no limit." },
+  { name: "retry-max-wan", key: "retry_max_wan", usage: "Like -retry-max, for joining other datacenters." },
   {
     name: "serf-lan-allowed-cidrs",
     key: "serf_lan_allowed_cidrs",
@@ -139,7 +147,7 @@ const table: readonly AgentFlag[] = [
   {
     name: "serf-wan-allowed-cidrs",
     key: "serf_wan_allowed_cidrs",
-    usage: "Network (CIDR) whose servers of other datacenters may join. May be given repeatedly.",
+    usage: "Network (CIDR) from which servers of other datacenters may join. May be given repeatedly.",
   },
   { name: "serf-lan-bind", key: "serf_lan", usage: "Address to listen on for the datacenter's gossip." },
   { name: "serf-lan-port", key: "ports.serf_lan", usage: "Port for the datacenter's gossip." },
@@ -157,7 +165,7 @@ const table: readonly AgentFlag[] = [
     type: "strings",
     usage: "A piece of configuration in HCL. May be given repeatedly.",
   },
-  // After retry-join, whose list they lengthen.
+  // These append to the retry-join lists, so they must come after those flags.
   { name: "join", key: "start_join", usage: "Old name of -retry-join." },
   { name: "join-wan", key: "start_join_wan", usage: "Old name of -retry-join-wan." },
 ];
@@ -166,7 +174,7 @@ const flagTypes: Partial<Record<KeyType, FlagType>> = {
   bool: "bool",
   int: "int",
   string: "string",
-  // Checked with the files', so that the message names the key.
+  // Parsed later with the durations from files, so that an error names the key.
   duration: "string",
   strings: "strings",
   "string-map": "string-map",
@@ -181,19 +189,19 @@ export const agentFlagSpecs: readonly FlagSpec[] = table.map(({ name, key, type,
   ...(sameAs === undefined ? {} : { sameAs }),
 }));
 
-/** What the flags of `agent` say. */
+/** The parsed flags of `agent`. */
 export interface AgentFlags {
   values: FlagValues;
   settings: FlagSettings;
   dev: boolean;
-  /** Paths of files and directories, in the order given, whichever flag named them. */
+  /** The paths from `-config-file` and `-config-dir`, in the order given. */
   configPaths: readonly string[];
   configFormat: ConfigFormat | null;
   /** The `-hcl` fragments. */
   hcl: readonly string[];
 }
 
-/** Reads the words after `agent`. `help` is true when only help was asked for. */
+/** Parses the arguments after `agent`. `help` is true if the user only asked for help. */
 export function parseAgentFlags(words: readonly string[]): AgentFlags | { error: string; help: boolean } {
   const result = parseFlags(agentFlagSpecs, words);
   if ("error" in result) return result;
@@ -214,14 +222,14 @@ export function parseAgentFlags(words: readonly string[]): AgentFlags | { error:
 
 /** The flags that set configuration keys, as settings. */
 export interface FlagSettings {
-  /** Lists at the top level: they come before those of the files. */
+  /** Top-level lists. Their items come before those from files. */
   lists: Settings;
-  /** All else: it wins over the files. */
+  /** All other values. They override files. */
   values: Settings;
   warnings: string[];
 }
 
-/** With Consul's order for lists. */
+/** Converts flags to settings, ordering lists as Consul does. */
 function flagSettings(flags: FlagValues): FlagSettings {
   const result: FlagSettings = { lists: new Map(), values: new Map(), warnings: [] };
   for (const { name, key } of table) {
@@ -248,7 +256,7 @@ function mapSetting(map: ReadonlyMap<string, string>): RawObject {
   return Object.assign(Object.create(null) as RawObject, Object.fromEntries(map));
 }
 
-/** The help of `agent`; `program` is the command's own name. */
+/** The help for `agent`. `program` is the executable's name. */
 export function agentUsage(program: string): string {
   return usageText(
     `Usage: ${program} agent [options]\n\n  Starts the agent and runs until it is interrupted.`,

@@ -1,18 +1,18 @@
-// What `-config-file`, `-config-dir` and the operands of `validate` name, read into sources for merge.ts: one way to go for
-// all who read files, whether they wait for the file system or not.
+// Reads the paths given to `-config-file`, `-config-dir` or `validate` into sources for merge.ts. It is a generator so
+// that synchronous and asynchronous callers can share it.
 import { fileText } from "./file-text.ts";
 import { type ConfigFormat, configFormat, type ConfigSource, orderConfigDir } from "./merge.ts";
 
-/** What is asked of the file system: what a path is, the names in a folder, a file's bytes. */
+/** A file system operation for the caller to perform. */
 export interface FileQuestion {
   type: "stat" | "list" | "read";
   path: string;
 }
 
-/** Answers, by the question's type. `stat` gives null for what is not there. */
+/** The result of a `FileQuestion`. `stat` returns null for a missing path. */
 export type FileAnswer = "file" | "directory" | null | readonly string[] | Uint8Array;
 
-/** The files' texts, in order, and what is to be said of those that were left out. */
+/** The contents of the files in order, and warnings about skipped files. */
 export interface ConfigFiles {
   sources: ConfigSource[];
   warnings: string[];
@@ -21,10 +21,10 @@ export interface ConfigFiles {
 type Reading<T> = Generator<FileQuestion, T, FileAnswer>;
 
 /**
- * Asks for all that the paths name: files, and in the order of their names the files of folders, not of those below them.
- * An error that the file system gives is thrown into it.
- * @param forced the format of all files, whatever their names
- * @throws Error that names the file and says what is wrong with it
+ * Reads each path. Directories are read in name order, without recursion. The caller throws file system errors into the
+ * generator.
+ * @param forced the format of all files, regardless of extension.
+ * @throws Error naming the file and the problem.
  */
 export function* readConfigPaths(paths: readonly string[], forced: ConfigFormat | null): Reading<ConfigFiles> {
   const found: ConfigFiles = { sources: [], warnings: [] };
@@ -44,7 +44,7 @@ export function* readConfigPaths(paths: readonly string[], forced: ConfigFormat 
     found.warnings.push(...warnings);
     for (const name of files) {
       if (lost.has(name))
-        throw new Error(`config: ${path}/${name} is a link to a file that is not there: mend the link or delete it`);
+        throw new Error(`config: ${path}/${name} is a link to a missing file: fix the link or delete it`);
       found.sources.push(yield* sourceAt(`${path}/${name}`, forced));
     }
   }

@@ -1,4 +1,4 @@
-// The blocks of the configuration, each read from its settings. What is wrong goes to the reader's errors.
+// Builds each configuration block from its settings. Errors are added to the reader.
 import { quote } from "../util/quote.ts";
 import { userMap } from "../util/user-map.ts";
 import type {
@@ -95,7 +95,7 @@ export function uiConfig(reader: SettingReader): UiConfig {
   };
 }
 
-/** `telemetry`; rules of the prefix filter that are none become warnings. */
+/** `telemetry`. Invalid prefix filter rules produce warnings. */
 export function telemetryConfig(reader: SettingReader, warnings: string[]): TelemetryConfig {
   const allowedPrefixes: string[] = [];
   const blockedPrefixes: string[] = [];
@@ -144,7 +144,7 @@ export function limitsOf(reader: SettingReader): Limits {
 
 const raftMultiplierMax = 10;
 
-/** Consul multiplies one set of timings by `raft_multiplier`; under `-dev` a much shorter one. */
+/** Scales the base timings by `raft_multiplier`, as Consul does. `-dev` uses much shorter base timings. */
 export function raftConfig(reader: SettingReader, dev: boolean): RaftConfig {
   const multiplier = reader.number("performance.raft_multiplier");
   if (multiplier < 1 || multiplier > raftMultiplierMax) {
@@ -165,7 +165,7 @@ export function raftConfig(reader: SettingReader, dev: boolean): RaftConfig {
   };
 }
 
-/** The timings that Consul lets nobody change. */
+/** Timings that are not configurable in Consul. */
 export function internalTimings(dev: boolean): InternalTimings {
   return {
     antiEntropyIntervalMs: 60_000,
@@ -180,7 +180,7 @@ export function internalTimings(dev: boolean): InternalTimings {
   };
 }
 
-/** Serf's 72 hours when nobody sets it. */
+/** Serf's default. */
 const reconnectTimeoutMs = 72 * hourMs;
 
 /** `gossip_lan` or `gossip_wan`, with the addresses of that pool. */

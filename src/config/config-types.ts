@@ -1,6 +1,5 @@
-// The configuration that an agent runs with: every setting resolved, typed and checked. Durations are milliseconds and may
-// have a fraction. Each field's key in a file is its name in snake case, under the block that the comment names, unless
-// it says otherwise.
+// An agent's runtime configuration, with every setting resolved, typed and validated. Durations are in milliseconds and
+// may be fractional. Unless noted, a field's key is its name in snake case, in the block that the comment names.
 import type { LogLevel } from "./log-level.ts";
 import type { CheckDefinition, ServiceDefinition } from "./definitions/service-definition.ts";
 import type { IpNetwork } from "../util/ip-address.ts";
@@ -17,7 +16,7 @@ export interface GossipPoolConfig {
   bindAddress: string;
   advertiseAddress: string;
   port: number;
-  /** Networks that members may have addresses in; empty for any. */
+  /** The networks that member addresses must be in. Empty allows all. */
   allowedCidrs: IpNetwork[];
   gossipNodes: number;
   gossipIntervalMs: number;
@@ -29,21 +28,21 @@ export interface GossipPoolConfig {
   reconnectTimeoutMs: number;
 }
 
-/** `retry_join` and its neighbours, for one pool. */
+/** `retry_join` and related settings for one pool. */
 export interface RetryJoin {
-  /** Addresses, names, or `provider=...` texts. */
+  /** Addresses, host names or `provider=...` strings. */
   addresses: string[];
   intervalMs: number;
-  /** 0 for no end. */
+  /** 0 for no limit. */
   attemptsMax: number;
 }
 
-/** `dns_config`, with `domain`, `alt_domain` and `recursors` beside it. */
+/** `dns_config`. `domain`, `alt_domain` and `recursors` are in `AgentConfig`. */
 export interface DnsConfig {
   allowStale: boolean;
   maxStaleMs: number;
   nodeTtlMs: number;
-  /** By service name, `prefix*` or `*`: the exact name counts before the longest prefix. */
+  /** Keyed by service name, `prefix*` or `*`. An exact name wins, then the longest prefix. */
   serviceTtlMs: UserMap<number>;
   onlyPassing: boolean;
   enableTruncate: boolean;
@@ -54,7 +53,7 @@ export interface DnsConfig {
   nodeMetaTxt: boolean;
   recursorStrategy: "sequential" | "random";
   recursorTimeoutMs: number;
-  /** Seconds, as the record has them. */
+  /** In seconds, as in the SOA record. */
   soa: { refresh: number; retry: number; expire: number; minTtl: number };
   useCache: boolean;
   cacheMaxAgeMs: number;
@@ -63,7 +62,7 @@ export interface DnsConfig {
 /** `http_config` */
 export interface HttpConfig {
   blockEndpoints: string[];
-  /** Empty for everywhere. */
+  /** Empty allows all addresses. */
   allowWriteHttpFrom: IpNetwork[];
   responseHeaders: UserMap;
   useCache: boolean;
@@ -80,7 +79,7 @@ export type LimitsMode = "disabled" | "permissive" | "enforcing";
 /** `limits`. Rates are events per second, `Infinity` for no limit. */
 export interface Limits {
   httpMaxConnsPerClient: number;
-  /** Largest body of a request, `http_max_request_body_size`. */
+  /** `http_max_request_body_size` */
   httpRequestBytesMax: number;
   httpsHandshakeTimeoutMs: number;
   rpcClientTimeoutMs: number;
@@ -137,7 +136,7 @@ export interface AclTokens {
   dns: string;
 }
 
-/** One of `tls.internal_rpc`, `tls.https` and `tls.grpc`, with what `tls.defaults` gives it. */
+/** `tls.internal_rpc`, `tls.https` or `tls.grpc`, with `tls.defaults` applied. */
 export interface TlsListener {
   caFile: string;
   caPath: string;
@@ -177,7 +176,7 @@ export interface TelemetryConfig {
   prometheusRetentionMs: number;
 }
 
-/** The timings of the agent's own work that Consul lets nobody change. */
+/** Background timings that are not configurable in Consul. */
 export interface InternalTimings {
   antiEntropyIntervalMs: number;
   checkReapIntervalMs: number;
@@ -185,21 +184,21 @@ export interface InternalTimings {
   coordinateUpdatePeriodMs: number;
   coordinateBatchSize: number;
   coordinateBatchesMax: number;
-  /** Coordinate updates per second that a whole cluster aims at, and the least time between two of one node. */
+  /** The cluster-wide target of coordinate updates per second, and the minimum interval per node. */
   syncCoordinateRateTarget: number;
   syncCoordinateIntervalMinMs: number;
   /** How often the leader asks servers for their health. */
   serverHealthIntervalMs: number;
 }
 
-/** A datacenter that is reached by one address alone (not in Consul). */
+/** A datacenter that is reached only through its gateway. Not in Consul. */
 export interface RemoteDatacenter {
   name: string;
   /** `https://host[:port]`. */
   address: string;
-  /** What its gateway wants to be shown; "" for nothing. */
+  /** The token to present to its gateway, or "" for none. */
   token: string;
-  /** It sleeps when nobody asks it, as one on Cloudflare does: it is asked only now and then what is new. */
+  /** The datacenter sleeps when idle, as on Cloudflare, so it is polled only occasionally. */
   sleeps?: boolean;
 }
 
@@ -208,7 +207,7 @@ export interface AgentConfig {
   datacenter: string;
   primaryDatacenter: string;
   nodeName: string;
-  /** Lower case; "" when the agent makes one and keeps it. */
+  /** In lower case. If "", the agent generates and persists an id. */
   nodeId: string;
   nodeMeta: UserMap;
   disableHostNodeId: boolean;
@@ -218,7 +217,7 @@ export interface AgentConfig {
   server: boolean;
   bootstrap: boolean;
   bootstrapExpect: number;
-  /** In memory, alone, on loopback; answers are always pretty-printed and nothing is persisted. */
+  /** Runs a single in-memory server on loopback. Replies are pretty-printed and nothing is persisted. */
   dev: boolean;
   /** "" only under `-dev`. */
   dataDir: string;
@@ -227,10 +226,10 @@ export interface AgentConfig {
   bindAddress: string;
   advertiseAddress: string;
   advertiseAddressWan: string;
-  /** Of the node: lan, wan and, by family, lan_ipv4 and so on, with the user's own beside them. */
+  /** The node's lan and wan addresses, their variants such as lan_ipv4, and any that the user defines. */
   taggedAddresses: UserMap;
   clientAddresses: string[];
-  /** What to listen on for clients; empty where the port is off. */
+  /** Listen addresses for clients. A list is empty if its port is disabled. */
   addresses: {
     dns: ListenAddress[];
     http: ListenAddress[];
@@ -238,7 +237,7 @@ export interface AgentConfig {
     grpc: ListenAddress[];
     grpcTls: ListenAddress[];
   };
-  /** -1 for off. */
+  /** -1 disables a port. */
   ports: {
     dns: number;
     http: number;
@@ -248,7 +247,7 @@ export interface AgentConfig {
     server: number;
     serfLan: number;
     serfWan: number;
-    /** Where datacenters call that know this one by an address alone. */
+    /** The port for datacenters that reach this one only through its gateway. */
     gateway: number;
     sidecarMin: number;
     sidecarMax: number;
@@ -259,7 +258,7 @@ export interface AgentConfig {
   translateWanAddrs: boolean;
 
   // DNS and HTTP
-  /** With a dot at its end if the user wrote one; names compare without it. */
+  /** May have a trailing dot, which is ignored when names are compared. */
   domain: string;
   altDomain: string;
   recursors: string[];
@@ -276,7 +275,7 @@ export interface AgentConfig {
   logRotateBytes: number;
   /** 0 for Consul's 24 hours. */
   logRotateDurationMs: number;
-  /** 0 keeps all, negative none. */
+  /** 0 keeps all old files; a negative number keeps none. */
   logRotateMaxFiles: number;
   enableSyslog: boolean;
   syslogFacility: string;
@@ -305,18 +304,18 @@ export interface AgentConfig {
   gossipWan: GossipPoolConfig | null;
   retryJoin: RetryJoin;
   retryJoinWan: RetryJoin;
-  /** The address of the web by which a client joins its datacenter, `https://host[:port]`; "" for one that is in a pool. */
+  /** The URL through which a client agent joins its datacenter, `https://host[:port]`. "" if it uses a pool. */
   anchor: string;
   remoteDatacenters: RemoteDatacenter[];
-  /** The witness of a datacenter's two servers: where it is called, and what it is shown. Null: none. */
+  /** The address and token of a two-server datacenter's witness, or null. */
   witness: { address: string; token: string } | null;
-  /** What who calls the gateway of this server must show, and what a client shows its anchor; "" for none. */
+  /** The token that this server's gateway requires, or that a client agent presents to its anchor. "" for none. */
   gatewayToken: string;
   rejoinAfterLeave: boolean;
   leaveOnTerminate: boolean;
   skipLeaveOnInterrupt: boolean;
   serverRejoinAgeMaxMs: number;
-  /** Only on clients: what they tell servers instead of the servers' own; 0 for nothing. */
+  /** Client agents only: overrides the servers' reconnect timeout for this agent. 0 for no override. */
   advertiseReconnectTimeoutMs: number;
   /** Base64 of 16, 24 or 32 bytes; "" for none. */
   encrypt: string;
@@ -329,13 +328,13 @@ export interface AgentConfig {
   services: ServiceDefinition[];
   checks: CheckDefinition[];
   watches: WatchDefinition[];
-  /** `check_output_max_size`: most bytes that are kept of a check's output. */
+  /** `check_output_max_size`: check output is truncated to this many bytes. */
   checkOutputBytesMax: number;
   checkUpdateIntervalMs: number;
   discardCheckOutput: boolean;
-  /** Programs may run as checks, whoever registers them. */
+  /** Allows script checks from any source. */
   enableScriptChecks: boolean;
-  /** Programs may run as checks of configuration files. */
+  /** Allows script checks from configuration files. */
   enableLocalScriptChecks: boolean;
   sessionTtlMinMs: number;
   disableRemoteExec: boolean;
@@ -345,12 +344,12 @@ export interface AgentConfig {
   tls: { internalRpc: TlsListener; https: TlsListener; grpc: TlsListener };
   serverName: string;
 
-  /** `config_entries.bootstrap`, plain; the endpoint for config entries gives them their meaning. */
+  /** `config_entries.bootstrap` as plain data. The config entry endpoint interprets it. */
   configEntries: RawObject[];
-  /** `kv_replication`: the prefixes of keys that are taken over from other datacenters. Not in Consul. */
+  /** `kv_replication`: the key prefixes to replicate from other datacenters. Not in Consul. */
   kvReplication: KVRuleInput[];
   timings: InternalTimings;
 
-  /** The merged keys that all this was made from: what a reload compares. */
+  /** The merged settings behind this configuration. A reload compares them. */
   settings: Settings;
 }

@@ -1,5 +1,5 @@
-// What becomes of keys with an old name: the value moves to the new one, if the same source does not set that too, and a
-// warning says so. The warnings have Consul's texts.
+// Moves the value of a deprecated key to its replacement, unless the same source sets both. The warnings use Consul's
+// wording.
 import { configKeys } from "./schema.ts";
 import type { Settings } from "./settings.ts";
 
@@ -45,7 +45,7 @@ function translateTlsVersion(settings: Settings, old: string, warnings: string[]
   settings.set("tls.defaults.tls_min_version", version);
 }
 
-/** What an old key does besides: ACLs were once switched on by naming their datacenter. */
+/** Applies the settings that a deprecated key implies. For example, `acl_datacenter` also enables ACLs. */
 function sideEffects(path: string, settings: Settings): void {
   if (path === "acl_datacenter") settings.set("acl.enabled", true);
   if (path === "acl_replication_token") settings.set("acl.enable_token_replication", true);

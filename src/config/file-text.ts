@@ -1,19 +1,19 @@
-// The text of a configuration file as editors save it: UTF-8 with or without a byte order mark, or UTF-16, as Windows has it.
+// Decodes configuration files as editors save them: UTF-8 with or without a byte order mark, or Windows UTF-16.
 import { isUtf8, text } from "../util/bytes.ts";
 
 const NEWLINE = 0x0a;
 
-/** @throws Error that says which line is in no encoding that can be read, and what to do */
+/** @throws Error naming the line that cannot be decoded, and how to fix it. */
 export function fileText(bytes: Uint8Array): string {
   const [first, second] = bytes;
-  // Files begin with an ASCII character: the zero beside it tells the order without a mark, too.
+  // Files begin with an ASCII character, so its zero byte reveals the byte order even without a mark.
   if ((first === 0xff && second === 0xfe) || (first && second === 0)) return cleaned(utf16(bytes, 0));
   if ((first === 0xfe && second === 0xff) || (first === 0 && second)) return cleaned(utf16(bytes, 1));
   if (isUtf8(bytes)) return cleaned(text(bytes));
   throw new Error(`line ${faultyLine(bytes)} is not UTF-8 but perhaps Latin-1: save the file as UTF-8`);
 }
 
-/** @param low where in each pair of bytes the low one is */
+/** @param low the offset of the low byte in each pair. */
 function utf16(bytes: Uint8Array, low: 0 | 1): string {
   if (bytes.length % 2 !== 0)
     throw new Error("the file looks like UTF-16 but ends in half a character: save it as UTF-8");
@@ -23,7 +23,7 @@ function utf16(bytes: Uint8Array, low: 0 | 1): string {
   return units.join("");
 }
 
-/** Without the mark, and with lines where a carriage return alone ends them: a comment would take all that follows. */
+/** Strips the byte order mark and converts CR-only line endings, which would not end a comment. */
 function cleaned(content: string): string {
   const unmarked = content.startsWith("\ufeff") ? content.slice(1) : content;
   return unmarked.includes("\n") ? unmarked : unmarked.replaceAll("\r", "\n");

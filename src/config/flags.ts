@@ -1,13 +1,12 @@
-// Command-line flags by the conventions of Go's `flag` package (https://pkg.go.dev/flag), which every `consul` command
-// follows: `-x` is `--x`, a value follows after `=` or as the next word, a boolean needs none, the first word that is no
-// flag ends them, and so does `--`.
+// Parses flags like Go's `flag` package (https://pkg.go.dev/flag), as every `consul` command does. `-x` equals `--x`. A
+// value follows `=` or is the next argument; booleans need none. Parsing stops at `--` or the first non-flag.
 import { eitherOf, nearest } from "../util/nearest.ts";
 import { quote } from "../util/quote.ts";
 import { parseDuration } from "../util/duration.ts";
 
 /**
- * How a flag's words are read. `strings` and `string-map` may be given repeatedly and add up; of the others the last
- * counts. `uint` is exact up to 2^64, a duration is a number of nanoseconds.
+ * How a flag's value is parsed. Repeated `strings` and `string-map` flags accumulate; otherwise the last value wins.
+ * `uint` is exact up to 2^64. Durations are in nanoseconds.
  */
 export type FlagType = "bool" | "string" | "int" | "uint" | "float" | "duration" | "strings" | "string-map";
 
@@ -17,22 +16,22 @@ export interface FlagSpec {
   type: FlagType;
   /** One or two sentences for the help. */
   usage: string;
-  /** The heading it stands under in the help; "Command Options" when absent. */
+  /** The flag's heading in the help. Defaults to "Command Options". */
   group?: string;
-  /** What the value is called in the help; "value" when absent. */
+  /** The value's name in the help. Defaults to "value". */
   placeholder?: string;
-  /** The flag of the same type whose value this one sets: for old names, and for two names of one list. */
+  /** Makes this an alias for another flag of the same type. Used for old names and shared lists. */
   sameAs?: string;
-  /** Between key and value of a `string-map`. With ":" a missing value is empty; with "=", the default, it is an error. */
+  /** Splits a `string-map` pair. A missing value is empty with ":", and an error with "=" (the default). */
   separator?: ":" | "=";
 }
 
 export type FlagValue = boolean | string | number | bigint | readonly string[] | ReadonlyMap<string, string>;
 
-/** What was given. The getters give the fallback for a flag that was not. */
+/** Parsed flags. Each getter returns its fallback if the flag was not given. */
 export class FlagValues {
   readonly #values: ReadonlyMap<string, FlagValue>;
-  /** The words after the flags. */
+  /** The arguments after the flags. */
   readonly args: readonly string[];
 
   constructor(values: ReadonlyMap<string, FlagValue>, args: readonly string[]) {
@@ -84,10 +83,10 @@ export class FlagValues {
   }
 }
 
-/** Either the flags, or why they cannot be used. `help` is true when help was asked for: `-h`, `-help` or `--help`. */
+/** The parsed flags or an error. `help` is true for `-h`, `-help` and `--help`. */
 export type FlagsResult = { flags: FlagValues } | { error: string; help: boolean };
 
-/** Reads the words of a command after its name. The errors have Go's texts. */
+/** Parses the arguments after a command's name. Errors use Go's wording. */
 export function parseFlags(specs: readonly FlagSpec[], words: readonly string[]): FlagsResult {
   const byName = new Map(specs.map((spec) => [spec.name, spec]));
   const values = new Map<string, FlagValue>();
@@ -128,7 +127,7 @@ function failed(error: string): FlagsResult {
   return { error, help: false };
 }
 
-/** Reads one value into `values`; the reason when it cannot. */
+/** Parses one value into `values`. Returns an error message, or null on success. */
 function addValue(values: Map<string, FlagValue>, spec: FlagSpec, text: string): string | null {
   const name = spec.sameAs ?? spec.name;
   const present = values.get(name);
@@ -163,7 +162,7 @@ function addValue(values: Map<string, FlagValue>, spec: FlagSpec, text: string):
   }
 }
 
-/** A boolean in the forms that Go's `strconv.ParseBool` takes, else null. */
+/** Parses a boolean like Go's `strconv.ParseBool`. Returns null if it is invalid. */
 export function parseBool(text: string): boolean | null {
   if (/^(1|t|T|true|TRUE|True)$/.test(text)) return true;
   if (/^(0|f|F|false|FALSE|False)$/.test(text)) return false;
@@ -183,17 +182,14 @@ function parseNumber(type: "int" | "uint" | "float", text: string): number | big
 const lineWidthMax = 72;
 const indent = "     ";
 
-/**
- * The help of a command: its own text, then the flags by group, each group and flag in the order of their names.
- * The text ends without a newline.
- */
+/** Formats help: the header, then each group's flags sorted by name. There is no trailing newline. */
 export function usageText(header: string, specs: readonly FlagSpec[]): string {
   const groups = new Map<string, FlagSpec[]>();
   for (const spec of specs) {
     const group = spec.group ?? "Command Options";
     groups.set(group, [...(groups.get(group) ?? []), spec]);
   }
-  // The options of a command itself come last, after those that it shares with others.
+  // A command's own options come after the shared ones.
   const titles = [...groups.keys()].sort((a, b) => Number(a === "Command Options") - Number(b === "Command Options"));
   let help = header.trim();
   for (const title of titles) {

@@ -1,12 +1,12 @@
-// `kv_replication`, which Consul has not (it has a daemon of its own for one-way copies, consul-replicate): the prefixes of keys that
-// a datacenter takes over from others.
+// `kv_replication`: the key prefixes that a datacenter replicates from others. Not in Consul, which has a separate
+// daemon for one-way copies (consul-replicate).
 import type { KVRuleInput } from "../types/records.ts";
 import { quote } from "../util/quote.ts";
 import type { RawObject } from "./syntax/raw-value.ts";
 
 const KEYS: ReadonlySet<string> = new Set(["from", "prefix", "to_prefix", "mode", "conflict"]);
 
-/** The rules as they are written; what is wrong with one goes to `errors`. */
+/** Parses the rules, adding any problems to `errors`. */
 export function kvReplicationOf(blocks: readonly RawObject[], datacenter: string, errors: string[]): KVRuleInput[] {
   const rules: KVRuleInput[] = [];
   for (const [at, block] of blocks.entries()) {
@@ -15,7 +15,7 @@ export function kvReplicationOf(blocks: readonly RawObject[], datacenter: string
     for (const key of Object.keys(block)) if (!KEYS.has(key)) fault(`invalid config key ${quote(key)}`);
     const text = (key: string): string => {
       const value = block[key] ?? "";
-      if (typeof value !== "string") fault(`${key} must be a text`);
+      if (typeof value !== "string") fault(`${key} must be a string`);
       return typeof value === "string" ? value : "";
     };
     const from = text("from").toLowerCase();
@@ -27,14 +27,14 @@ export function kvReplicationOf(blocks: readonly RawObject[], datacenter: string
     if (from === "") fault("from must name a datacenter");
     if (from === datacenter) fault(`from is this datacenter itself, ${quote(datacenter)}`);
     if (prefix === "")
-      fault("prefix must not be empty: the whole store holds locks and what belongs to one datacenter");
-    if (prefix.startsWith("/") || toPrefix.startsWith("/")) fault("keys do not begin with a slash");
+      fault("prefix must not be empty: the whole store holds locks and other data local to one datacenter");
+    if (prefix.startsWith("/") || toPrefix.startsWith("/")) fault("keys must not begin with a slash");
     if (mode !== "one-way" && mode !== "two-way") {
       fault(`mode must be "one-way" or "two-way", not ${quote(mode)}`);
       continue;
     }
-    if (mode === "two-way" && toPrefix !== prefix) fault("to_prefix must be the prefix itself where both sides write");
-    if (mode === "one-way" && conflict !== "") fault("conflict has no meaning in a copy, which nobody else writes");
+    if (mode === "two-way" && toPrefix !== prefix) fault("to_prefix must equal prefix in two-way mode");
+    if (mode === "one-way" && conflict !== "") fault("conflict has no meaning in one-way mode");
     if (mode === "two-way" && conflict !== "" && conflict !== "newest")
       fault(`conflict must be "newest", not ${quote(conflict)}`);
     const rule: KVRuleInput = { From: from, Prefix: prefix, ToPrefix: toPrefix, Mode: mode };
@@ -46,7 +46,7 @@ export function kvReplicationOf(blocks: readonly RawObject[], datacenter: string
   return rules;
 }
 
-/** Only several two-way rules of one prefix, from different datacenters, go together. */
+/** Rules may overlap only if both are two-way, have the same prefix and name different datacenters. */
 function isClash(rule: KVRuleInput, other: KVRuleInput): boolean {
   if (!rule.ToPrefix.startsWith(other.ToPrefix) && !other.ToPrefix.startsWith(rule.ToPrefix)) return false;
   const isTwoWay = rule.Mode === "two-way" && other.Mode === "two-way";

@@ -1,8 +1,8 @@
-// Names of log levels, as Consul reads them: in any case, `err` and `warning` too.
+// Log level names. As in Consul, case is ignored and `err` means `error`.
 
 export type LogLevel = "trace" | "debug" | "info" | "warn" | "error";
 
-/** The level of that name; null when there is none. */
+/** Returns the named level, or null if it is unknown. */
 export function parseLogLevel(name: string): LogLevel | null {
   switch (name.toLowerCase()) {
     case "trace":

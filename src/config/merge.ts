@@ -1,5 +1,5 @@
-// From sources and flags to one set of settings, in Consul's order: defaults, then lists from flags, then files in the
-// order given, then the other flags, then `-hcl` fragments (which win over flags: that is how Consul does it).
+// Merges sources and flags in Consul's order: defaults, list flags, files in the order given, other flags, and finally
+// `-hcl` fragments, which therefore override flags.
 // https://developer.hashicorp.com/consul/docs/reference/agent/configuration-file#config-file-precedence
 import { quote } from "../util/quote.ts";
 import type { AgentFlags } from "./agent-flags.ts";
@@ -19,24 +19,24 @@ export interface ConfigSource {
   name: string;
   format: ConfigFormat;
   text: string;
-  /** True when nothing told the format, so that HCL was assumed. */
+  /** True if the format was unknown and HCL was assumed. */
   guessed?: boolean;
 }
 
-/** The format that a file's name tells, or the forced one; null when it is no configuration file. */
+/** Returns the forced format, or else the one implied by the extension. Null for other extensions. */
 export function configFormat(fileName: string, forced: ConfigFormat | null = null): ConfigFormat | null {
   if (forced !== null) return forced;
   if (fileName.endsWith(".json")) return "json";
   return fileName.endsWith(".hcl") ? "hcl" : null;
 }
 
-/** Which files of a `-config-dir` are read, in which order; the others are skipped with a warning. */
+/** The files to read from a `-config-dir`, in order, and a warning for each skipped file. */
 export interface DirectoryOrder {
   files: string[];
   warnings: string[];
 }
 
-/** Sorts the names of a directory's files (without subdirectories, which are not read) by their bytes, as Go does. */
+/** Sorts a directory's file names bytewise, as Go does. Subdirectories are not read and must not be passed. */
 export function orderConfigDir(
   directory: string,
   fileNames: readonly string[],
@@ -55,7 +55,7 @@ export function orderConfigDir(
   return { files, warnings };
 }
 
-/** Consul Enterprise's keys: refused, or, as Consul's own community edition does, a warning. */
+/** Whether to refuse Consul Enterprise keys, or only warn as Consul's community edition does. */
 export type EnterpriseKeys = "refuse" | "warn";
 
 export interface MergeInput {
@@ -66,7 +66,7 @@ export interface MergeInput {
 
 export interface Merged {
   settings: Settings;
-  /** Paths that files or flags set, not defaults. */
+  /** The keys set by files or flags, as opposed to defaults. */
   userKeys: ReadonlySet<string>;
   warnings: string[];
   places: Places;
@@ -126,11 +126,11 @@ function sourceSettings(source: ConfigSource, errors: string[], places: Places):
 
 function guess(name: string): string {
   const other = /\.(ya?ml|toml)$/i.exec(name)?.[1];
-  if (other !== undefined) return `${other.replace("yml", "yaml").toUpperCase()} is not read: write HCL or JSON`;
-  return "read as HCL, since its name ends in neither .hcl nor .json; -config-format says which it is";
+  if (other !== undefined) return `${other.replace("yml", "yaml").toUpperCase()} is not supported: write HCL or JSON`;
+  return "read as HCL, since its name ends in neither .hcl nor .json; use -config-format to set the format";
 }
 
-/** A single `service` or `check` goes to the end of the list, so that those of several files add up. */
+/** Appends a singular `service` or `check` to its list, so that definitions from several files accumulate. */
 function foldSingular(settings: Settings, one: string, many: string): void {
   const single = settings.get(one);
   if (single === undefined) return;
@@ -138,7 +138,7 @@ function foldSingular(settings: Settings, one: string, many: string): void {
   settings.set(many, [...((settings.get(many) ?? []) as readonly RawObject[]), single as RawObject]);
 }
 
-/** Takes Enterprise's keys out of `settings`, as errors or as the warnings returned. Empty values are nobody's wish. */
+/** Removes Enterprise keys from `settings`. Each non-empty one adds an error or a returned warning. */
 function enterpriseFaults(settings: Settings, how: EnterpriseKeys, source: string, errors: string[]): string[] {
   const warnings: string[] = [];
   for (const [path, value] of settings) {

@@ -6,10 +6,10 @@ const pairsMax = 64;
 const keyBytesMax = 128;
 const valueBytesMax = 512;
 const reservedPrefix = "consul-";
-/** The one reserved key that users set: mesh gateways carry it. */
+/** The only reserved key that users may set, on mesh gateways. */
 const wanFederationKey = "consul-wan-federation";
 
-/** Why the metadata is refused, in Consul's words; null when it is not. */
+/** Returns Consul's error message for invalid metadata, or null. */
 function metadataFault(meta: Readonly<Record<string, string>>, allowedReserved: string | null): string | null {
   const pairs = Object.entries(meta);
   // Consul says "Node" for services too.

@@ -1,7 +1,7 @@
-// Where in which file the parts of definitions stand, for messages.
+// Tracks the file positions of definitions, for error messages.
 import type { Positions } from "./syntax/raw-value.ts";
 
-/** The places of all files that were read. */
+/** The positions in all files that were read. */
 export class Places {
   readonly #files: { name: string; positions: Positions }[] = [];
 
@@ -9,7 +9,7 @@ export class Places {
     this.#files.push({ name, positions });
   }
 
-  /** The message with the file and the place of an object's key there, in the form that faults of plain keys have. */
+  /** Adds the file and position of an object's key to `message`, in the same format as errors for plain keys. */
   told(message: string, object: object, key: string = ""): string {
     for (const { name, positions } of this.#files) {
       const found = positions.get(object);

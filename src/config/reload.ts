@@ -1,5 +1,5 @@
-// What a reload changes. Consul applies some keys to a running agent and silently ignores the rest until a restart; here
-// the rest are named, so that the agent can warn.
+// Finds the keys that a reload changes. Consul applies some and silently ignores the rest until a restart. We list the
+// rest, so that the agent can warn about them.
 // https://developer.hashicorp.com/consul/docs/fundamentals/config-file#reloadable-configuration
 import type { AgentConfig } from "./config-types.ts";
 import { configKeys } from "./schema.ts";
@@ -33,7 +33,7 @@ function isSame(a: unknown, b: unknown): boolean {
   );
 }
 
-/** The sentence for the log about what needs a restart; null when nothing does. */
+/** Returns the warning for keys that need a restart, or null if there are none. */
 export function restartWarning(diff: ReloadDiff): string | null {
   if (diff.restart.length === 0) return null;
   return `these configuration keys changed, which takes effect only after a restart: ${diff.restart.join(", ")}`;

@@ -1,5 +1,5 @@
-// The configuration as `DebugConfig` of /v1/agent/self shows it: Consul's names, durations and addresses as text, and
-// "hidden" in place of whatever may be a secret.
+// Formats the configuration as `DebugConfig` for /v1/agent/self. It uses Consul's field names, writes durations and
+// addresses as strings, and replaces possible secrets with "hidden".
 // https://developer.hashicorp.com/consul/api-docs/agent#read-configuration
 import { formatDuration, nsPerMs } from "../util/duration.ts";
 import { formatCidr, joinHostPort } from "../util/ip-address.ts";
@@ -8,7 +8,7 @@ import { checkDisplay, hidden, hideSecrets, isSecret, serviceDisplay } from "./d
 import { plain, type RawObject } from "./syntax/raw-value.ts";
 import { SettingReader } from "./setting-reader.ts";
 
-/** Facts of the program that the object shows besides. */
+/** The build information included in `DebugConfig`. */
 export interface BuildFacts {
   version: string;
   versionPrerelease: string;
@@ -18,7 +18,7 @@ export interface BuildFacts {
   buildDate: string;
 }
 
-/** A plain object, for JSON. */
+/** Returns `DebugConfig` as a plain object, ready for JSON. */
 export function sanitise(config: AgentConfig, build: BuildFacts): Record<string, unknown> {
   const reader = new SettingReader(config.settings, []);
   return {
@@ -52,7 +52,7 @@ function text(ms: number): string {
   return formatDuration(ms * nsPerMs);
 }
 
-/** Go's rate limits are infinite at the largest float; -1 says the same in JSON and in a file. */
+/** Shows an unlimited rate as -1, as files do. Go uses the largest float. */
 function rate(perSecond: number): number {
   return Number.isFinite(perSecond) ? perSecond : -1;
 }
@@ -67,7 +67,7 @@ function tcp(host: string, port: number): string {
   return port > 0 ? `tcp://${joinHostPort(host, port)}` : "";
 }
 
-/** `provider=aws secret_access_key=...` keeps its words and loses its secrets. */
+/** Hides the secret values in a string such as `provider=aws secret_access_key=...`. */
 function hideJoinSecrets(address: string): string {
   return address
     .split(/\s+/)
@@ -253,7 +253,7 @@ function gossip(pool: "LAN" | "WAN", each: GossipPoolConfig | null): Record<stri
   };
 }
 
-/** What Consul has not is shown only where it is used. */
+/** Settings that Consul lacks are shown only when set. */
 function gateways({ remoteDatacenters, gatewayToken, ports, witness }: AgentConfig): Record<string, unknown> {
   const shown = remoteDatacenters.map(({ name, address, token, sleeps = false }) => ({
     Name: name,
@@ -330,7 +330,7 @@ function raftAndAutopilot(config: AgentConfig, reader: SettingReader): Record<st
   };
 }
 
-/** Consul's own names of levels. */
+/** Consul's log level names. */
 const levels = { trace: "TRACE", debug: "DEBUG", info: "INFO", warn: "WARN", error: "ERR" } as const;
 
 function agent(config: AgentConfig): Record<string, unknown> {

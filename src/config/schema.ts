@@ -1,11 +1,11 @@
-// Every key of Consul's agent configuration (https://developer.hashicorp.com/consul/docs/reference/agent/configuration-file),
-// in one table: its type, its default, what `-dev` changes, whether a reload applies it, and whether this build does
-// anything with it. Whoever makes a key work changes its row to `supported`.
+// Every agent configuration key: its type, default, `-dev` value, whether it is reloadable, and whether this build
+// supports it. When you implement a key, change its row to `supported`.
+// https://developer.hashicorp.com/consul/docs/reference/agent/configuration-file
 
 /**
- * `duration` is a text such as "1m30s"; a number, which has no unit, is refused. `strings` are lists of texts; `string-map` and `any-map`
- * are one object with the user's keys; `any-maps` is a list of objects. `service` and `check` are definitions (see
- * service-definition.ts), their plurals lists of them.
+ * `duration` is a string such as "1m30s", never a number. `strings` is a list of strings. `string-map` and `any-map`
+ * are objects with user-defined keys; `any-maps` is a list of objects. `service` and `check` are definitions (see
+ * service-definition.ts), and their plurals are lists.
  */
 export type KeyType =
   | "bool"
@@ -23,9 +23,10 @@ export type KeyType =
   | "checks";
 
 /**
- * `supported`: it does what Consul's documentation says. `accepted`: it is checked and otherwise ignored in this build,
- * and setting it is a warning. `fixed`: Consul parses it but overrides it with a value that users cannot change; so do we.
- * `enterprise`: it belongs to Consul Enterprise.
+ * - `supported`: works as Consul documents it.
+ * - `accepted`: validated, then ignored with a warning.
+ * - `fixed`: parsed, then overridden by a built-in value, as in Consul.
+ * - `enterprise`: belongs to Consul Enterprise.
  */
 export type Support = "supported" | "accepted" | "fixed" | "enterprise";
 
@@ -36,13 +37,13 @@ export interface KeySpec {
   support: Support;
   /** True when `reload` and SIGHUP apply a change. */
   reloadable: boolean;
-  /** The value when nobody sets it, in the form a file would have it; undefined when being unset has a meaning of its own. */
+  /** The default, as it would be written in a file. Undefined if leaving the key unset has its own meaning. */
   default?: boolean | number | string;
   /** The value under `-dev`, where it differs. */
   dev?: boolean | number | string;
-  /** The key that took its place; setting the old one is a warning. */
+  /** The replacement for a deprecated key. Setting the deprecated key produces a warning. */
   replacedBy?: string;
-  /** Of a `string-map`: its texts are durations. */
+  /** The values of this `string-map` are durations. */
   durations?: true;
 }
 
@@ -62,14 +63,14 @@ function add(support: Support, prefix: string, type: KeyType, keys: Readonly<Rec
   }
 }
 
-/** Names without options. */
+/** Expands a space-separated list into keys that share the same options. */
 function names(list: string, options: RowOptions = {}): Record<string, RowOptions> {
   return Object.fromEntries(list.split(" ").map((name) => [name, options]));
 }
 
 const reload = true;
 
-// ---- Who and where the agent is
+// ---- Identity and addresses
 add("supported", "", "string", {
   datacenter: { default: "dc1" },
   ...names("node_name node_id primary_datacenter data_dir pid_file"),
@@ -95,7 +96,7 @@ add("supported", "ports.", "int", {
 add("supported", "", "any-maps", { remote_datacenters: { reload } });
 add("supported", "witness.", "string", names("address token"));
 add("supported", "", "string", { gateway_token: { reload } });
-// gRPC serves Envoy and dataplanes, which this build has not. 8503 on servers when grpc_tls is unset.
+// gRPC serves Envoy and dataplanes, which this build does not support. On servers, grpc_tls defaults to 8503.
 add("accepted", "ports.", "int", {
   grpc: { default: -1, dev: 8502 },
   grpc_tls: {},
@@ -165,7 +166,7 @@ add("supported", "autopilot.", "int", { max_trailing_logs: { default: 250 }, min
 add("enterprise", "autopilot.", "string", names("redundancy_zone_tag upgrade_version_tag"));
 add("enterprise", "autopilot.", "bool", { disable_upgrade_migration: {} });
 
-// ---- Gossip. The WAN fan-out and retransmission are the LAN's: Consul takes them from there.
+// ---- Gossip. As in Consul, the WAN uses the LAN's defaults for fan-out and retransmission.
 add("supported", "gossip_lan.", "duration", {
   gossip_interval: { default: "200ms", dev: "100ms" },
   probe_interval: { default: "1s", dev: "100ms" },
@@ -328,7 +329,7 @@ add("accepted", "ui_config.", "string", names("metrics_provider_options_json met
 add("accepted", "ui_config.", "any-maps", { "metrics_proxy.add_headers": { reload } });
 add("accepted", "ui_config.", "string-map", { dashboard_url_templates: { reload } });
 
-// ---- ACLs. Only the state of this build keeps them from `supported`.
+// ---- ACLs (not implemented in this build)
 const acl: Support = "accepted";
 add(acl, "acl.", "bool", {
   enabled: { default: false },
@@ -398,7 +399,7 @@ add(
 );
 add("accepted", "cloud.", "string", names("resource_id client_id client_secret hostname auth_url scada_address"));
 add("accepted", "feature_gates.", "any-map", { bootstrap: {} });
-// Where people keep the configuration of Consul's snapshot agent; no agent reads it.
+// Configures Consul's separate snapshot agent. Ordinary agents ignore it.
 add("accepted", "", "any-map", { snapshot_agent: {} });
 
 // ---- Consul Enterprise
@@ -407,7 +408,7 @@ add("enterprise", "", "string", names("segment partition license_path"));
 add("enterprise", "", "any-maps", { segments: {} });
 add("enterprise", "", "any-map", names("audit reporting global_registry"));
 
-// ---- What Consul parses and then overrides
+// ---- Keys that Consul parses and then overrides
 add(
   "fixed",
   "",
@@ -427,7 +428,7 @@ add(
 add("fixed", "connect.", "string", { test_ca_leaf_root_change_spread: {} });
 add("fixed", "peering.", "bool", { test_allow_peer_registrations: {} });
 
-// ---- Old names (deprecated-keys.ts says what becomes of each)
+// ---- Deprecated keys (see deprecated-keys.ts)
 add("supported", "", "bool", { ui: { replacedBy: "ui_config.enabled" } });
 add("supported", "", "string", {
   ui_dir: { replacedBy: "ui_config.dir" },
@@ -478,7 +479,7 @@ add("accepted", "raft_boltdb.", "bool", { nofreelistsync: { replacedBy: "raft_lo
 /** All keys, by path. */
 export const configKeys: ReadonlyMap<string, KeySpec> = new Map(rows.map((row) => [row.path, row]));
 
-/** The paths of blocks: all that keys have before a dot. */
+/** The paths of all blocks, that is, every dotted prefix of a key. */
 export const configBlocks: ReadonlySet<string> = new Set(
   rows.flatMap(({ path }) => {
     const parts = path.split(".");

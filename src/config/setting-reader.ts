@@ -1,4 +1,4 @@
-// Reads settings by the types of their keys, turns durations into milliseconds, and collects what is wrong with them.
+// Typed access to settings. Converts durations to milliseconds and collects errors.
 import { assert } from "../util/assert.ts";
 import { formatDuration, nsPerMs, parseDuration } from "../util/duration.ts";
 import { type IpNetwork, parseCidr } from "../util/ip-address.ts";
@@ -12,9 +12,9 @@ import { keySpec, type Settings, type SettingValue } from "./settings.ts";
 
 export class SettingReader {
   readonly settings: Settings;
-  /** What is wrong, in the order it was met; who reads adds to it. */
+  /** The errors in the order found. Callers append their own. */
   readonly errors: string[];
-  /** Where in the files the blocks stand. */
+  /** The file positions of blocks. */
   readonly places: Places;
 
   constructor(settings: Settings, errors: string[], places: Places = new Places()) {
@@ -23,7 +23,7 @@ export class SettingReader {
     this.places = places;
   }
 
-  /** True when the key has a value, a default included. */
+  /** True if the key is set or has a default. */
   has(path: string): boolean {
     return this.settings.has(path);
   }
@@ -58,7 +58,7 @@ export class SettingReader {
     return Object.assign(userMap<string>(), map);
   }
 
-  /** Milliseconds, at least `minMs`; `fallbackMs` when the key has no value. */
+  /** Returns milliseconds, or `fallbackMs` if the key is unset. A value below `minMs` is an error. */
   durationMs(path: string, fallbackMs: number = 0, minMs: number | null = null): number {
     const value = this.#read(path, "duration") as string | undefined;
     const ms = value === undefined ? fallbackMs : this.parseMs(path, value);
@@ -69,7 +69,7 @@ export class SettingReader {
     return ms;
   }
 
-  /** Milliseconds of a duration as a file has it; `path` is for the message. */
+  /** Parses a duration string into milliseconds. `path` is for the error message. */
   parseMs(path: string, value: string): number {
     try {
       return parseDuration(value) / nsPerMs;
@@ -79,7 +79,7 @@ export class SettingReader {
     }
   }
 
-  /** A port; -1, which means off, for one that is not set or not above 0. */
+  /** Returns a port, or -1 (disabled) if it is unset or not positive. */
   port(path: string): number {
     const port = this.number(path, -1);
     if (port > 65_535) this.errors.push(`${path}: invalid port: ${port}`);

@@ -1,5 +1,5 @@
-// Settings: what a file, the flags or the defaults say, as one flat map from dotted path to value, checked against the
-// table of keys. Flat, because then merging, reading and comparing need no recursion.
+// Settings are the values from a file, the flags or the defaults, validated against the schema. They form a flat map
+// keyed by dotted path, so merging, reading and comparing need no recursion.
 import { quote } from "../util/quote.ts";
 import { assert } from "../util/assert.ts";
 import {
@@ -16,14 +16,14 @@ import {
 import { withoutUnit } from "./file-duration.ts";
 import { configBlocks, configKeys, type KeySpec } from "./schema.ts";
 
-/** A value of a key; lists and objects are never changed once they are in a map. */
+/** A key's value. Lists and objects are never mutated once stored. */
 export type SettingValue = boolean | number | string | readonly string[] | readonly RawObject[] | RawObject;
 export type Settings = Map<string, SettingValue>;
 
-/** Settings of one source, or what is wrong with it: a line for each fault, naming the key and its place. */
+/** The settings of one source, or its errors, each with a key and position. */
 export type SettingsResult = { settings: Settings } | { errors: string[] };
 
-/** Checks names and types of all keys of a parsed source. Names match whatever their case, as in Consul. */
+/** Validates the names and types of a parsed source's keys. Names are case-insensitive, as in Consul. */
 export function settingsOf(document: RawDocument): SettingsResult {
   const settings: Settings = new Map();
   const errors: string[] = [];
@@ -69,7 +69,7 @@ const wanted: Readonly<Record<KeySpec["type"], string>> = {
   checks: "a list of blocks",
 };
 
-/** The value as its type has it; undefined when it does not fit. */
+/** Converts a value to its key's type. Returns undefined on a mismatch. */
 function settingValue(spec: KeySpec, value: RawValue, positions: Positions): SettingValue | undefined {
   switch (spec.type) {
     case "bool":
@@ -101,7 +101,7 @@ function settingValue(spec: KeySpec, value: RawValue, positions: Positions): Set
   }
 }
 
-/** What was given instead of what `spec` wants. */
+/** Describes a value that does not match `spec`. */
 function mistaken(spec: KeySpec, value: RawValue): string {
   const isNumber = typeof value === "number" || typeof value === "bigint";
   if (isNumber && spec.type === "duration") return withoutUnit(value);
@@ -121,8 +121,8 @@ function describe(value: RawValue): string {
 }
 
 /**
- * Layers in the order of precedence, the lowest first. As in Consul, a later plain value replaces an earlier one, lists
- * are appended, maps are laid over each other key by key.
+ * Merges layers from lowest to highest precedence. As in Consul, scalars are replaced, lists are appended, and maps are
+ * merged key by key.
  */
 export function mergeSettings(layers: readonly Settings[]): Settings {
   const merged: Settings = new Map();
@@ -151,7 +151,7 @@ function mergeValue(path: string, earlier: SettingValue, later: SettingValue): S
   }
 }
 
-/** The defaults, or with `dev` those of `-dev`. */
+/** Returns the defaults, with the `-dev` overrides if `dev` is set. */
 export function defaultSettings(dev: boolean): Settings {
   const settings: Settings = new Map();
   for (const spec of configKeys.values()) {
@@ -161,7 +161,7 @@ export function defaultSettings(dev: boolean): Settings {
   return settings;
 }
 
-/** The table's row of a key. It is a bug to ask for one that is not there. */
+/** Returns a key's schema row. The key must exist. */
 export function keySpec(path: string): KeySpec {
   const spec = configKeys.get(path);
   assert(spec !== undefined, `no config key ${path}`);

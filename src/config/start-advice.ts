@@ -1,9 +1,9 @@
-// What to type instead, for those who start an agent for the first time and leave out what it cannot do without.
+// Hints for first-time users who start an agent without a required setting.
 import type { AgentFlags } from "./agent-flags.ts";
 import type { AgentConfig } from "./config-types.ts";
 import { type InterfaceAddress, privateIpv4 } from "./address-template/network-interface.ts";
 
-/** Lines for a start that was refused with these errors; none where they say enough. */
+/** Returns hints for these start-up errors, or none if the errors are clear enough. */
 export function refusalAdvice(
   errors: readonly string[],
   flags: AgentFlags,
@@ -18,7 +18,7 @@ export function refusalAdvice(
     reasons.push(`${flag} (${why})`);
   };
   if (errors.some((error) => /^'bootstrap.* requires 'server = true'$/.test(error)))
-    add("-server", "only servers begin a datacenter");
+    add("-server", "only servers can bootstrap a datacenter");
   if (errors.includes("data_dir cannot be empty")) add("-data-dir=./data", "where the agent keeps its state");
   if (errors.some((error) => error.startsWith("Multiple private IPv4 addresses found"))) {
     const routed = interfaces.filter((each) => each.defaultRoute === true);
@@ -39,13 +39,13 @@ export function refusalAdvice(
   return [`Add ${reasons.join(" and ")}`];
 }
 
-/** A line for an agent that has never been in a datacenter and knows nobody; null for one that has what it needs. */
+/** Returns a hint for a new agent that can neither join nor bootstrap a datacenter, otherwise null. */
 export function lonelyAdvice(config: AgentConfig): string | null {
   const { server, dev, bootstrap, bootstrapExpect, retryJoin } = config;
   if (dev || retryJoin.addresses.length > 0) return null;
   const join = "-retry-join=<address of a server>";
   if (!server)
-    return `This client knows no server, so it can answer nothing. Start it with ${join}, or as a first server: -server -bootstrap-expect=1`;
+    return `This client knows no server, so it cannot answer requests. Start it with ${join}, or as a first server: -server -bootstrap-expect=1`;
   if (bootstrap || bootstrapExpect > 0) return null;
-  return `This server waits for others, and has no leader until then. Start it with -bootstrap-expect=1 if it is the first, else with ${join}`;
+  return `This server waits for others and has no leader until they join. Start it with -bootstrap-expect=1 if it is the first, else with ${join}`;
 }

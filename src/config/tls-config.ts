@@ -1,4 +1,4 @@
-// The `tls` block: what each listener has, of its own or from `tls.defaults`.
+// The `tls` block: each listener's settings, falling back to `tls.defaults`.
 // https://developer.hashicorp.com/consul/docs/reference/agent/configuration-file/tls
 import type { TlsListener } from "./config-types.ts";
 import type { SettingReader } from "./setting-reader.ts";
@@ -17,7 +17,7 @@ const cipherSuites = new Set([
   "TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305_SHA256",
 ]);
 
-/** The three listeners; what is wrong goes to the reader's errors. */
+/** Builds the settings of the three listeners, adding any errors to the reader. */
 export function tlsConfig(reader: SettingReader): Record<"internalRpc" | "https" | "grpc", TlsListener> {
   if (reader.has("tls.grpc.verify_outgoing")) reader.errors.push("verify_outgoing is not valid in the tls.grpc stanza");
   if (reader.has("tls.grpc.verify_server_hostname") || reader.has("tls.https.verify_server_hostname")) {
@@ -29,7 +29,7 @@ export function tlsConfig(reader: SettingReader): Record<"internalRpc" | "https"
   checkVersion(reader, "defaults");
   checkSuites(reader, "defaults", version(reader, "defaults"));
   const internalRpc = listener(reader, "internal_rpc");
-  // Checking the name of a server without TLS would check nothing (CVE-2018-19653).
+  // Host name verification is meaningless without TLS (CVE-2018-19653).
   internalRpc.verifyOutgoing ||= internalRpc.verifyServerHostname;
   const grpc = listener(reader, "grpc");
   grpc.verifyOutgoing = false;
@@ -49,7 +49,7 @@ function listener(reader: SettingReader, name: "internal_rpc" | "https" | "grpc"
     certFile: text("cert_file"),
     keyFile: text("key_file"),
     minVersion,
-    // Suites that are inherited and do not fit the version are dropped without a word.
+    // Inherited suites that do not apply to this version are silently dropped.
     cipherSuites: minVersion === "TLSv1_3" ? [] : suites(text("tls_cipher_suites")),
     verifyIncoming: bool("verify_incoming"),
     verifyOutgoing: bool("verify_outgoing"),

@@ -1,4 +1,4 @@
-// The rules between settings: what must be there, what excludes what, and what deserves a warning.
+// Validates settings against each other: required keys, conflicts, and combinations that deserve a warning.
 import { quote } from "../util/quote.ts";
 import { utf8 } from "../util/bytes.ts";
 import { parseCidr } from "../util/ip-address.ts";
@@ -8,7 +8,7 @@ import { anchorRules } from "./anchor.ts";
 import { gatewayRules } from "./remote-datacenters.ts";
 import { witnessRules } from "./witness.ts";
 
-/** Adds what is wrong to `errors` and what is doubtful to `warnings`, with Consul's texts where users know them. */
+/** Appends to `errors` and `warnings`. Well-known messages keep Consul's wording. */
 export function validateConfig(config: AgentConfig, errors: string[], warnings: string[]): void {
   identity(config, errors, warnings);
   ports(config, errors);
@@ -25,12 +25,12 @@ export function validateConfig(config: AgentConfig, errors: string[], warnings: 
   if (config.enableScriptChecks && !config.acl.enabled && config.httpConfig.allowWriteHttpFrom.length === 0) {
     warnings.push(
       "using enable-script-checks without ACLs and without allow_write_http_from is DANGEROUS, " +
-        "use enable-local-script-checks instead: whoever reaches the HTTP port can run programs here",
+        "use enable-local-script-checks instead: anyone who can reach the HTTP port can run programs here",
     );
   }
 }
 
-/** Why a name that must be simple is refused; null when it is not. */
+/** Returns an error message if the name is empty or has invalid characters, otherwise null. */
 function basicNameFault(field: string, value: string): string | null {
   if (value === "") return `${field} cannot be empty`;
   if (/^[a-z0-9_-]+$/.test(value)) return null;
@@ -81,9 +81,9 @@ function identity(config: AgentConfig, errors: string[], warnings: string[]): vo
 
 function ports({ ports: each, settings, server }: AgentConfig, errors: string[]): void {
   if (each.server <= 0) errors.push("server-port must be greater than zero");
-  // A client without the port is a leaf of the pool: it calls and is not called.
+  // A client agent without this port is a leaf: it makes only outbound calls.
   if (each.serfLan <= 0 && (server || each.serfLan !== -1))
-    errors.push("serf-lan-port must be greater than zero (a client may have -1: then nobody calls it)");
+    errors.push("serf-lan-port must be greater than zero (a client may use -1 to accept no incoming calls)");
   const ranges = [
     ["proxy", Number(settings.get("ports.proxy_min_port")), Number(settings.get("ports.proxy_max_port"))],
     ["sidecar", each.sidecarMin, each.sidecarMax],
@@ -188,7 +188,7 @@ function numbers(config: AgentConfig, errors: string[]): void {
   ] as const) {
     if (value < 0) errors.push(`${key} cannot be ${value}. Must be greater than or equal to zero`);
   }
-  // Timers must move on, or they would never let anything else run.
+  // A timer with a zero interval would starve everything else.
   const pools = config.gossipWan === null ? [] : ([["gossip_wan", config.gossipWan]] as const);
   for (const [pool, timing] of [["gossip_lan", config.gossipLan] as const, ...pools]) {
     for (const [key, value] of [
@@ -223,7 +223,7 @@ function logStore({ server, settings }: AgentConfig, errors: string[]): void {
   if (segmentMb > 1024) errors.push("raft_logstore.wal.segment_size_mb cannot be greater than 1024 (1GiB)");
 }
 
-/** Keys of the mesh and of automatic configuration, which this build only checks. */
+/** Validates the mesh and auto-config keys, which this build otherwise ignores. */
 function mesh(config: AgentConfig, errors: string[], warnings: string[]): void {
   const { server, settings } = config;
   const on = (key: string): boolean => settings.get(key) === true;
@@ -251,7 +251,7 @@ function mesh(config: AgentConfig, errors: string[], warnings: string[]): void {
     const key = `virtual_ip_cidr_v${family}`;
     const cidr = settings.get(`connect.${key}`) ?? "";
     if (cidr !== "" && parseCidr(String(cidr))?.network.family !== family) {
-      errors.push(`invalid ${key}: ${quote(String(cidr))} is no IPv${family} network`);
+      errors.push(`invalid ${key}: ${quote(String(cidr))} is not an IPv${family} network`);
     }
   }
   if (server && on("auto_encrypt.tls")) errors.push("auto_encrypt.tls can only be used on a client.");

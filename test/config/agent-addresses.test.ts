@@ -194,7 +194,7 @@ test("addresses: a runtime without interfaces needs an address, and takes templa
   assert.match(errorsOf({ ...client({}), ...unknown })[0] ?? "", /^Error detecting private IPv4 address: this runtime/);
   assert.match(
     errorsOf({ ...client({ bind_addr: "{{ GetPrivateIP }}" }), ...unknown })[0] ?? "",
-    /this runtime does not tell/,
+    /this runtime does not expose/,
   );
   assert.equal(
     built({ ...client({ advertise_addr: '{{ printf "1.2.3.4" }}' }), ...unknown }).advertiseAddress,
@@ -213,7 +213,7 @@ test("addresses: a template that cannot be decided is the one fault, and one tha
     interfaces: two.map((each) => ({ ...each, defaultRoute: each.name === route })),
   });
   assert.deepEqual(errorsOf(given("{{ GetPrivateIP }}", "none")), [
-    'advertise_addr: error parsing "{{ GetPrivateIP }}": no default route is known that decides between docker0 (172.17.0.1) and eth0 (10.0.0.5): name the interface by GetInterfaceIP',
+    'advertise_addr: error parsing "{{ GetPrivateIP }}": no default route is known that decides between docker0 (172.17.0.1) and eth0 (10.0.0.5): name the interface with GetInterfaceIP',
   ]);
   assert.equal(built(given("{{ GetPrivateIP }}", "eth0")).advertiseAddress, "10.0.0.5");
   const nothing = { ...client({ bind_addr: "10.0.0.1", advertise_addr: '{{ GetInterfaceIP "wg0" }}' }) };

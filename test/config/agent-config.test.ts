@@ -7,7 +7,7 @@ import { userMap } from "../../src/util/user-map.ts";
 /** A client agent that only lacks what a test gives it. */
 const client = (more: Record<string, unknown>): Given => ({ json: { data_dir: "d", ...more } });
 const server = (more: Record<string, unknown>): Given => client({ server: true, ...more });
-const NO_LAN_PORT = "serf-lan-port must be greater than zero (a client may have -1: then nobody calls it)";
+const NO_LAN_PORT = "serf-lan-port must be greater than zero (a client may use -1 to accept no incoming calls)";
 
 // The steps of `validate` in the recordings of Consul's command line.
 test("validate ok.json: valid, with the warning about bootstrap", () => {
@@ -599,7 +599,7 @@ const refusals: readonly [string, Given, string][] = [
   [
     "a virtual network",
     client({ connect: { virtual_ip_cidr_v4: "::/8" } }),
-    'invalid virtual_ip_cidr_v4: "::/8" is no IPv4 network',
+    'invalid virtual_ip_cidr_v4: "::/8" is not an IPv4 network',
   ],
   [
     "a log store",

@@ -27,9 +27,9 @@ test("plain http is for loopback; one address alone, and for clients", () => {
   };
   for (const address of ["http://localhost:8787", "http://127.0.0.1:8787", "http://[::1]:8787"])
     assert.equal(faults({ retry_join: [address] }), "");
-  assert.match(faults({ retry_join: ["http://10.0.0.1"] }), /plain http is for this machine alone, use https/);
+  assert.match(faults({ retry_join: ["http://10.0.0.1"] }), /plain http is only allowed on loopback, use https/);
   assert.match(faults({ retry_join: ["http://localhost.example.com"] }), /plain http/);
-  assert.match(faults({ retry_join: ["https://a.example/x"] }), /must be https:\/\/, a host/);
+  assert.match(faults({ retry_join: ["https://a.example/x"] }), /must be https:\/\/host\[:port\]/);
   assert.match(faults({ retry_join: ["https://a.example", "10.0.0.2"] }), /must be the only address/);
   assert.match(faults({ retry_join: ["https://a.example"], server: true }), /is for clients/);
   assert.match(faults({ retry_join_wan: ["https://a.example"], server: true }), /remote_datacenters/);

@@ -37,23 +37,23 @@ const FAULTS: readonly (readonly [string, Block[], string])[] = [
   ["no datacenter", [{ prefix: "a/" }], "from must name a datacenter"],
   ["itself", [{ from: "DC1", prefix: "a/" }], 'from is this datacenter itself, "dc1"'],
   ["no prefix", [{ from: "dc2" }], "prefix must not be empty"],
-  ["a slash first", [{ from: "dc2", prefix: "/a" }], "keys do not begin with a slash"],
+  ["a slash first", [{ from: "dc2", prefix: "/a" }], "keys must not begin with a slash"],
   [
     "a mode that is none",
     [{ from: "dc2", prefix: "a/", mode: "both" }],
     'mode must be "one-way" or "two-way", not "both"',
   ],
   ["a key that is none", [{ from: "dc2", prefix: "a/", to: "b/" }], 'invalid config key "to"'],
-  ["a text that is none", [{ from: "dc2", prefix: 1 }], "prefix must be a text"],
+  ["a text that is none", [{ from: "dc2", prefix: 1 }], "prefix must be a string"],
   [
     "two-way to elsewhere",
     [{ from: "dc2", prefix: "a/", to_prefix: "b/", mode: "two-way" }],
-    "to_prefix must be the prefix itself",
+    "to_prefix must equal prefix",
   ],
   [
     "a rule of conflict in a copy",
     [{ from: "dc2", prefix: "a/", conflict: "newest" }],
-    "conflict has no meaning in a copy",
+    "conflict has no meaning in one-way mode",
   ],
   [
     "a rule of conflict that is none",

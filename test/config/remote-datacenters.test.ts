@@ -42,7 +42,10 @@ test("remote datacenters: one that sleeps is told from others", () => {
 
 test("remote datacenters and gateway: what makes no sense is refused, and the fault named", () => {
   for (const [settings, fault] of [
-    [{ remote_datacenters: [{ ...edge, name: "" }] }, /remote_datacenters\[0\]: name "" is no name/],
+    [
+      { remote_datacenters: [{ ...edge, name: "" }] },
+      /remote_datacenters\[0\]: name "" is not a valid datacenter name/,
+    ],
     [{ remote_datacenters: [edge, { ...edge, address: "dc.example.com" }] }, /remote_datacenters\[1\]: address/],
     [{ remote_datacenters: [{ ...edge, address: "https://u:p@dc.example.com" }] }, /address/],
     [{ remote_datacenters: [{ ...edge, address: "https://dc.example.com/path" }] }, /address/],
@@ -50,7 +53,7 @@ test("remote datacenters and gateway: what makes no sense is refused, and the fa
     [{ remote_datacenters: [{ ...edge, token: "with a blank, so no token" }] }, /token must be printable/],
     [{ remote_datacenters: [{ ...edge, port: 1 }] }, /unknown key "port"/],
     [{ remote_datacenters: [{ ...edge, name: "dc1" }] }, /"dc1" is this agent's own datacenter/],
-    [{ remote_datacenters: [edge, edge] }, /"edge" is there twice/],
+    [{ remote_datacenters: [edge, edge] }, /"edge" appears twice/],
     [{ ports: { gateway: 8304 } }, /ports.gateway needs gateway_token/],
     [{ gateway_token: "short" }, /gateway_token must have 16/],
     [{ server: false, ports: { gateway: 8304 }, gateway_token: TOKEN }, /ports.gateway is for servers/],
@@ -85,7 +88,7 @@ test("remote_datacenters: an address without TLS beside a key is doubted, since 
   const warningsFor = (settings: Record<string, unknown>): string => JSON.stringify(build(settings));
   assert.match(
     warningsFor({ remote_datacenters: remote, encrypt }),
-    /goes in the clear though this agent has an encrypt key/,
+    /goes in the clear, because the encrypt key does not apply/,
   );
   for (const settings of [{ remote_datacenters: remote }, { remote_datacenters: [edge], encrypt }])
     assert.doesNotMatch(warningsFor(settings), /in the clear/);

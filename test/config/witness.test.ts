@@ -37,10 +37,10 @@ test("witness: two servers without one are told that they stand no loss", () => 
 });
 
 for (const [text, wanted] of [
-  ['witness { address = "w.example.com" }', /witness.address "w.example.com" must be https:\/\/, a host/],
+  ['witness { address = "w.example.com" }', /witness.address "w.example.com" must be https:\/\/host\[:port\]/],
   ['witness { address = "https://w.example.com/path" }', /must be https:\/\//],
-  ['witness { address = "http://w.example.com" }', /the token would go there for all to read/],
-  ['witness { token = "secret" }', /witness.token is set, and witness.address is not/],
+  ['witness { address = "http://w.example.com" }', /the token would be sent unencrypted/],
+  ['witness { token = "secret" }', /witness.token is set, but witness.address is not/],
   ['witness { address = "https://w.example.com" token = "a b" }', /printable ASCII/],
 ] as const)
   test(`witness: ${text} is refused`, () => {

@@ -75,7 +75,10 @@ test("configuration files: one without a format in its name is HCL or JSON", asy
     /^failed to parse agent\.conf: At 1:4: [^()]+\('\{'\)[^()]+\('='\)$/,
   );
   writeFileSync(join(folder, "agent.yaml"), "data_dir: d\n");
-  assert.match(await read("agent.yaml"), /^failed to parse agent\.yaml: .+ \(YAML is not read: write HCL or JSON\)$/);
+  assert.match(
+    await read("agent.yaml"),
+    /^failed to parse agent\.yaml: .+ \(YAML is not supported: write HCL or JSON\)$/,
+  );
   assert.match(
     await read("none.hcl"),
     /^config: Open failed on none\.hcl\. open none\.hcl: no such file or directory$/,
@@ -90,5 +93,5 @@ test("configuration files: a folder's links are followed, and a broken one is na
   symlinkSync(join(folder, "gone"), join(folder, "d", "README"));
   assert.equal(await read("d"), "José");
   symlinkSync(join(folder, "gone"), join(folder, "d", "c.hcl"));
-  assert.equal(await read("d"), "config: d/c.hcl is a link to a file that is not there: mend the link or delete it");
+  assert.equal(await read("d"), "config: d/c.hcl is a link to a missing file: fix the link or delete it");
 });

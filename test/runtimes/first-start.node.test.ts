@@ -29,7 +29,9 @@ test("first start: a server that nobody told to begin says why it has no leader"
   let said = "";
   for (const stream of [agent.stdout, agent.stderr]) stream.on("data", (chunk) => (said += String(chunk)));
   try {
-    await eventually("it says so", () => /has no leader until then\. Start it with -bootstrap-expect=1/.test(said));
+    await eventually("it says so", () =>
+      /has no leader until they join\. Start it with -bootstrap-expect=1/.test(said),
+    );
   } finally {
     agent.kill("SIGKILL");
     dir.remove();

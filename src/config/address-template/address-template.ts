@@ -1,5 +1,7 @@
-// The templates that address settings may contain (https://pkg.go.dev/github.com/hashicorp/go-sockaddr/template):
-// `{{ GetPrivateIP }}`, `{{ GetInterfaceIP "eth0" }}`, `{{ GetAllInterfaces | include "network" "10.0.0.0/8" | attr "address" }}`.
+// Templates in address settings (https://pkg.go.dev/github.com/hashicorp/go-sockaddr/template), for example:
+//   {{ GetPrivateIP }}
+//   {{ GetInterfaceIP "eth0" }}
+//   {{ GetAllInterfaces | include "network" "10.0.0.0/8" | attr "address" }}
 import { formatIp } from "../../util/ip-address.ts";
 import { attributeOf, moved } from "./interface-attributes.ts";
 import { InterfaceList } from "./interface-list.ts";
@@ -11,9 +13,9 @@ import { AddressTemplateError, parseTemplate } from "./template-syntax.ts";
 export { AddressTemplateError } from "./template-syntax.ts";
 
 /**
- * The text with each `{{ ... }}` replaced by what it evaluates to; several addresses come separated by spaces.
- * @param interfaces null where the runtime does not tell them
- * @throws AddressTemplateError, also where it is not certain which address is meant
+ * Replaces each `{{ ... }}` with its value. Multiple addresses are separated by spaces.
+ * @param interfaces null if the runtime does not expose them.
+ * @throws AddressTemplateError if the template is invalid or its result is ambiguous.
  */
 export function expandTemplate(text: string, interfaces: readonly InterfaceAddress[] | null): string {
   if (!text.includes("{{")) return text;
@@ -22,13 +24,13 @@ export function expandTemplate(text: string, interfaces: readonly InterfaceAddre
   return new TemplateRun(new Map([...templateFunctions, ...addressFunctions(all)]), all).run(nodes, all);
 }
 
-/** The kinds of arguments that a function takes, in order. */
+/** The type of a function argument. */
 type Kind = "text" | "number" | "list";
 
 function addressFunctions(machine: InterfaceList | null): [string, TemplateFunction][] {
   const all = (): InterfaceList => {
     if (machine !== null) return machine;
-    throw new AddressTemplateError("this runtime does not tell the machine's network interfaces");
+    throw new AddressTemplateError("this runtime does not expose the machine's network interfaces");
   };
   const sorted = (clauses: string, list: InterfaceList): InterfaceList => list.sort(clauses, all());
   const privates = (): InterfaceList => all().filter((each) => isForwardable(each.ip) && isPrivate(each));
@@ -72,7 +74,7 @@ function addressFunctions(machine: InterfaceList | null): [string, TemplateFunct
   ];
 }
 
-/** A function whose arguments are checked before it is called. */
+/** Defines a function whose arguments are checked before each call. */
 function define<T extends Value[]>(
   name: string,
   kinds: readonly Kind[],
@@ -85,7 +87,7 @@ function define<T extends Value[]>(
   return [name, checked];
 }
 
-/** Numbers may be given as texts, and texts as numbers. */
+/** Coerces an argument to `kind`. Strings and numbers convert to each other. */
 function converted(name: string, kind: Kind | undefined, value: Value): Value {
   if (kind === "list" && value instanceof InterfaceList) return value;
   if (kind === "list" || (typeof value !== "string" && typeof value !== "number")) throw wrongArguments(name);
@@ -94,7 +96,7 @@ function converted(name: string, kind: Kind | undefined, value: Value): Value {
   return Number(value);
 }
 
-/** An attribute of one address, or of the first of a list. */
+/** Returns an attribute of an address, or of the first address in a list. */
 function attr([attribute, of, ...more]: readonly Value[]): string {
   if (typeof attribute !== "string" || typeof of !== "object" || of === null || more.length > 0)
     throw wrongArguments("attr");
@@ -112,7 +114,7 @@ function defaultInterfaces(all: InterfaceList): InterfaceList {
   throw new AddressTemplateError(
     all.items.some((each) => each.defaultRoute !== undefined)
       ? "GetDefaultInterfaces finds nothing: this machine has no default route"
-      : "GetDefaultInterfaces needs the routing table, which this runtime does not give",
+      : "GetDefaultInterfaces needs the routing table, which this runtime does not expose",
   );
 }
 
@@ -123,7 +125,7 @@ function offset(count: number, list: InterfaceList): InterfaceList {
   return list.slice(count < 0 ? length + count : count);
 }
 
-/** Without those that are like the one before. */
+/** Drops consecutive duplicates. */
 function unique(attribute: string, list: InterfaceList): InterfaceList {
   const of = (each: Candidate | undefined): string | null => (each ? attributeOf(attribute, each) : null);
   return list.filter((each, at) => of(each) !== of(list.items[at - 1]));

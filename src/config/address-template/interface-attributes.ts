@@ -1,15 +1,15 @@
-// What templates may ask of an address (`attr`, `join`), and how they reckon with it (`math`).
+// Address attributes (`attr`, `join`) and address arithmetic (`math`) for templates.
 import { formatIp, type IpAddress, maskIp } from "../../util/ip-address.ts";
 import { quote } from "../../util/quote.ts";
 import type { Candidate } from "./network-interface.ts";
 import { AddressTemplateError } from "./template-syntax.ts";
 
-/** `10.0.0.1/24`; without the prefix when the address is all of its network. */
+/** Formats an address as `10.0.0.1/24`. The prefix is omitted for a single-address network. */
 export function addressString(ip: IpAddress, prefixBits: number): string {
   return prefixBits === ip.bytes.length * 8 ? formatIp(ip) : `${formatIp(ip)}/${prefixBits}`;
 }
 
-/** An attribute by its name in any case. @throws AddressTemplateError for one that there is not. */
+/** Looks up an attribute, ignoring case. @throws AddressTemplateError if it is unknown. */
 export function attributeOf(name: string, each: Candidate): string {
   const { ip, prefixBits } = each;
   const bits = ip.bytes.length * 8;
@@ -17,7 +17,7 @@ export function attributeOf(name: string, each: Candidate): string {
   const first = integerOf(maskIp(ip, prefixBits));
   const size = 1n << BigInt(bits - prefixBits);
   const text = (value: bigint): string => formatIp(addressOf(ip, value));
-  // A network of one or two has no address for itself and none for all.
+  // A /31 or /32 reserves no network or broadcast address.
   const reserved = ip.family === 4 && size > 2n ? 1n : 0n;
   const attribute = name.toLowerCase();
   switch (attribute) {
@@ -56,14 +56,14 @@ export function attributeOf(name: string, each: Candidate): string {
   throw new AddressTemplateError(`unsupported attribute name ${quote(name)}`);
 }
 
-/** `math`: the address moved by a number, counted in its network, or under another mask. @throws AddressTemplateError */
+/** Implements `math`: offsets the address, indexes into its network, or masks it. @throws AddressTemplateError */
 export function moved(operation: string, value: string, each: Candidate): Candidate {
   const { ip, prefixBits } = each;
   const bits = ip.bytes.length * 8;
   const isMask = operation.toLowerCase() === "mask";
   if (!(isMask ? /^\d+$/ : /^[+-]\d+$/).test(value)) {
     const wanted = isMask ? "a number of bits" : "a number with its sign, + or -";
-    throw new AddressTemplateError(`math ${quote(operation)} wants ${wanted}, not ${quote(value)}`);
+    throw new AddressTemplateError(`math ${quote(operation)} expects ${wanted}, not ${quote(value)}`);
   }
   const by = BigInt(value.replace("+", ""));
   const size = 1n << BigInt(bits - prefixBits);
@@ -71,10 +71,10 @@ export function moved(operation: string, value: string, each: Candidate): Candid
     case "address":
       return { ...each, ip: addressOf(ip, integerOf(ip) + by) };
     case "network":
-      // Below zero it is counted from the end; past the end it begins anew.
+      // Negative offsets count from the end. Offsets past the end wrap around.
       return { ...each, ip: addressOf(ip, integerOf(maskIp(ip, prefixBits)) + (((by % size) + size) % size)) };
     case "mask":
-      if (by > BigInt(bits)) throw new AddressTemplateError(`math "mask" wants at most ${bits} bits, not ${value}`);
+      if (by > BigInt(bits)) throw new AddressTemplateError(`math "mask" expects at most ${bits} bits, not ${value}`);
       return { ...each, ip: maskIp(ip, Number(by)), prefixBits: Math.min(prefixBits, Number(by)) };
     default:
       throw new AddressTemplateError(`unsupported math operation ${quote(operation)}`);
@@ -85,7 +85,7 @@ function integerOf(ip: IpAddress): bigint {
   return ip.bytes.reduce((sum, byte) => (sum << 8n) | BigInt(byte), 0n);
 }
 
-/** The address of that number in the family of `like`; it wraps around. */
+/** Converts a number to an address in the family of `like`, wrapping on overflow. */
 function addressOf(like: IpAddress, value: bigint): IpAddress {
   const { length } = like.bytes;
   const bytes = Uint8Array.from({ length }, (_, at) => Number((value >> BigInt(8 * (length - 1 - at))) & 0xffn));

@@ -1,18 +1,18 @@
-// Lists of the addresses of a machine's interfaces, as templates filter and sort them
-// (https://pkg.go.dev/github.com/hashicorp/go-sockaddr/template).
+// Lists of interface addresses that templates can filter and sort.
+// https://pkg.go.dev/github.com/hashicorp/go-sockaddr/template
 import { formatIp, isUnspecified, networkContains, parseCidr, parseIp } from "../../util/ip-address.ts";
 import { quote } from "../../util/quote.ts";
 import { addressString } from "./interface-attributes.ts";
 import { type Candidate, type InterfaceAddress, isForwardable, isInRfc } from "./network-interface.ts";
 import { AddressTemplateError } from "./template-syntax.ts";
 
-/** Which of two comes first, as for `sort`; null when nothing tells. */
+/** A sort comparator that returns null if the order cannot be determined. */
 type Comparison = (a: Candidate, b: Candidate) => number | null;
 
-/** Addresses in an order, which may be uncertain. */
+/** A list of addresses whose order may be ambiguous. */
 export class InterfaceList {
   readonly items: readonly Candidate[];
-  /** What the items are sorted by. */
+  /** The comparisons that the items are sorted by. */
   readonly #order: readonly Comparison[];
 
   constructor(items: readonly Candidate[], order: readonly Comparison[] = []) {
@@ -20,7 +20,7 @@ export class InterfaceList {
     this.#order = order;
   }
 
-  /** All that a runtime tells of. */
+  /** Builds the list of all addresses that the runtime reports. */
   static of(interfaces: readonly InterfaceAddress[]): InterfaceList {
     const items: Candidate[] = [];
     for (const each of interfaces) {
@@ -38,14 +38,14 @@ export class InterfaceList {
     return new InterfaceList(this.items.map(change), this.#order);
   }
 
-  /** @throws AddressTemplateError when an item before `end` might as well be one after it. */
+  /** @throws AddressTemplateError if the order across `start` or `end` is ambiguous. */
   slice(start: number, end: number = this.items.length): InterfaceList {
     for (const border of [start, end])
       for (const a of this.items.slice(0, border)) for (const b of this.items.slice(border)) this.#decide(a, b);
     return new InterfaceList(this.items.slice(start, end), this.#order);
   }
 
-  /** The first; undefined of an empty list. @throws AddressTemplateError when it is not certain which that is. */
+  /** Returns the first item, if any. @throws AddressTemplateError if the choice is ambiguous. */
   first(): Candidate | undefined {
     return this.slice(0, 1).items[0];
   }
@@ -56,14 +56,14 @@ export class InterfaceList {
       if (order === null) {
         const names = `${a.name} (${formatIp(a.ip)}) and ${b.name} (${formatIp(b.ip)})`;
         throw new AddressTemplateError(
-          `no default route is known that decides between ${names}: name the interface by GetInterfaceIP`,
+          `no default route is known that decides between ${names}: name the interface with GetInterfaceIP`,
         );
       }
       if (order !== 0) return;
     }
   }
 
-  /** @param clauses such as `default,-type,size`; @param all the machine's, among which the default route is. */
+  /** Sorts by `clauses`, such as `default,-type,size`. The default route is looked up in `all`. */
   sort(clauses: string, all: InterfaceList): InterfaceList {
     const order = clauses.split(",").map((clause): Comparison => {
       const [, sign, key = ""] = /^\s*([+-]?)(\w+)\s*$/.exec(clause.toLowerCase()) ?? [];
@@ -83,7 +83,7 @@ export class InterfaceList {
     return new InterfaceList(items, order);
   }
 
-  /** Those that a selector matches; alternatives in its parameter are separated by `|`, and come in their order. */
+  /** Keeps the items that match a selector. Alternatives are separated by `|` and determine the result's order. */
   include(selector: string, parameter: string): InterfaceList {
     const groups = selectorOf(selector, parameter).map((test) => this.items.filter(test));
     if (groups.length === 1) return new InterfaceList(groups[0] ?? [], this.#order);
@@ -97,7 +97,7 @@ export class InterfaceList {
   }
 }
 
-/** Where no interface is known to have the default route: loopback has it not, and of others nothing is certain. */
+/** Used when no default route is known: loopback sorts last, and the order of other interfaces is ambiguous. */
 function withoutRoute(a: Candidate, b: Candidate): number | null {
   if (a.loopback || b.loopback) return Number(a.loopback) - Number(b.loopback);
   return a.name === b.name ? 0 : null;
@@ -124,7 +124,7 @@ function compareBytes(a: Uint8Array, b: Uint8Array): number {
 
 type Test = (each: Candidate) => boolean;
 
-/** A test for each alternative. */
+/** Returns one test per alternative. */
 function selectorOf(selector: string, parameter: string): Test[] {
   const parts = parameter.toLowerCase().split("|");
   switch (selector.toLowerCase()) {
@@ -140,7 +140,7 @@ function selectorOf(selector: string, parameter: string): Test[] {
       return parts.map((part) => {
         const ip = parseIp(part);
         const network = ip === null ? parseCidr(part) : { network: ip, prefixBits: ip.bytes.length * 8 };
-        if (network === null) throw new AddressTemplateError(`${quote(part)} is no network`);
+        if (network === null) throw new AddressTemplateError(`${quote(part)} is not a network`);
         return (each) => networkContains(network, each.ip);
       });
     case "rfc":
@@ -151,7 +151,7 @@ function selectorOf(selector: string, parameter: string): Test[] {
         return (each) => isInRfc(Number(part), each.ip) === true;
       });
     case "size":
-      if (!/^\d+$/.test(parameter)) throw new AddressTemplateError(`${quote(parameter)} is no size of a mask`);
+      if (!/^\d+$/.test(parameter)) throw new AddressTemplateError(`${quote(parameter)} is not a mask size`);
       return [(each) => each.prefixBits === Number(parameter)];
     case "flag":
     case "flags":
@@ -166,13 +166,13 @@ function anyOf(tests: readonly Test[]): Test {
 }
 
 function matching(pattern: string, of: (each: Candidate) => string): Test {
-  // Go's way to say that case does not matter.
+  // Translate Go's inline flags, such as (?i).
   const [, flags = "", rest = pattern] = /^\(\?([ims]+)\)([^]*)$/.exec(pattern) ?? [];
   let form: RegExp;
   try {
     form = new RegExp(rest, flags);
   } catch {
-    throw new AddressTemplateError(`${quote(pattern)} is no regular expression`);
+    throw new AddressTemplateError(`${quote(pattern)} is not a regular expression`);
   }
   return (each) => form.test(of(each));
 }
@@ -183,7 +183,7 @@ function typeTest(type: string): Test {
   return (each) => type === "ip" || type === `ipv${each.ip.family}`;
 }
 
-/** Flags of interfaces must all be there; of what addresses are, one is enough, whatever the interface's flags are. */
+/** Matches an item that has all of the interface flags, or any one of the address flags. */
 function flagsTest(flags: readonly string[]): Test {
   const ofInterface = flags.map((flag) => interfaceFlags.get(flag)).filter((test) => test !== undefined);
   const ofAddress = flags.map((flag) => addressFlags.get(flag)).filter((test) => test !== undefined);
@@ -193,7 +193,7 @@ function flagsTest(flags: readonly string[]): Test {
     (ofInterface.length > 0 && ofInterface.every((test) => test(each))) || ofAddress.some((test) => test(each));
 }
 
-/** A flag as Linux numbers it; where the runtime tells none, what most interfaces have. */
+/** Tests a Linux flag bit. Falls back to `usual` if the runtime reports no flags. */
 function flag(bit: number, usual: Test): Test {
   return (each) => (each.flags === undefined ? usual(each) : (each.flags & bit) !== 0);
 }
@@ -214,7 +214,7 @@ const addressFlags: ReadonlyMap<string, Test> = new Map<string, Test>([
     (each) => !isLoopback(each) && !isLinkLocal(each) && !isMulticast(each) && !isUnspecified(each.ip),
   ],
   ["link-local unicast", isLinkLocal],
-  // Nothing listens on an address of these.
+  // Nothing listens on a multicast address.
   ["interface-local multicast", () => false],
   ["link-local multicast", () => false],
   ["unspecified", (each) => isUnspecified(each.ip)],

@@ -1,5 +1,4 @@
-// The addresses of the machine's interfaces, as a runtime hands them in, and which of them are private, public or not
-// forwardable (RFC 6890).
+// The interface addresses that a runtime reports, classified as private, public or not forwardable (RFC 6890).
 import { formatIp, type IpAddress, networkContains, parseCidr, parseIp } from "../../util/ip-address.ts";
 import { assert } from "../../util/assert.ts";
 
@@ -12,18 +11,18 @@ export interface InterfaceAddress {
   /** Length of the network's prefix; 24 for a netmask of 255.255.255.0. */
   prefixBits: number;
   loopback: boolean;
-  /** True when the default route leaves by this interface; runtimes that cannot know leave it out. */
+  /** True if the default route uses this interface. Absent if the runtime cannot tell. */
   defaultRoute?: boolean | undefined;
-  /** The interface's flags by Linux's numbers (netdevice(7)); other runtimes leave them out. */
+  /** The Linux interface flags (netdevice(7)). Absent on other systems. */
   flags?: number | undefined;
 }
 
-/** An interface's address, read. */
+/** An interface address with its parsed IP. */
 export interface Candidate extends InterfaceAddress {
   ip: IpAddress;
 }
 
-/** Named blocks of addresses, by the number of the RFC that set them aside. */
+/** Address blocks, keyed by the RFC that reserves them. */
 const blocks: ReadonlyMap<number, string> = new Map([
   [919, "255.255.255.255/32"],
   [1112, "224.0.0.0/4"],
@@ -45,12 +44,12 @@ const blocks: ReadonlyMap<number, string> = new Map([
   ],
 ]);
 
-/** What a router does not pass on, by RFC 6890. */
+/** Blocks that routers do not forward (RFC 6890). */
 const notForwardable =
   "0.0.0.0/8 127.0.0.0/8 169.254.0.0/16 192.0.0.0/24 192.0.2.0/24 198.51.100.0/24 203.0.113.0/24 240.0.0.0/4 " +
   "::1/128 ::/128 2001:db8::/32 2001:10::/28 fe80::/10";
 
-/** What Consul takes for private when it looks for an address to advertise. */
+/** Blocks that Consul treats as private when it picks an address to advertise. */
 const privateBlocks =
   "10.0.0.0/8 100.64.0.0/10 127.0.0.0/8 169.254.0.0/16 172.16.0.0/12 192.0.0.0/24 192.0.2.0/24 192.168.0.0/16 " +
   "::1/128 fe80::/10 fc00::/7 fec0::/10 2001:db8::/32";
@@ -69,12 +68,12 @@ export function isInRfc(rfc: number, address: IpAddress): boolean | null {
   return list === undefined ? null : isIn(list, address);
 }
 
-/** True when routers pass the address on. */
+/** True if routers forward the address. */
 export function isForwardable(address: IpAddress): boolean {
   return !isIn(notForwardable, address);
 }
 
-/** The private IPv4 addresses that an agent bound to 0.0.0.0 may advertise; loopback only where there is nothing else. */
+/** The private IPv4 addresses that an agent bound to 0.0.0.0 may advertise. Loopback is the last resort. */
 export function privateIpv4(interfaces: readonly InterfaceAddress[]): string[] {
   const real = interfaces.filter((each) => !each.loopback);
   return addresses(real.length > 0 ? real : interfaces)

@@ -1,11 +1,11 @@
-// The functions that every template of Go has (https://pkg.go.dev/text/template#hdr-Functions), save those for web pages.
-// `and` and `or` are in template-run.ts: they do not look at all of their arguments.
+// Go's built-in template functions (https://pkg.go.dev/text/template#hdr-Functions), except the web escapers. `and` and
+// `or` are in template-run.ts because they short-circuit.
 import { quote } from "../../util/quote.ts";
 import { InterfaceList } from "./interface-list.ts";
 import { isTrue, type TemplateFunction, type Value, wrongArguments } from "./template-run.ts";
 import { AddressTemplateError } from "./template-syntax.ts";
 
-/** -1, 0 or 1. @throws AddressTemplateError for what has no order */
+/** Returns -1, 0 or 1. @throws AddressTemplateError if the values are not comparable. */
 function compare(name: string, a: Value | undefined, b: Value | undefined): number {
   if (typeof a !== typeof b || (typeof a !== "string" && typeof a !== "number")) throw wrongArguments(name);
   return a < (b as typeof a) ? -1 : Number(a > (b as typeof a));
@@ -57,7 +57,7 @@ function plain(name: string, value: Value | undefined): string {
   return value === null ? "<nil>" : String(value);
 }
 
-/** Blanks stand between two operands of which neither is a text. */
+/** Adds a space between two operands when neither is a string. */
 function print(args: readonly Value[]): string {
   return args
     .map((each, at) => {
@@ -84,7 +84,7 @@ function printf([format, ...args]: readonly Value[]): string {
   });
 }
 
-/** By name. */
+/** The built-in functions, by name. */
 export const templateFunctions: ReadonlyMap<string, TemplateFunction> = new Map<string, TemplateFunction>([
   [
     "not",

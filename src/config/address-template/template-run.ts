@@ -1,22 +1,22 @@
-// Evaluates the tree of a template (template-syntax.ts) with the functions that it may call.
+// Evaluates a parsed template (template-syntax.ts) with a given set of functions.
 import { quote } from "../../util/quote.ts";
 import { attributeOf } from "./interface-attributes.ts";
 import { InterfaceList } from "./interface-list.ts";
 import type { Candidate } from "./network-interface.ts";
 import { AddressTemplateError, type Node, type Operand, type Pipeline } from "./template-syntax.ts";
 
-/** What templates reckon with; an object is one address of one interface. */
+/** A template value. A `Candidate` is one address of one interface. */
 export type Value = string | number | boolean | null | InterfaceList | Candidate;
 
 /** @throws AddressTemplateError */
 export type TemplateFunction = (args: readonly Value[]) => Value;
 
-/** False, 0, nil, and what is empty. */
+/** Every value is true except false, 0, nil, and empty strings and lists. */
 export function isTrue(value: Value): boolean {
   return value instanceof InterfaceList ? value.items.length > 0 : Boolean(value);
 }
 
-/** Fields and methods of an interface's address, and the attribute that each is. */
+/** Maps the fields and methods of an interface address to attribute names. */
 const fields: ReadonlyMap<string, string> = new Map([
   ["Name", "name"],
   ["String", "string"],
@@ -27,13 +27,13 @@ const fields: ReadonlyMap<string, string> = new Map([
   ["Maskbits", "mask_bits"],
 ]);
 
-/** What ends a round of `range`. */
+/** The statement that ended a `range` iteration early, if any. */
 type Leaving = "break" | "continue" | null;
 
 /** One evaluation of a template. */
 export class TemplateRun {
   readonly #functions: ReadonlyMap<string, TemplateFunction>;
-  /** From the outermost to the innermost: the last of a name counts. */
+  /** Ordered from the outermost scope inwards. Later variables shadow earlier ones. */
   readonly #variables: { name: string; value: Value }[];
   #output = "";
 
@@ -42,7 +42,7 @@ export class TemplateRun {
     this.#variables = [{ name: "$", value: dot }];
   }
 
-  /** What the whole template gives. @throws AddressTemplateError */
+  /** Returns the template's output. @throws AddressTemplateError */
   run(nodes: readonly Node[], dot: Value): string {
     this.#nodes(nodes, dot);
     return this.#output;
@@ -90,12 +90,12 @@ export class TemplateRun {
     const value = this.#pipeline({ ...node.pipeline, variables: [] }, dot);
     const items = typeof value === "number" ? Array.from({ length: value }, (_, at) => at) : null;
     if (items === null && !(value instanceof InterfaceList))
-      throw new AddressTemplateError(`range over ${quote(source)}, which is no list`);
+      throw new AddressTemplateError(`range over ${quote(source)}, which is not a list`);
     const rounds: readonly Value[] = items ?? (value as InterfaceList).items;
     if (rounds.length === 0) return this.#nodes(node.otherwise, dot);
     const scope = this.#variables.length;
     for (const [at, item] of rounds.entries()) {
-      // One variable is the item, of two the first is its number.
+      // A single variable gets the item. Two get the index and the item.
       const values = variables.length === 2 ? [at, item] : [item];
       for (const [index, name] of variables.entries()) this.#variables.push({ name, value: values[index] ?? null });
       const leaving = this.#nodes(node.body, item);
@@ -132,7 +132,7 @@ export class TemplateRun {
     return this.#operand(first, dot);
   }
 
-  /** `or` gives the first that is true, `and` the first that is not, else the last; what comes after is not looked at. */
+  /** Short-circuits: `or` returns the first true operand, `and` the first false one, otherwise the last. */
   #either(wanted: boolean, operands: readonly Operand[], piped: Value | undefined, dot: Value): Value {
     let value: Value | undefined;
     for (const operand of operands) {
@@ -172,7 +172,7 @@ export class TemplateRun {
   }
 }
 
-/** The error for a function that is given something else than it takes. */
+/** The error for a call with the wrong number or types of arguments. */
 export function wrongArguments(name: string): AddressTemplateError {
   return new AddressTemplateError(`wrong arguments for the function ${name}`);
 }
@@ -181,7 +181,7 @@ function fieldOf(of: Value, path: readonly string[]): Value {
   let value = of;
   for (const name of path) {
     const attribute = fields.get(name);
-    // `.SockAddr.NetIP` and `.Interface.Name` are the address's and the interface's own.
+    // `.SockAddr.NetIP` and `.Interface.Name` are the same as `.NetIP` and `.Name`.
     const isStep = name === "Interface" || (name === "SockAddr" && path.at(-1) !== name);
     if (
       typeof value !== "object" ||

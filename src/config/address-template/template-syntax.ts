@@ -1,8 +1,8 @@
-// The syntax of Go's text templates (https://pkg.go.dev/text/template), as far as addresses use it: texts, pipelines,
-// variables, `if`, `with` and `range`. A text becomes a tree, which template-run.ts evaluates.
+// Parses the subset of Go templates (https://pkg.go.dev/text/template) that addresses use: text, pipelines, variables,
+// `if`, `with` and `range`. template-run.ts evaluates the resulting tree.
 import { quote } from "../../util/quote.ts";
 
-/** The template cannot be read or evaluated. */
+/** The template cannot be parsed or evaluated. */
 export class AddressTemplateError extends Error {
   override readonly name: string = "AddressTemplateError";
 }
@@ -14,11 +14,11 @@ export type Node =
   | { type: "if" | "with" | "range"; pipeline: Pipeline; body: Node[]; otherwise: Node[] }
   | { type: "break" | "continue" };
 
-/** `$name := command | command`; what a command gives is the last argument of the next. */
+/** `$name := command | command`. Each command's result is the last argument of the next. */
 export interface Pipeline {
-  /** Its text, for messages. */
+  /** The source text, for error messages. */
   source: string;
-  /** With the dollar sign; `range` may have two. */
+  /** The variable names, including the dollar sign. `range` may have two. */
   variables: string[];
   /** True for `:=`, false for `=`. */
   declares: boolean;
@@ -26,7 +26,7 @@ export interface Pipeline {
   commands: Operand[][];
 }
 
-/** A function, or a value with the fields that are taken of it. */
+/** A function, or a value followed by field accesses. */
 export type Operand = { fields: string[] } & (
   | { type: "literal"; value: string | number | boolean | null }
   | { type: "function" | "variable"; name: string }
@@ -43,7 +43,7 @@ const token =
 
 type Token = Partial<Record<"text" | "raw" | "number" | "variable" | "fields" | "word" | "sign", string>>;
 
-/** Reads a template. @throws AddressTemplateError */
+/** Parses a template. @throws AddressTemplateError */
 export function parseTemplate(source: string): Node[] {
   return new TemplateParser(source).whole();
 }
@@ -51,7 +51,7 @@ export function parseTemplate(source: string): Node[] {
 class TemplateParser {
   readonly #source: string;
   #at = 0;
-  /** The last token that was looked at, and where it ends. */
+  /** The lookahead token and its end offset. */
   #ahead: { token: Token | null; end: number } | null = null;
 
   constructor(source: string) {
@@ -64,7 +64,7 @@ class TemplateParser {
     return nodes;
   }
 
-  /** Nodes up to `{{ end }}` or `{{ else`, after whose word it stops, or to the end of the text, which is "". */
+  /** Parses up to and including `{{ end }}` or `{{ else`. `end` is "" at the end of the input. */
   #nodes(depth: number, loop: boolean): { nodes: Node[]; end: "" | "end" | "else" } {
     if (depth > depthMax) throw new AddressTemplateError(`a template is nested deeper than ${depthMax}`);
     const nodes: Node[] = [];
@@ -116,7 +116,7 @@ class TemplateParser {
       const next = this.#peek()?.word;
       if (next === "if" || next === "with") {
         this.#next();
-        // One {{ end }} closes them all.
+        // One {{ end }} closes the whole chain.
         otherwise = [this.#block(next, depth + 1, loop)];
       } else {
         this.#close();
@@ -141,7 +141,7 @@ class TemplateParser {
     const sign = this.#peek()?.sign;
     if (sign === ":=" || sign === "=") this.#next();
     else {
-      // It was an operand.
+      // Not an assignment, so backtrack.
       variables.length = 0;
       this.#at = before.at;
       this.#ahead = before.ahead;
@@ -217,7 +217,7 @@ class TemplateParser {
     return next;
   }
 
-  /** Past `}}`, and past the white space that ` -}}` takes away. */
+  /** Consumes `}}`, and any white space that ` -}}` trims. */
   #close(): void {
     const next = this.#peek();
     if (next !== null) throw new AddressTemplateError(`unexpected ${Object.values(next).find(Boolean)} in a template`);

@@ -1,4 +1,4 @@
-// Definitions of health checks, as files and requests give them.
+// Decodes health check definitions from files and requests.
 // https://developer.hashicorp.com/consul/docs/reference/service/health-check
 import { bool, duration, int, list, map, mapped, object, optional, string } from "../../util/decode.ts";
 import type { Decoded, Decoder } from "../../util/decode.ts";
@@ -13,7 +13,7 @@ import {
 } from "./definition-decoder.ts";
 import { fileDuration } from "../file-duration.ts";
 
-/** How a check finds out; "" when its definition names no way. */
+/** The kind of check, or "" if the definition specifies none. */
 export type CheckType =
   | "grpc"
   | "http"
@@ -27,13 +27,13 @@ export type CheckType =
   | "os_service"
   | "";
 
-/** A check as it was defined. Absent texts are "", absent numbers and durations 0. */
+/** A check definition. Absent strings are ""; absent numbers and durations are 0. */
 export interface CheckDefinition {
-  /** "" when not given: a node's check then has its name for id, a service's the one that `serviceChecks` gives. */
+  /** "" if not given. A node check then uses its name, and a service check gets an id from `serviceChecks`. */
   id: string;
   name: string;
   notes: string;
-  /** Of a node's list: the service that the check belongs to. */
+  /** For a standalone definition, the service that the check belongs to. */
   serviceId: string;
   /** The status until the first result; "" for critical. */
   status: CheckStatus | "";
@@ -119,7 +119,7 @@ const fieldsWith = (duration: Decoder<number>) =>
 const inFile = fieldsWith(fileDuration);
 type Fields = Decoded<ReturnType<typeof fieldsWith>>;
 
-/** Decode a check without judging it; `checkFault` does that. @throws DecodeError */
+/** Decoders that leave validation to `checkFault`. @throws DecodeError */
 export const checkFields: Readonly<Record<DefinitionOptions["source"], Decoder<CheckDefinition>>> = {
   http: mapped(fieldsWith(duration), checkOf),
   file: (value, path) => {
@@ -129,10 +129,10 @@ export const checkFields: Readonly<Record<DefinitionOptions["source"], Decoder<C
   },
 };
 
-/** The object of the file that a check was made of. */
+/** Maps a check to its source object, so that errors can give a file position. */
 const written: WeakMap<CheckDefinition, object> = new WeakMap();
 
-/** The error for a check of a file. */
+/** Creates an error that points to the check's position in its file. */
 export function checkError(check: CheckDefinition, message: string): DefinitionError {
   const object = written.get(check);
   return new DefinitionError(message, object === undefined ? null : { object, key: "" });
@@ -144,7 +144,7 @@ function checkOf(given: Fields): CheckDefinition {
     name: given.Name,
     notes: given.Notes,
     serviceId: given.ServiceID,
-    // Judged by whoever asked for the definition: Consul has three different answers.
+    // The caller validates the status, because Consul has three different errors for it.
     status: given.Status as CheckStatus | "",
     token: given.Token,
     type: "",
@@ -190,7 +190,7 @@ function shown(ns: number): string {
   return ns === 0 ? "" : formatDuration(ns);
 }
 
-/** Of several ways the first in Consul's order counts. */
+/** If a definition fits several types, the first in Consul's order wins. */
 function typeOf(check: CheckDefinition): CheckType {
   const polled = check.intervalMs > 0;
   if (check.grpc !== "" && polled) return "grpc";
@@ -208,14 +208,14 @@ function isAlias(check: CheckDefinition): boolean {
   return check.aliasNode !== "" || check.aliasService !== "";
 }
 
-/** Kinds of checks that Consul has and this agent has not. */
+/** Consul check types that this agent does not support. */
 const ABSENT: ReadonlyMap<CheckType, string> = new Map([
   ["udp", "UDP"],
   ["docker", "Docker"],
   ["os_service", "OSService"],
 ]);
 
-/** Why a check cannot be, in Consul's words where it has them; null when it can. Its status is not looked at. */
+/** Validates everything but the status. Returns an error message (Consul's, where it has one) or null. */
 export function checkFault(check: CheckDefinition): string | null {
   const targets = [check.http, check.tcp, check.udp, check.grpc, check.h2ping, check.osService];
   const polled = check.args.length > 0 || targets.some((target) => target !== "");
@@ -235,14 +235,14 @@ export function checkFault(check: CheckDefinition): string | null {
   return absent === undefined ? null : `${absent} checks are not supported: use a script check`;
 }
 
-/** True for what a check may start with: nothing, or one of the three statuses. */
+/** True for a valid initial status: empty, passing, warning or critical. */
 export function isInitialStatus(status: string): boolean {
   return status === "" || status === "passing" || status === "warning" || status === "critical";
 }
 
 /**
- * The definition of a node's check: the body of `PUT /v1/agent/check/register`, or a member of `checks` in a file.
- * @throws OperationalError `invalid-request` with Consul's texts.
+ * Decodes a node check: the body of `PUT /v1/agent/check/register`, or an item of `checks` in a file.
+ * @throws OperationalError `invalid-request` with Consul's message.
  */
 export function decodeCheckDefinition(raw: unknown, options: DefinitionOptions): CheckDefinition {
   const check = decodeDefinition(checkFields[options.source], raw, options);

@@ -1,17 +1,16 @@
-// What the decoders of service, check and proxy definitions share: both spellings of every field, and Consul's words for
-// what it refuses.
+// Helpers shared by the service, check and proxy decoders: both spellings of field names, and Consul's error formats.
 import { decode, DecodeError, type Decoder, list } from "../../util/decode.ts";
 import { OperationalError } from "../../types/error.ts";
 
-/** Where a definition comes from: a request's body, or a file of the agent or of `services register`. */
+/** Where a definition comes from: a request body, or a file read by the agent or by `services register`. */
 export interface DefinitionOptions {
   source: "http" | "file";
 }
 
-/** Fields as `EnableTagOverride` or `enable_tag_override`, whatever their case; unknown ones are refused. */
+/** Accepts `EnableTagOverride` or `enable_tag_override`, ignoring case, and refuses unknown fields. */
 export const strictFields: { strict: true; snakeCase: true } = { strict: true, snakeCase: true };
 
-/** A list of blocks; in HCL one block alone is a list of one. */
+/** Decodes a list of blocks. In HCL, a single block counts as a list of one. */
 export function blocks<T>(item: Decoder<T>): Decoder<T[]> {
   const many = list(item);
   return (value, path) => {
@@ -20,9 +19,9 @@ export function blocks<T>(item: Decoder<T>): Decoder<T[]> {
   };
 }
 
-/** What is wrong with a definition of a file, and the part of it that is meant. */
+/** An error in a definition from a file, with its location. */
 export class DefinitionError extends OperationalError {
-  /** An object of the definition as it was given, and the key there, "" for all of it; null when it is the whole. */
+  /** The source object and key at fault. The key is "" for the whole object; null means the whole definition. */
   readonly at: { object: object; key: string } | null;
   constructor(message: string, at: DefinitionError["at"], cause?: unknown) {
     super("invalid-request", message, cause === undefined ? {} : { cause });
@@ -30,7 +29,7 @@ export class DefinitionError extends OperationalError {
   }
 }
 
-/** The object and the key there that a decoder stumbled over, by the path it told; the last ones it can find. */
+/** Finds the source object and key that a decode error's path refers to, or null. */
 function faultIn(raw: unknown, { path, value }: DecodeError): DefinitionError["at"] {
   const fold = (key: string): string => key.toLowerCase().replaceAll("_", "");
   const seek = (within: unknown, [name, ...rest]: readonly string[]): DefinitionError["at"] => {
@@ -46,7 +45,7 @@ function faultIn(raw: unknown, { path, value }: DecodeError): DefinitionError["a
       if (fold(key) !== fold(name)) continue;
       const found = rest.length === 0 ? null : seek(inner, rest);
       if (found !== null) return found;
-      // Of several items of a list the first with such a value was refused.
+      // Paths have no list indexes, but the first item with this value is the one that failed.
       const isIt = inner === value || (Array.isArray(inner) && inner.includes(value));
       if (rest.length === 0 && isIt) return { object: within, key };
     }
@@ -55,7 +54,7 @@ function faultIn(raw: unknown, { path, value }: DecodeError): DefinitionError["a
   return seek(raw, path.split("."));
 }
 
-/** @throws OperationalError `invalid-request`: for a request with Consul's `Request decode failed: ...`. */
+/** @throws OperationalError `invalid-request`. Requests get Consul's `Request decode failed: ...`. */
 export function decodeDefinition<T>(decoder: Decoder<T>, raw: unknown, options: DefinitionOptions): T {
   try {
     return decode(decoder, raw);
@@ -67,19 +66,19 @@ export function decodeDefinition<T>(decoder: Decoder<T>, raw: unknown, options: 
   }
 }
 
-/** What follows the error for a field of Consul Enterprise; "" for other errors. */
+/** Returns the suffix for an error about a Consul Enterprise field, or "" for other errors. */
 export function enterpriseSuffix(message: string): string {
   const field = /unknown field "(namespace|partition)"$/i.exec(message)?.[1]?.toLowerCase();
   if (field === undefined) return "";
   return ` - ${field === "namespace" ? "Namespaces" : "Partitions"} are a Consul Enterprise feature`;
 }
 
-/** The error for a definition that is refused. */
+/** The error for an invalid definition. */
 export function invalid(message: string, cause?: unknown): OperationalError {
   return new OperationalError("invalid-request", message, cause === undefined ? {} : { cause });
 }
 
-/** Several faults as one text, in the layout that Consul's answers have. */
+/** Joins several errors in Consul's multi-error format. */
 export function faultList(faults: readonly string[]): string {
   const count = faults.length === 1 ? "1 error" : `${faults.length} errors`;
   return `${count} occurred:\n${faults.map((fault) => `\t* ${fault}\n`).join("")}\n`;

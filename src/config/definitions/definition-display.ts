@@ -1,9 +1,9 @@
-// Service and check definitions as `DebugConfig` of /v1/agent/self shows them, and what is hidden there.
+// Formats service and check definitions for `DebugConfig` in /v1/agent/self, with secrets hidden.
 import type { CheckDefinition } from "./check-definition.ts";
 import { proxyRecord } from "./proxy-definition.ts";
 import type { ServiceDefinition } from "./service-definition.ts";
 
-/** What stands in place of a secret. */
+/** The placeholder for a secret. */
 export const hidden: string = "hidden";
 
 /** True for names of fields that may hold a secret. */
@@ -13,10 +13,10 @@ export function isSecret(name: string): boolean {
   );
 }
 
-/** A text in which no address has its password. */
+/** Hides the password of every URL in `text`. */
 export const hidePasswords = (text: string): string => text.replace(/(:\/\/[^\s/?#@:]*:)[^\s/?#@]*@/g, `$1${hidden}@`);
 
-/** A copy in which the texts of secret fields are hidden. */
+/** Returns a copy with the strings in secret fields hidden. */
 export function hideSecrets(name: string, value: unknown): unknown {
   if (typeof value === "string") return isSecret(name) ? hidden : hidePasswords(value);
   if (Array.isArray(value)) return value.map((item) => hideSecrets(name, item));
@@ -24,7 +24,7 @@ export function hideSecrets(name: string, value: unknown): unknown {
   return Object.fromEntries(Object.entries(value).map(([key, item]) => [key, hideSecrets(key, item)]));
 }
 
-/** A check, without its id. */
+/** Formats a check, without its id. */
 export function checkDisplay(check: CheckDefinition): Record<string, unknown> {
   return {
     AliasNode: check.aliasNode,
@@ -61,7 +61,7 @@ export function checkDisplay(check: CheckDefinition): Record<string, unknown> {
   };
 }
 
-/** A service with its checks and its sidecar. */
+/** Formats a service with its checks and sidecar. */
 export function serviceDisplay(each: ServiceDefinition): Record<string, unknown> {
   const { connect } = each;
   return {

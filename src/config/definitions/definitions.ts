@@ -1,4 +1,4 @@
-// The services, checks and watches of configuration files; a fault names the file and the line.
+// Reads services, checks and watches from configuration files. Errors give the file and line.
 import { quote } from "../../util/quote.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { AgentConfig } from "../config-types.ts";
@@ -9,7 +9,7 @@ import { decodeServiceDefinition } from "./service-definition.ts";
 import type { SettingReader } from "../setting-reader.ts";
 import { decodeWatchDefinition } from "./watch-definition.ts";
 
-/** What is wrong goes to the reader's errors. */
+/** Decodes all definitions, adding any errors to the reader. */
 export function definitionsOf(reader: SettingReader): Pick<AgentConfig, "services" | "checks" | "watches"> {
   const mayRun = reader.bool("enable_script_checks") || reader.bool("enable_local_script_checks");
   const runnable = (checks: readonly CheckDefinition[]): void => {
@@ -34,7 +34,7 @@ export function definitionsOf(reader: SettingReader): Pick<AgentConfig, "service
 const SCRIPTS_ARE_OFF =
   "Scripts are disabled on this agent; to enable, configure 'enable_script_checks' or 'enable_local_script_checks' to true";
 
-/** Applies `decode` to each definition; a refusal becomes an error that begins with what was refused. */
+/** Applies `decode` to each definition. Errors are prefixed with the definition's kind and name. */
 function decodeAll<T>(reader: SettingReader, path: string, kind: string, decode: (raw: RawObject) => T): T[] {
   const decoded: T[] = [];
   for (const raw of reader.objects(path)) {
@@ -50,7 +50,7 @@ function decodeAll<T>(reader: SettingReader, path: string, kind: string, decode:
   return decoded;
 }
 
-/** The name, or what else people know a definition by. */
+/** Returns a definition's name, falling back to its id or type. */
 function nameOf(raw: RawObject): string {
   for (const wanted of ["name", "id", "checkid", "type"])
     for (const [key, value] of Object.entries(raw))

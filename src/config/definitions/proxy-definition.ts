@@ -1,5 +1,5 @@
-// The `proxy` part of a service definition. It is kept as Consul's API shows it, with fields left out that are empty: this
-// build has no mesh, but a catalog that holds what proxies read.
+// The `proxy` block of a service definition, stored in Consul's API format with empty fields omitted. This build has no
+// mesh, but its catalog holds the data that proxies read.
 // https://developer.hashicorp.com/consul/docs/reference/proxy/connect-proxy
 import { quote } from "../../util/quote.ts";
 import { userMap } from "../../util/user-map.ts";
@@ -8,7 +8,7 @@ import { joinHostPort } from "../../util/ip-address.ts";
 import type { ServicePort, UserMap } from "../../types/records.ts";
 import { blocks, strictFields } from "./definition-decoder.ts";
 
-/** What a proxy connects to for its service. Absent texts are "", absent numbers 0. */
+/** A destination that a proxy connects to for its service. Absent strings are ""; absent numbers are 0. */
 export interface UpstreamDefinition {
   /** `service` or `prepared_query`. */
   DestinationType: string;
@@ -26,7 +26,7 @@ export interface UpstreamDefinition {
   CentrallyConfigured: boolean;
 }
 
-/** The `proxy` part as decoded, with Consul's names and all fields there. */
+/** The decoded `proxy` block, with Consul's names and every field present. */
 export interface ProxyDefinition {
   EnvoyExtensions: {
     Name: string;
@@ -108,7 +108,7 @@ const envoyExtension = object(
   { Name: string, Required: bool, Arguments: opaque, ConsulVersion: string, EnvoyVersion: string },
   strictFields,
 );
-/** Decodes a proxy as the catalog keeps it: with nothing filled in. @throws DecodeError */
+/** Decodes a proxy for the catalog, without applying defaults. @throws DecodeError */
 export const proxy: Decoder<ProxyDefinition> = object(
   {
     EnvoyExtensions: blocks(envoyExtension),
@@ -122,7 +122,7 @@ export const proxy: Decoder<ProxyDefinition> = object(
     Config: opaque,
     Upstreams: blocks(upstream),
     MeshGateway: meshGateway,
-    // `Port` is a field that Consul reads and does not use.
+    // Consul accepts `Port` but ignores it.
     Expose: object({ Checks: bool, Paths: blocks(exposePath), Port: raw }, strictFields),
     TransparentProxy: object({ OutboundListenerPort: int, DialedDirectly: bool }, strictFields),
     AccessLogs: accessLogs,
@@ -133,7 +133,7 @@ export const proxy: Decoder<ProxyDefinition> = object(
 /** Decodes the `proxy` of a service definition. @throws DecodeError */
 export const proxyFields: Decoder<ProxyDefinition> = (value, path) => typedUpstreams(proxy(value, path));
 
-/** The same with services for upstreams that do not say what they are. */
+/** Returns a copy in which each upstream's type defaults to "service". */
 export const typedUpstreams = (given: ProxyDefinition): ProxyDefinition => ({
   ...given,
   Upstreams: given.Upstreams.map((each) => ({ ...each, DestinationType: each.DestinationType || "service" })),
@@ -185,7 +185,7 @@ function present(fields: Readonly<Record<string, unknown>>): UserMap<unknown> {
 const modes = new Set(["", "direct", "transparent"]);
 const meshGatewayModes = new Set(["", "none", "local", "remote"]);
 
-/** What is wrong with the proxy of a service of kind `connect-proxy`, in Consul's words. */
+/** Validates the proxy of a `connect-proxy` service. Returns Consul's error messages. */
 export function proxyFaults(given: ProxyDefinition | null): string[] {
   const faults: string[] = [];
   const destination = given?.DestinationServiceName ?? "";
@@ -264,7 +264,7 @@ function upstreamFault(given: UpstreamDefinition): string | null {
   return null;
 }
 
-/** What is wrong with the modes, which files are checked for whatever the kind of service. */
+/** Validates the mode fields. In files, this applies to every kind of service. */
 export function proxyModeFaults(given: ProxyDefinition | null): string[] {
   if (given === null) return [];
   const faults: string[] = [];
@@ -278,7 +278,7 @@ export function proxyModeFaults(given: ProxyDefinition | null): string[] {
   return faults;
 }
 
-/** What a gateway's proxy must not have, in Consul's words. */
+/** Returns Consul's errors for proxy fields that a gateway must not set. */
 export function gatewayProxyFaults(kind: string, given: ProxyDefinition | null): string[] {
   if (given === null) return [];
   const faults: string[] = [];

@@ -1,5 +1,5 @@
-// Definitions of services, as files, `services register` and `PUT /v1/agent/service/register` give them: one record for
-// all, with Consul's rules and words. https://developer.hashicorp.com/consul/docs/reference/service
+// Decodes service definitions from files, `services register` and `PUT /v1/agent/service/register` into one record
+// type, with Consul's rules and messages. https://developer.hashicorp.com/consul/docs/reference/service
 import { quote } from "../../util/quote.ts";
 import {
   bool,
@@ -39,11 +39,11 @@ import {
 export { type CheckDefinition, decodeCheckDefinition } from "./check-definition.ts";
 export type { DefinitionOptions } from "./definition-decoder.ts";
 
-/** A service as it was defined. Absent texts are "", absent numbers 0. */
+/** A service definition. Absent strings are ""; absent numbers are 0. */
 export interface ServiceDefinition {
   /** "" for an ordinary service; `connect-proxy`, `mesh-gateway` and so on. */
   kind: string;
-  /** The name when no id was given. */
+  /** Defaults to the name. */
   id: string;
   name: string;
   tags: string[];
@@ -59,14 +59,14 @@ export interface ServiceDefinition {
   locality: { region: string; zone: string } | null;
   proxy: ProxyDefinition | null;
   connect: ServiceConnect | null;
-  /** In the order in which they are numbered. */
+  /** The order determines the generated check ids. */
   checks: CheckDefinition[];
 }
 
 export interface ServiceConnect {
   /** The service speaks mutual TLS itself. */
   native: boolean;
-  /** A proxy to register beside the service; its id and name may be "": the agent derives them. */
+  /** A proxy to register with the service. If its id or name is "", the agent derives one. */
   sidecarService: ServiceDefinition | null;
 }
 
@@ -99,18 +99,18 @@ const fieldsWith = (check: Decoder<CheckDefinition>) =>
 type Fields = Decoded<ReturnType<typeof fieldsWith>>;
 const fields = { http: fieldsWith(checkFields.http), file: fieldsWith(checkFields.file) };
 
-/** The kinds that mean something; in a file any other is an ordinary service. */
+/** The known kinds. In a file, any other kind means an ordinary service. */
 const kinds = new Set(["connect-proxy", "mesh-gateway", "terminating-gateway", "ingress-gateway", "api-gateway"]);
 
 /**
- * The definition of a service: the body of `PUT /v1/agent/service/register`, or a member of `services` in a file.
- * @throws OperationalError `invalid-request` (or `refused`, where Consul answers 500) with Consul's texts.
+ * Decodes a service: the body of `PUT /v1/agent/service/register`, or an item of `services` in a file.
+ * @throws OperationalError `invalid-request` (or `refused`, where Consul replies 500) with Consul's message.
  */
 export function decodeServiceDefinition(raw: unknown, options: DefinitionOptions): ServiceDefinition {
   const service = definitionOf(raw, options, 0);
   if (service.name === "") throw invalid("Missing service name");
   const ip = parseIp(service.address.replace(/^\[(.*)\]$/, "$1"));
-  // In files Consul takes it.
+  // Consul accepts an unspecified address in files.
   if (options.source === "http" && ip !== null && isUnspecified(ip)) throw invalid("Invalid service address");
   judge(service, options);
   const fault = taggedAddressFault(service);
@@ -169,7 +169,7 @@ function validationFailed(faults: readonly string[]): OperationalError {
   return invalid(`Validation failed: ${faultList(faults)}`);
 }
 
-/** A field of the weights that is left out is 1 in a file and 0 in a request; both together are 1 and 1. */
+/** An omitted weight is 1 in a file and 0 in a request. Without a weights block, both are 1. */
 function weightsOf(
   given: { Passing: number | undefined; Warning: number | undefined } | null,
   fromFile: boolean,
@@ -178,14 +178,14 @@ function weightsOf(
   return { Passing: given?.Passing ?? absent, Warning: given?.Warning ?? absent };
 }
 
-/** Files number the single `check` last, requests first; an empty one in a request is none. */
+/** The singular `check` comes last in files and first in requests. Requests ignore an empty one. */
 function checksOf(given: Fields, raw: unknown, fromFile: boolean): CheckDefinition[] {
   if (given.Check === undefined) return given.Checks;
   if (fromFile) return [...given.Checks, given.Check];
   return isEmptyCheck(raw) ? given.Checks : [given.Check, ...given.Checks];
 }
 
-/** True when the body's `Check` says nothing: every field of it is its zero value. */
+/** True if every field of the body's `Check` has its zero value. */
 function isEmptyCheck(raw: unknown): boolean {
   for (const [key, value] of Object.entries(raw as UserMap<unknown>)) {
     if (key.toLowerCase() !== "check") continue;
@@ -196,7 +196,7 @@ function isEmptyCheck(raw: unknown): boolean {
   return true;
 }
 
-/** Refuses what cannot be, in the order in which Consul looks. */
+/** Validates a service in the same order as Consul. */
 function judge(service: ServiceDefinition, options: DefinitionOptions): void {
   const fromFile = options.source === "file";
   const weights = weightsFault(service.weights);
@@ -216,7 +216,7 @@ function judge(service: ServiceDefinition, options: DefinitionOptions): void {
   if (sidecarMeta !== null) throw invalid(`Invalid SidecarService: ${sidecarMeta}`);
 }
 
-/** With a null prefix the fault names the check, as for files. */
+/** Files pass a null prefix, so that the error names the check. */
 function judgeChecks(checks: readonly CheckDefinition[], prefix: string | null): void {
   for (const check of checks) {
     const fault = checkFault(check);
@@ -229,14 +229,14 @@ function judgeChecks(checks: readonly CheckDefinition[], prefix: string | null):
   }
 }
 
-/** Why the weights are refused, in Consul's words; null when they are not. */
+/** Returns Consul's error message for invalid weights, or null. */
 function weightsFault({ Passing, Warning }: Weights): string | null {
   if (Passing < 1) return "Passing must be greater than 0";
   if (Warning < 0) return "Warning must be greater or equal than 0";
   return Passing > 65_535 || Warning > 65_535 ? "DNS Weight must be between 0 and 65535" : null;
 }
 
-/** Why the ports of a multi-port service are refused, in Consul's words; null when they are not. */
+/** Returns Consul's error message for invalid ports of a multi-port service, or null. */
 function portsFault(ports: readonly ServicePort[]): string | null {
   const names = new Set<string>();
   let hasDefault = false;
@@ -251,7 +251,7 @@ function portsFault(ports: readonly ServicePort[]): string | null {
   return ports.length === 0 || hasDefault ? null : "One of the Ports must be marked as Default";
 }
 
-/** What the catalog judges of a service. */
+/** The service fields that the catalog validates. */
 export type JudgedService = Pick<
   ServiceDefinition,
   | "kind"
@@ -267,7 +267,7 @@ export type JudgedService = Pick<
   | "connect"
 >;
 
-/** Why the catalog refuses a service of a node that somebody registers there, in Consul's words; null when it does not. */
+/** Validates a service in a catalog registration. Returns Consul's error message, or null. */
 export function catalogServiceFault(node: string, service: JudgedService): string | null {
   const meta = serviceMetadataFault(service.kind, service.meta);
   if (meta !== null)
@@ -319,14 +319,14 @@ function taggedAddressFault({ taggedAddresses }: Pick<ServiceDefinition, "tagged
   return null;
 }
 
-/** A check of a service, with the id and the name that it has in the agent. */
+/** A service check with its final id and name. */
 export interface NamedCheck {
   id: string;
   name: string;
   check: CheckDefinition;
 }
 
-/** The checks of a service; those without an id are `service:<id>`, numbered from 1 when there are several. */
+/** Returns a service's checks. The default id is `service:<id>`, numbered from 1 if there are several. */
 export function serviceChecks(service: ServiceDefinition): NamedCheck[] {
   return service.checks.map((check, index) => {
     const number = service.checks.length > 1 ? `:${index + 1}` : "";
@@ -340,15 +340,15 @@ export function serviceChecks(service: ServiceDefinition): NamedCheck[] {
 
 const labelBytesMax = 63;
 
-/** True when a name can be a label in DNS as Consul serves it. */
+/** True if Consul can serve the name as a DNS label. */
 function isDnsLabel(name: string): boolean {
   return !/[^A-Za-z0-9\\-]/.test(name) && utf8(name).length <= labelBytesMax;
 }
 
-/** What DNS will not find of a service, a sentence each, for the log. */
+/** Returns a log warning for each name or tag that is not discoverable through DNS. */
 export function dnsWarnings(service: ServiceDefinition): string[] {
   const warn = (what: string, name: string): string =>
-    `${what} ${quote(name)} will not be discoverable via DNS: only letters, digits and dashes, up to 63 bytes, are`;
+    `${what} ${quote(name)} will not be discoverable via DNS: only letters, digits and dashes, up to 63 bytes, are valid`;
   const warnings: string[] = [];
   if (!isDnsLabel(service.name)) warnings.push(warn("Service name", service.name));
   for (const { Name } of service.ports) if (!isDnsLabel(Name)) warnings.push(warn("Service port name", Name));

@@ -18,7 +18,7 @@ export type WatchType =
   | "connect_leaf"
   | "agent_service";
 
-/** What is watched. Absent texts are "". */
+/** A watch definition. Absent strings are "". */
 export interface WatchDefinition {
   type: WatchType;
   datacenter: string;
@@ -31,7 +31,7 @@ export interface WatchDefinition {
   prefix: string;
   /** For `service`, `checks` and `connect_leaf`. */
   service: string;
-  /** For `service`: all of these. */
+  /** For `service`. An instance must have all of these tags. */
   tags: string[];
   passingOnly: boolean;
   /** For `checks`. */
@@ -40,15 +40,15 @@ export interface WatchDefinition {
   name: string;
   /** For `agent_service`. */
   serviceId: string;
-  /** Null where whoever watches brings a handler of his own. */
+  /** Null if the caller supplies its own handler. */
   handler: WatchHandler | null;
 }
 
-/** What is called at each change. */
+/** The handler to invoke on each change. */
 export type WatchHandler =
   /** A program with its arguments, without a shell. */
   | { type: "script"; args: string[] }
-  /** A line for the shell: the old form. */
+  /** A shell command line (the legacy form). */
   | { type: "shell"; command: string }
   | {
       type: "http";
@@ -108,20 +108,19 @@ const fields = object(
   { strict: false },
 );
 
-/** A boolean, also as the text "true": Consul reads both. */
+/** Accepts a boolean or its string form, as Consul does. */
 function flag(value: unknown, path: string): boolean {
   return value === "true" || (value !== "false" && bool(value, path));
 }
 
-/** A list of texts, or one alone. */
+/** Accepts a string or a list of strings. */
 function oneOrMore(value: unknown, path: string): string[] {
   return typeof value === "string" ? [value] : list(string)(value, path);
 }
 
 /**
- * Reads the parameters of a watch. `inConfig` is for the agent's own configuration, where a handler is needed and the
- * types of the mesh are not allowed.
- * @throws OperationalError `invalid-request` with Consul's texts.
+ * Decodes a watch. Set `inConfig` for agent configuration, which requires a handler and forbids the mesh types.
+ * @throws OperationalError `invalid-request` with Consul's message.
  */
 export function decodeWatchDefinition(raw: UserMap<unknown>, inConfig: boolean): WatchDefinition {
   const given = decodeDefinition(fields, raw, { source: "file" });

@@ -7,7 +7,7 @@ export type TokenType = "identifier" | "string" | "number" | "bool" | "end" | "{
 
 export interface Token {
   type: TokenType;
-  /** What the token stands for: the unquoted text, the number, the boolean; the character itself for punctuation. */
+  /** The unquoted string, number, boolean or punctuation character. */
   value: string | number | bigint | boolean;
   position: Position;
 }
@@ -29,7 +29,7 @@ const escapes: ReadonlyMap<string, string> = new Map([
   ['"', '"'],
 ]);
 
-/** Reads one token after the other. */
+/** Splits HCL source into tokens. */
 export class HclScanner {
   readonly #source: string;
   readonly #counter: PositionCounter;
@@ -40,7 +40,7 @@ export class HclScanner {
     this.#counter = new PositionCounter(this.#source);
   }
 
-  /** The next token; at the end of the text, for ever after, one of type `end`. @throws ConfigSyntaxError */
+  /** Returns the next token. At the end of the input, every call returns `end`. @throws ConfigSyntaxError */
   next(): Token {
     this.#skipSpace();
     const start = this.#at;
@@ -121,7 +121,7 @@ export class HclScanner {
     return Number.isSafeInteger(Number(value)) ? Number(value) : value;
   }
 
-  /** A quoted string. What stands in `${...}` is kept as it is, quotes and newlines too. */
+  /** Scans a quoted string. Text inside `${...}` is kept verbatim, including quotes and newlines. */
   #string(): string {
     const source = this.#source;
     const start = this.#at;
@@ -186,8 +186,8 @@ export class HclScanner {
   }
 
   /**
-   * `<<EOF` up to a line that holds only the anchor; `<<-EOF` also takes the anchor's own indentation from each line, if
-   * every line has it.
+   * Scans from `<<EOF` to a line that holds only the anchor. `<<-EOF` also strips the anchor's indentation, provided
+   * that every line has it.
    */
   #heredoc(): string {
     const start = this.#at;

@@ -1,6 +1,5 @@
-// The parser of HCL version 1 (https://github.com/hashicorp/hcl/tree/hcl1), with that language's meaning of repetition:
-// blocks under one key add up, lists under one key are joined, of several plain values the last one counts. A text that
-// begins with `{` is JSON.
+// Parses HCL version 1 (https://github.com/hashicorp/hcl/tree/hcl1). When a key is repeated, blocks accumulate, lists
+// are concatenated, and the last scalar wins. Input that begins with `{` is parsed as JSON.
 import { quote } from "../../util/quote.ts";
 import { HclScanner, type Token } from "./hcl-scanner.ts";
 import { parseJson } from "./json.ts";
@@ -16,11 +15,11 @@ import {
 } from "./raw-value.ts";
 
 export interface HclOptions {
-  /** Refuses `key = value` given twice in one object, as ACL rules do. Off, the rules above apply. */
+  /** Refuses a repeated `key = value` in one object, as ACL rules do. Otherwise the rules above apply. */
   refuseDuplicates?: boolean;
 }
 
-/** Parses a whole text. @throws ConfigSyntaxError with line and column. */
+/** Parses a document. @throws ConfigSyntaxError with line and column. */
 export function parseHcl(source: string, options: HclOptions = {}): RawDocument {
   if (/^\s*\{/.test(source)) return parseJson(source);
   return new HclParser(source, options.refuseDuplicates ?? false).document();
@@ -48,7 +47,7 @@ class HclParser {
     return token;
   }
 
-  /** The items of an object, up to the token `closing`, which stays. Commas between items are optional. */
+  /** Parses an object's items up to `closing`, which is not consumed. Commas between items are optional. */
   #items(closing: "}" | "end", depth: number): RawObject {
     if (depth > depthMax) throw new ConfigSyntaxError(this.#token.position, `nested deeper than ${depthMax}`);
     const object: RawObject = Object.create(null);
@@ -79,7 +78,7 @@ class HclParser {
         );
       }
       this.#advance();
-      // An object given with `=` is a block all the same.
+      // An object assigned with `=` is still a block.
       if (this.#tokenType() === "{") this.#addBlock(object, key, this.#object(depth), first.position);
       else this.#assign(object, key, this.#value(depth), first.position);
     } else {
@@ -93,7 +92,7 @@ class HclParser {
     return this.#token.type;
   }
 
-  /** The block that begins here, wrapped once for each label after its key. */
+  /** Parses a block and nests it one level for each label after its key. */
   #block(keys: readonly Token[], depth: number): RawObject {
     let block = this.#object(depth + keys.length - 1);
     for (let index = keys.length - 1; index > 0; index -= 1) {

@@ -1,5 +1,5 @@
-// JSON (RFC 8259) for configuration files: unlike JSON.parse it says where a text is wrong, refuses a key given twice
-// and keeps integers past 2^53 whole. What the API receives is read elsewhere.
+// Parses JSON (RFC 8259) configuration files. Unlike JSON.parse, it reports error positions, refuses duplicate keys and
+// keeps integers above 2^53 exact. API requests use util/json.ts instead.
 import { wellFormed } from "../../util/bytes.ts";
 import { quote } from "../../util/quote.ts";
 import {
@@ -20,7 +20,7 @@ const literals: ReadonlyMap<string, RawValue> = new Map<string, RawValue>([
   ["null", null],
 ]);
 
-/** Parses a text whose root is an object. @throws ConfigSyntaxError with line and column. */
+/** Parses a document whose root is an object. @throws ConfigSyntaxError with line and column. */
 export function parseJson(source: string): RawDocument {
   return new ConfigJsonParser(source).document();
 }
@@ -43,7 +43,7 @@ class ConfigJsonParser {
     return { root, positions: this.#positions };
   }
 
-  /** The next character that is not white space, which stays; "" at the end. */
+  /** Skips white space and returns the next character without consuming it, or "" at the end. */
   #peek(): string {
     for (;;) {
       const character = this.#source[this.#at];
@@ -66,7 +66,7 @@ class ConfigJsonParser {
       this.#at += found[0].length;
       if (/[.eE]/.test(found[0]) || Number.isSafeInteger(value)) return value;
       const exact = BigInt(found[0]);
-      // Past 64 bits it is a float, as in requests: nothing that stores free-form data has another form for it.
+      // Beyond 64 bits use a float, as in requests: stored free-form data cannot hold larger integers.
       return BigInt.asIntN(64, exact) === exact || BigInt.asUintN(64, exact) === exact ? exact : value;
     }
     for (const [word, value] of literals) {

@@ -1,6 +1,6 @@
-// What a configuration text says before anyone has given it a meaning: the common result of the HCL and JSON parsers.
-// HCL1 cannot tell `check { }` written once from a list of one, so an object that hangs on a key is a `BlockList`;
-// who knows what the key means asks for one object (`soleBlock`), for a list (`blocksOf`) or for plain data (`plain`).
+// The untyped tree that the HCL and JSON parsers produce. HCL1 cannot tell a single `check { }` from a list of one, so
+// objects under a key form a `BlockList`. Code that knows the key's type asks for one object (`soleBlock`), a list
+// (`blocksOf`) or plain data (`plain`).
 
 /** A line and a column, both from 1; columns count Unicode characters. */
 export interface Position {
@@ -16,21 +16,21 @@ export interface RawObject {
   [key: string]: RawValue;
 }
 
-/** The objects that were written under one key of an HCL object, in order: `key { }`, `key = { }`, repeated or not. */
+/** The objects under one HCL key, in order. Each was written as `key { }` or `key = { }`. */
 export class BlockList {
   readonly items: RawObject[] = [];
 }
 
-/** Where in the text the keys of each object stand, in their order; under "" the object itself. */
+/** The source position of each object's keys, in order. The key "" holds the position of the object itself. */
 export type Positions = WeakMap<object, Map<string, Position>>;
 
-/** A parsed text. */
+/** A parsed document. */
 export interface RawDocument {
   root: RawObject;
   positions: Positions;
 }
 
-/** The text is not well formed. The message begins with the place, as HCL's do: `At 3:14: ...`. */
+/** A syntax error. As in HCL, the message begins with the position: `At 3:14: ...`. */
 export class ConfigSyntaxError extends Error {
   override readonly name: string = "ConfigSyntaxError";
   readonly position: Position;
@@ -40,7 +40,7 @@ export class ConfigSyntaxError extends Error {
   }
 }
 
-/** Finds lines and columns; reads on from the last place asked for, so that a text read forwards is read once. */
+/** Converts offsets to lines and columns. It resumes from the last offset, so a forward scan is linear. */
 export class PositionCounter {
   readonly #source: string;
   #at = 0;
@@ -64,7 +64,7 @@ export class PositionCounter {
         this.#line += 1;
         this.#column = 1;
       } else if (code < 0xdc00 || code > 0xdfff) {
-        // The second half of a surrogate pair is no character of its own.
+        // The second half of a surrogate pair does not count as a character.
         this.#column += 1;
       }
     }
@@ -72,7 +72,7 @@ export class PositionCounter {
   }
 }
 
-/** Objects and lists may be nested this deep in a text; deeper ones are refused. */
+/** The maximum nesting depth of objects and lists. */
 export const depthMax = 64;
 
 /** True for an object, not for a list or a `BlockList`. */
@@ -80,7 +80,7 @@ export function isRawObject(value: unknown): value is RawObject {
   return typeof value === "object" && value !== null && !Array.isArray(value) && !(value instanceof BlockList);
 }
 
-/** The objects that `value` stands for: a block list's, one object, a list of objects; null when it is none of these. */
+/** Returns the objects in a block list, a single object or a list of objects. Null for any other value. */
 export function blocksOf(value: RawValue): readonly RawObject[] | null {
   if (value instanceof BlockList) return value.items;
   if (isRawObject(value)) return [value];
@@ -88,7 +88,7 @@ export function blocksOf(value: RawValue): readonly RawObject[] | null {
   return null;
 }
 
-/** The one object that `value` stands for; null when there is not exactly one. */
+/** Returns the only object in `value`, or null unless there is exactly one. */
 export function soleBlock(value: RawValue): RawObject | null {
   const blocks = blocksOf(value);
   return blocks !== null && blocks.length === 1 ? (blocks[0] as RawObject) : null;
@@ -101,8 +101,8 @@ export interface LabelledBlock {
 }
 
 /**
- * The labelled blocks under one key, in the order written: `key "a" { } key "b" { }` in HCL, `{"key": {"a": {}, "b": {}}}`
- * in JSON. Null when something there is not a block with one label.
+ * Returns the labelled blocks under one key, in source order: `key "a" { } key "b" { }` in HCL, or
+ * `{"key": {"a": {}, "b": {}}}` in JSON. Returns null if any item is not a block with one label.
  */
 export function labelledBlocks(value: RawValue): LabelledBlock[] | null {
   const outer = blocksOf(value);
@@ -119,9 +119,8 @@ export function labelledBlocks(value: RawValue): LabelledBlock[] | null {
 }
 
 /**
- * The same value without block lists: one block becomes its object, several become a list. Lists that were written as
- * lists stay lists.
- * @param positions those of the text, which then hold for the copies, too
+ * Copies a value without block lists: one block becomes an object, several become a list. Explicit lists stay lists.
+ * @param positions the source positions, which are extended to cover the copies.
  */
 export function plain(value: RawValue, positions?: Positions): RawValue {
   if (value instanceof BlockList) {

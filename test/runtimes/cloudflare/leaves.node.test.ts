@@ -204,7 +204,7 @@ test("what is refused says why: another token, another datacenter, nobody there,
   await refused({ token: "not-the-token-of-it" }, /Failed to join http:[^ ]*: it answered 403: its gateway_token and/);
   await refused({ dc: "elsewhere" }, /no datacenter 'elsewhere' is there .*-datacenter, must be its name/);
   await refused({ anchor: "http://127.0.0.1:1" }, /Failed to join http:\/\/127.0.0.1:1: .*(ECONNREFUSED|bad port)/);
-  await refused({ anchor: "http://192.0.2.1" }, /plain http is for this machine alone, use https/);
+  await refused({ anchor: "http://192.0.2.1" }, /plain http is only allowed on loopback, use https/);
   const leaf = await makeLeaf(t, { anchor: worker.base });
   await leaf.start();
   await until("it is in", async () => (await statusOf(worker, "m1")) === "passing");
