@@ -76,7 +76,7 @@ for (const [name, bytes] of [
     await blobs.write(FILE, utf8(bytes));
     await assert.rejects(startTestAgent({ flags: DURABLE, blobs, platform: { cipher } }), {
       code: "invalid-request",
-      message: /^the keyring serf\/local\.keyring .* is faulty: .+; mend it, or remove it/,
+      message: /^the keyring serf\/local\.keyring .* is invalid: .+; fix it, or remove it/,
     });
   });
 

@@ -1,5 +1,5 @@
-// `encrypt`: the keys of an agent and the two doors that seal with them (rpc/seal.ts). As in Consul, the key that is given first
-// is written to the data directory, and from then on what is written there counts:
+// Holds the agent's gossip keys (`encrypt`) and seals calls in both directions (rpc/seal.ts). As in Consul, the first
+// configured key is saved to the data directory, and the saved keyring takes precedence from then on.
 // https://developer.hashicorp.com/consul/docs/secure/encryption/gossip/enable
 import type { AgentConfig } from "../../config/config-types.ts";
 import type { Peers, Platform } from "../../platform.ts";
@@ -12,17 +12,17 @@ import { decodeBase64, encodeBase64 } from "../../util/base64.ts";
 import { equal, text, utf8 } from "../../util/bytes.ts";
 import type { Logger } from "../telemetry/logs.ts";
 
-/** Where the keys are kept: a JSON array of base64, the one that seals first (Serf). */
+/** The keyring file, in Serf's format: a JSON array of base64 keys, primary key first. */
 const KEYRING_BLOB = "serf/local.keyring";
 const KEY_BYTES: readonly number[] = [16, 24, 32];
 
-/** The key as it is kept, whatever base64 it was given in. @throws OperationalError `invalid-request` for what is none. */
+/** Returns a key in canonical base64. @throws OperationalError `invalid-request` if it is not a valid key. */
 export function checkedKey(given: string): string {
   try {
     const key = decodeBase64(given);
     if (KEY_BYTES.includes(key.length)) return encodeBase64(key);
   } catch {
-    // Not even base64.
+    // Invalid base64 gets the same error.
   }
   throw new OperationalError(
     "invalid-request",
@@ -30,29 +30,29 @@ export function checkedKey(given: string): string {
   );
 }
 
-/** What it is made with. */
+/** Dependencies of `Encryption`. */
 export interface EncryptionOptions {
   config: AgentConfig;
   platform: Platform;
   logger: Logger;
-  /** Answers what came in, opened. */
+  /** Handles an incoming call after decryption. */
   handle: DoorHandle;
 }
 
-/** The keys of one agent. Nothing is called, and nothing answered, before `start` has ended. */
+/** The keys of one agent. `start` must finish before any call is made or handled. */
 export class Encryption {
-  /** The way to other agents: sealed when there is a key. */
+  /** The transport to other agents. Seals calls if there is a key and `encrypt_verify_outgoing` is on. */
   readonly peers: Peers;
-  /** The way to other agents for what must not be said in the clear, while `encrypt_verify_outgoing` is off too. */
+  /** The transport for secrets. Seals calls even if `encrypt_verify_outgoing` is off. */
   readonly sealed: Peers;
   readonly #options: EncryptionOptions;
-  /** What is refused of others' calls, and of this agent's by others. */
+  /** Logs refused calls, both incoming and outgoing. */
   readonly refusals: RefusalLog;
   #isStarted = false;
   #seal: Seal | null = null;
   #out: Peers;
   #sealedOut: Peers;
-  /** One change of the keys at a time. */
+  /** Serialises keyring changes. */
   #changing: Promise<void> = Promise.resolve();
   #door: SealedDoor | null = null;
 
@@ -67,14 +67,14 @@ export class Encryption {
     );
     this.peers = {
       call: (address, path, body, timeoutMs, sending) => {
-        assert(this.#isStarted, "no call is made before the keys are read");
+        assert(this.#isStarted, "keys must be loaded before the first call");
         return this.#out.call(address, path, body, timeoutMs, sending);
       },
     };
     this.sealed = { call: (...args) => this.#sealedOut.call(...args) };
   }
 
-  /** Reads the keys. @throws OperationalError when they are faulty, or the platform cannot encrypt. */
+  /** Loads the keys. @throws OperationalError if they are invalid or the platform cannot encrypt. */
   async start(): Promise<void> {
     const { config, platform, handle } = this.#options;
     const keys = await this.#keys();
@@ -83,7 +83,7 @@ export class Encryption {
       if (cipher === undefined)
         throw new OperationalError(
           "unsupported",
-          "encrypt: this runtime's platform has no `cipher`, so nothing can be encrypted; use another runtime, or take the key away",
+          "encrypt: this runtime's platform has no `cipher`, so nothing can be encrypted; use another runtime, or remove the key",
         );
       const source = { wall: () => platform.wall(), random: (length: number) => platform.random(length), cipher };
       this.#seal = new Seal({ keys, name: config.nodeName, platform: source });
@@ -100,7 +100,7 @@ export class Encryption {
     this.#isStarted = true;
   }
 
-  /** Answers a call of another agent. Never rejects. */
+  /** Handles a call from another agent. Never rejects. */
   peer(path: string, bytes: Uint8Array, from: string): Promise<Uint8Array> {
     if (this.#door !== null) return this.#door.handle(path, bytes, from);
     const refusal = noKeyHere(bytes);
@@ -122,17 +122,17 @@ export class Encryption {
     return this.refusals.count;
   }
 
-  /** The keys in base64, the one that seals first; none without encryption. */
+  /** The keys in base64, primary key first. Empty without encryption. */
   get keys(): readonly string[] {
     return this.#seal?.ring.map(({ bytes }) => encodeBase64(bytes)) ?? [];
   }
 
-  /** Has this key too: what is sealed with it is opened from now on. @throws OperationalError */
+  /** Adds a key, so that calls sealed with it are accepted. @throws OperationalError */
   install(key: string): Promise<void> {
     return this.#change((keys) => (keys.includes(key) ? keys : [...keys, key]));
   }
 
-  /** Seals with this key from now on. @throws OperationalError `refused` when it was not installed. */
+  /** Makes this the primary key, which seals calls. @throws OperationalError `refused` if it is not installed. */
   use(key: string): Promise<void> {
     return this.#change((keys) => {
       if (!keys.includes(key)) throw new OperationalError("refused", "the key is not in the keyring: install it first");
@@ -140,16 +140,16 @@ export class Encryption {
     });
   }
 
-  /** Has this key no longer, if it did. @throws OperationalError `refused` for the key that seals. */
+  /** Removes a key if it is installed. @throws OperationalError `refused` for the primary key. */
   remove(key: string): Promise<void> {
     return this.#change((keys) => {
       if (keys[0] === key)
-        throw new OperationalError("refused", "the key is the one that encrypts: use another one first");
+        throw new OperationalError("refused", "cannot remove the primary key: switch to another key first");
       return keys.filter((other) => other !== key);
     });
   }
 
-  /** What is written counts: it is written first. */
+  /** Persists a keyring change before applying it, since the file is authoritative. */
   #change(to: (keys: readonly string[]) => readonly string[]): Promise<void> {
     const { config, platform, logger } = this.#options;
     const change = this.#changing.then(async () => {
@@ -184,13 +184,13 @@ export class Encryption {
   }
 }
 
-/** @throws OperationalError that says what is wrong with it and what to do. */
+/** Parses the keyring file. @throws OperationalError if it is invalid. */
 function readKeyring(file: Uint8Array): Uint8Array[] {
   try {
     const names: unknown = JSON.parse(text(file));
-    if (!Array.isArray(names) || names.length === 0) throw new Error("it is no list of keys");
+    if (!Array.isArray(names) || names.length === 0) throw new Error("expected a non-empty list of keys");
     return names.map((name: unknown) => {
-      if (typeof name !== "string") throw new Error("a key is a text in base64");
+      if (typeof name !== "string") throw new Error("each key must be a base64 string");
       const key = decodeBase64(name);
       if (!KEY_BYTES.includes(key.length)) throw new Error("key size must be 16, 24 or 32 bytes");
       return key;
@@ -198,7 +198,7 @@ function readKeyring(file: Uint8Array): Uint8Array[] {
   } catch (error) {
     throw new OperationalError(
       "invalid-request",
-      `the keyring ${KEYRING_BLOB} of the data directory is faulty: ${(error as Error).message}; mend it, or remove it to begin anew with encrypt`,
+      `the keyring ${KEYRING_BLOB} in the data directory is invalid: ${(error as Error).message}; fix it, or remove it to start over with the encrypt key`,
       { cause: error },
     );
   }

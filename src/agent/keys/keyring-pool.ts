@@ -1,6 +1,6 @@
-// The keys of all members of one pool, asked and changed from one of them: each is asked by a sealed query of its own, on the path of
-// the pool, and what it says is counted as Serf counts it. Where no answer comes, others may pass the query on (`relay-factor`). Who
-// cannot be called, a leaf, hears of it by an event of the pool, and answers by a query.
+// Lists or changes the keys of every member of a pool. Each member gets its own sealed query on the pool's path, and
+// the replies are tallied as in Serf. Other members can relay a query that gets no reply (`relay-factor`). Leaves
+// cannot be called, so they receive the operation as a pool event and send their result back as a query.
 // https://developer.hashicorp.com/consul/docs/secure/encryption/gossip/rotate/vm
 import { decode, encode } from "../../codec/value.ts";
 import type { MemberView } from "../../gossip/types.ts";
@@ -16,19 +16,19 @@ import type { Encryption } from "./encryption.ts";
 import type { GossipPool } from "../pool/gossip-pool.ts";
 import { openAnswer, openQuery, type PoolScope, queryHead, sealAnswer } from "../pool/gossip-envelope.ts";
 
-/** What is asked of every member. */
+/** The operation that every member performs. */
 export type KeyringOperation = "list" | "install" | "use" | "remove";
 
-/** A question for a whole pool. */
+/** A keyring request for a whole pool. */
 export interface KeyringQuestion {
   readonly operation: KeyringOperation;
-  /** "" for a list. */
+  /** "" for `list`. */
   readonly key: string;
-  /** So many members may pass it on to one that gives no answer. */
+  /** How many members may relay the query to a member that does not reply. */
   readonly relayFactor: number;
 }
 
-/** One pool in the answer of /v1/operator/keyring. */
+/** One pool's entry in the reply of /v1/operator/keyring. */
 export interface KeyringReport {
   WAN: boolean;
   Datacenter: string;
@@ -37,13 +37,13 @@ export interface KeyringReport {
   Keys: UserMap<number>;
   PrimaryKeys: UserMap<number>;
   NumNodes: number;
-  /** What members have said that did not do it, or what is wrong with them. */
+  /** Error messages, by member name. */
   Messages: UserMap;
-  /** "" when all have done it. */
+  /** "" if all members succeeded. */
   Error: string;
 }
 
-/** What it works with. */
+/** Dependencies of `KeyringPool`. */
 export interface KeyringPoolOptions {
   readonly pool: Pick<GossipPool, "members" | "self" | "path" | "fire">;
   readonly scope: PoolScope;
@@ -62,15 +62,15 @@ interface Ask {
 type Query =
   | Ask
   | { readonly type: "relay"; readonly to: string; readonly ask: Ask }
-  | { readonly type: "heard"; readonly id: string; readonly from: string; readonly told: Told };
+  | { readonly type: "heard"; readonly id: string; readonly from: string; readonly told: MemberResult };
 
-/** What a member says: its keys, the one that seals first, and why it has not done it. */
-interface Told {
+/** A member's result: its keys, primary key first, and an error ("" on success). */
+interface MemberResult {
   readonly keys: readonly string[];
   readonly error: string;
 }
 
-/** An event for members that nobody can call. */
+/** The event that carries an operation to leaves. */
 interface Call {
   readonly id: string;
   readonly ask: Ask;
@@ -78,36 +78,36 @@ interface Call {
   readonly atMs: number;
 }
 
-/** The pool's name for such events. */
+/** The name of the pool event that carries keyring operations. */
 export const KEYRING_EVENT = "proconsul:keyring";
 
 const TIMEOUT_MS = 5000;
-/** An event comes to a leaf with its next call to its anchor. */
+/** A leaf receives an event only on its next call to its anchor. */
 const LEAF_TIMEOUT_MS = 10_000;
-/** Events are delivered again to who was away: an old one is none any more. */
+/** Older events are ignored, since events are replayed to members that were away. */
 const EVENT_AGE_MS = 60_000;
 const AT_ONCE = 64;
-const IN_THE_CLEAR = "keys are told, and changed, by encrypted calls only";
+const IN_THE_CLEAR = "keys can be listed or changed by encrypted calls only";
 const OPERATIONS: readonly unknown[] = ["list", "install", "use", "remove"];
 
-/** One pool's side. */
+/** Runs and answers keyring operations in one pool. */
 export class KeyringPool {
   readonly #options: KeyringPoolOptions;
   readonly #head: Uint8Array;
-  /** Leaves that are to answer, by question and name. */
-  readonly #awaited = new Map<string, (told: Told) => void>();
+  /** Callbacks for pending leaf replies, by operation id and member name. */
+  readonly #awaited = new Map<string, (told: MemberResult) => void>();
 
   constructor(options: KeyringPoolOptions) {
     this.#options = options;
     this.#head = queryHead(options.scope);
   }
 
-  /** Has every member that is there do it. Never rejects: the report says what was not done. */
+  /** Runs an operation on every live member. Never rejects: failures are listed in the report. */
   async run({ operation, key, relayFactor }: KeyringQuestion): Promise<KeyringReport> {
     const { pool } = this.#options;
     const ask: Ask = { type: "ask", operation, key };
     const members = pool.members.filter(({ status }) => status === "alive" || status === "leaving");
-    const told = new Map<string, Told>();
+    const told = new Map<string, MemberResult>();
     const leaves = members.filter(({ address, name }) => address === "" && name !== pool.self.name);
     const hearing = leaves.length === 0 ? Promise.resolve() : this.#tellLeaves(ask, leaves, told);
     const others = members.filter((member) => !leaves.includes(member));
@@ -119,7 +119,7 @@ export class KeyringPool {
     return this.#report(members, told);
   }
 
-  /** Answers a query of another member; null for what is none. Never rejects. */
+  /** Handles a query from another member. Returns null if the call is not a query. Never rejects. */
   answer(path: string, bytes: Uint8Array, isSealed: boolean): Promise<Uint8Array> | null {
     const { pool, scope } = this.#options;
     if (path !== pool.path) return null;
@@ -130,24 +130,24 @@ export class KeyringPool {
   }
 
   /**
-   * An event of the pool: for who cannot be called otherwise.
-   * @param isSealed whoever is in the pool has shown that it has a key: otherwise the event may be anybody's.
+   * Handles a keyring event. Only leaves act on it.
+   * @param isSealed all members have proved that they hold a key. Otherwise the event could be forged.
    */
   async heard(payload: Uint8Array, isSealed: boolean): Promise<void> {
     const { pool, platform } = this.#options;
     if (pool.self.address !== "") return;
     const call = readCall(payload);
     if (call === null || Math.abs(platform.wall() - call.atMs) > EVENT_AGE_MS) return;
-    // What is told goes sealed in any case.
+    // Listing is always safe, since the result is sent sealed.
     const told = isSealed || call.ask.operation === "list" ? await this.#do(call.ask) : refused(IN_THE_CLEAR);
-    // Who asked waits no longer if it is not there.
+    // Ignore errors: the requester is gone or will time out.
     await this.#query(call.replyTo, { type: "heard", id: call.id, from: pool.self.name, told }).catch(() => {});
   }
 
-  async #answer(bytes: Uint8Array, isSealed: boolean): Promise<Told> {
+  async #answer(bytes: Uint8Array, isSealed: boolean): Promise<MemberResult> {
     if (!isSealed) return refused(IN_THE_CLEAR);
     const query = readQuery(bytes);
-    if (query === null) return refused("this agent does not know such a query: its version is another");
+    if (query === null) return refused("this agent does not support this query: it runs a different version");
     if (query.type === "ask") return this.#do(query);
     if (query.type === "heard") {
       this.#awaited.get(`${query.id} ${query.from}`)?.(query.told);
@@ -156,7 +156,7 @@ export class KeyringPool {
     return this.#query(query.to, query.ask).catch((error: unknown) => refused((error as Error).message));
   }
 
-  async #do({ operation, key }: Ask): Promise<Told> {
+  async #do({ operation, key }: Ask): Promise<MemberResult> {
     const { encryption } = this.#options;
     try {
       if (operation !== "list") await encryption[operation](key);
@@ -166,7 +166,7 @@ export class KeyringPool {
     }
   }
 
-  async #ask(member: MemberView, ask: Ask, members: readonly MemberView[], relayFactor: number): Promise<Told> {
+  async #ask(member: MemberView, ask: Ask, members: readonly MemberView[], relayFactor: number): Promise<MemberResult> {
     const { pool } = this.#options;
     if (member.name === pool.self.name) return this.#do(ask);
     try {
@@ -177,44 +177,47 @@ export class KeyringPool {
     }
   }
 
-  /** Has others ask a member that gives no answer here. Null: none of them had one. */
+  /** Relays a query through other members. Returns null if none of them got a reply. */
   async #askAround(
     { name: wanted, address: to }: MemberView,
     ask: Ask,
     members: readonly MemberView[],
     relayFactor: number,
-  ): Promise<Told | null> {
+  ): Promise<MemberResult | null> {
     const { pool, random } = this.#options;
     const between = members.filter(({ name, address }) => address !== "" && name !== wanted && name !== pool.self.name);
     const relays = shuffled(between, random).slice(0, relayFactor);
     const told = await Promise.all(
       relays.map(({ address }) => this.#query(address, { type: "relay", to, ask }, 2 * TIMEOUT_MS).catch(() => null)),
     );
-    // Who has a keyring says so whatever became of the question.
+    // A real reply lists the member's keys even if the operation failed. A relay error lists none.
     return told.find((each) => each !== null && each.keys.length > 0) ?? null;
   }
 
-  /** @throws OperationalError when there is no answer. */
-  async #query(address: string, query: Query, timeoutMs: number = TIMEOUT_MS): Promise<Told> {
+  /** @throws OperationalError if there is no valid reply. */
+  async #query(address: string, query: Query, timeoutMs: number = TIMEOUT_MS): Promise<MemberResult> {
     const { pool, encryption } = this.#options;
     const peers: Peers = encryption.sealed;
     const body = concat([this.#head, encode(query)]);
     const answer = openAnswer(await peers.call(address, pool.path, body, timeoutMs));
-    const told = answer === null ? null : readTold(answer);
+    const told = answer === null ? null : readMemberResult(answer);
     if (told === null)
-      throw new OperationalError("unsupported", `${address}: it does not know such a query: its version is another`);
+      throw new OperationalError(
+        "unsupported",
+        `${address}: it does not support this query: it runs a different version`,
+      );
     return told;
   }
 
-  /** One event for all of them; each answers by itself. */
-  async #tellLeaves(ask: Ask, leaves: readonly MemberView[], told: Map<string, Told>): Promise<void> {
+  /** Fires one event for all leaves and waits for each one's reply. */
+  async #tellLeaves(ask: Ask, leaves: readonly MemberView[], told: Map<string, MemberResult>): Promise<void> {
     const { pool, platform, timers } = this.#options;
     const id = uuid(platform.random(16));
     const call: Call = { id, ask, replyTo: pool.self.address, atMs: platform.wall() };
     const answers = leaves.map(
       ({ name }) =>
         new Promise<void>((resolve) => {
-          const end = (answer: Told): void => {
+          const end = (answer: MemberResult): void => {
             timers.cancel(timer);
             this.#awaited.delete(`${id} ${name}`);
             told.set(name, answer);
@@ -228,7 +231,7 @@ export class KeyringPool {
     await Promise.all(answers);
   }
 
-  #report(members: readonly MemberView[], told: ReadonlyMap<string, Told>): KeyringReport {
+  #report(members: readonly MemberView[], told: ReadonlyMap<string, MemberResult>): KeyringReport {
     const { scope } = this.#options;
     const keys = new Map<string, number>();
     const primaries = new Map<string, number>();
@@ -253,9 +256,9 @@ export class KeyringPool {
   }
 }
 
-const refused = (error: string): Told => ({ keys: [], error });
+const refused = (error: string): MemberResult => ({ keys: [], error });
 
-/** What was decoded, if it is an object; other members may send anything. */
+/** Decodes untrusted bytes. Returns null unless they hold an object. */
 function readObject(bytes: Uint8Array): Record<string, unknown> | null {
   try {
     const value = decode(bytes);
@@ -270,14 +273,14 @@ const isAsk = (value: unknown): value is Ask => {
   return OPERATIONS.includes(operation) && typeof key === "string";
 };
 
-const isTold = (value: unknown): value is Told => {
-  const { keys, error } = (value ?? {}) as Partial<Record<keyof Told, unknown>>;
+const isMemberResult = (value: unknown): value is MemberResult => {
+  const { keys, error } = (value ?? {}) as Partial<Record<keyof MemberResult, unknown>>;
   return Array.isArray(keys) && keys.every((key) => typeof key === "string") && typeof error === "string";
 };
 
-function readTold(bytes: Uint8Array): Told | null {
+function readMemberResult(bytes: Uint8Array): MemberResult | null {
   const value: unknown = readObject(bytes);
-  return isTold(value) ? value : null;
+  return isMemberResult(value) ? value : null;
 }
 
 function readQuery(bytes: Uint8Array): Query | null {
@@ -286,7 +289,7 @@ function readQuery(bytes: Uint8Array): Query | null {
   const { type, to, ask, id, from, told } = value;
   if (type === "ask" && isAsk(value)) return value;
   if (type === "relay" && typeof to === "string" && isAsk(ask)) return { type, to, ask: { ...ask, type: "ask" } };
-  if (type === "heard" && typeof id === "string" && typeof from === "string" && isTold(told))
+  if (type === "heard" && typeof id === "string" && typeof from === "string" && isMemberResult(told))
     return { type, id, from, told };
   return null;
 }
