@@ -1,9 +1,9 @@
-// User events (https://developer.hashicorp.com/consul/api-docs/event): what this agent has seen of them, the newest 256.
+// Keeps the last 256 user events that this agent received. https://developer.hashicorp.com/consul/api-docs/event
 import { decode, encode } from "../codec/value.ts";
 import { matchesPattern } from "../filter/pattern.ts";
 import { isUuid } from "../util/bytes.ts";
 
-/** An event as it goes around; filters are regular expressions that each receiver tests itself. */
+/** A user event. The filters are regular expressions that each receiver evaluates. */
 export interface ReceivedEvent {
   ID: string;
   Name: string;
@@ -15,7 +15,7 @@ export interface ReceivedEvent {
   LTime: number;
 }
 
-/** What of a service decides whether an event is meant for it. */
+/** The service fields that event filters match against. */
 interface EventTarget {
   readonly Service: string;
   readonly Tags: readonly string[] | null;
@@ -30,17 +30,17 @@ export class Events {
   readonly #waiting = new Set<() => void>();
   /** Whether an event is meant for this node; null before `start`. */
   #isMine: ((event: ReceivedEvent) => boolean) | null = null;
-  /** What came before that was known. */
+  /** Events received before `start`. */
   readonly #early: ReceivedEvent[] = [];
 
-  /** The agent knows its services: only now can it tell which events are meant for it. */
+  /** Starts filtering events. Call it once the local services are loaded. */
   start(nodeName: string, services: ReadonlyMap<string, { readonly service: EventTarget }>): void {
     const targets = (): EventTarget[] => Array.from(services.values(), ({ service }) => service);
     this.#isMine = (event) => isEventFor(event, nodeName, targets());
     for (const event of this.#early.splice(0).filter(this.#isMine)) this.note(event);
   }
 
-  /** Notes an event; one that is known already is dropped. */
+  /** Records an event, unless it is a duplicate. */
   note(event: ReceivedEvent): void {
     if (this.#events.some(({ ID }) => ID === event.ID)) return;
     this.#events.push(event);
@@ -48,7 +48,7 @@ export class Events {
     for (const wake of Array.from(this.#waiting)) wake();
   }
 
-  /** Notes what came from the pool, if it is meant for this node; false when it cannot be read. */
+  /** Records an event from the pool if it is meant for this node. Returns false if it cannot be decoded. */
   receive(payload: Uint8Array, time: number): boolean {
     const event = decodeEvent(payload, time);
     if (event === null) return false;
@@ -63,28 +63,28 @@ export class Events {
   }
 
   /**
-   * What `X-Consul-Index` says of a list: made of the newest event's id, not ordered, compared for equality only. A
-   * decimal text, for it has 64 bits; 1 when there is none.
+   * Returns a list's `X-Consul-Index`, or 1 if the list is empty. It is derived from the newest event's id, so it can
+   * only be compared for equality. It is a decimal string because it has 64 bits.
    */
   index(name: string): string {
     const last = this.list(name).at(-1);
     return last === undefined ? "1" : idIndex(last.ID);
   }
 
-  /** Calls `wake` at every event until the returned function is called. */
+  /** Calls `wake` for every event. Returns a function that unsubscribes. */
   onEvent(wake: () => void): () => void {
     this.#waiting.add(wake);
     return () => this.#waiting.delete(wake);
   }
 }
 
-/** The two halves of a UUID, xored. */
+/** XORs the two halves of a UUID. */
 function idIndex(id: string): string {
   const hex = id.replaceAll("-", "");
   return String(BigInt(`0x${hex.slice(0, 16)}`) ^ BigInt(`0x${hex.slice(16)}`));
 }
 
-/** An event as the pool carries it, without the time, which is the pool's. */
+/** Encodes an event for the pool, which adds the Lamport time itself. */
 export function encodeEvent({
   ID,
   Payload,
@@ -97,7 +97,7 @@ export function encodeEvent({
   return encode({ ID, Name, Payload, NodeFilter, ServiceFilter, TagFilter, Version });
 }
 
-/** Null for what is none, or of a version that is not known here: other members may send anything. */
+/** Decodes an untrusted event. Returns null if it is malformed or has an unknown version. */
 export function decodeEvent(bytes: Uint8Array, LTime: number): ReceivedEvent | null {
   try {
     const { ID, Name, Payload, NodeFilter, ServiceFilter, TagFilter, Version } = decode(bytes) as Record<
@@ -110,14 +110,14 @@ export function decodeEvent(bytes: Uint8Array, LTime: number): ReceivedEvent | n
     if (Payload !== null && !(Payload instanceof Uint8Array)) return null;
     return { ID, Name, Payload, NodeFilter, ServiceFilter, TagFilter, Version, LTime } as ReceivedEvent;
   } catch {
-    // Not even a value.
+    // The bytes could not be decoded.
     return null;
   }
 }
 
 /**
- * True when the event is meant for this node: its name matches the node filter, and one service of its own the filters of
- * service and tag.
+ * Reports whether an event is meant for this node: the node name must match the node filter, and one local service must
+ * match both the service and tag filters.
  */
 export function isEventFor(
   event: Pick<ReceivedEvent, "NodeFilter" | "ServiceFilter" | "TagFilter">,

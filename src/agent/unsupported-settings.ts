@@ -1,11 +1,11 @@
-// Settings that this build would have to ignore although somebody relies on them. To go on without saying so would be to
-// promise safety, or a cluster, that is not there: the agent refuses to start.
+// Refuses to start with unimplemented settings that an operator would rely on. Ignoring them would give a false
+// impression of security, or leave the agent without its cluster.
 import type { AgentConfig } from "../config/agent-config.ts";
 import { OperationalError } from "../types/error.ts";
 
 const INSTEAD_OF_TLS = "give all agents the same encrypt key (proconsul keygen prints one)";
 
-/** @throws OperationalError `unsupported` that names the setting and what to do. */
+/** @throws OperationalError `unsupported`, naming the setting and what to do instead. */
 export function refuseUnsupported(config: AgentConfig): void {
   const refuse = (setting: string, why: string): never => {
     throw new OperationalError("unsupported", `${setting}: ${why}`);
@@ -16,7 +16,10 @@ export function refuseUnsupported(config: AgentConfig): void {
   ] as const) {
     const provider = addresses.find((address) => address.includes("="));
     if (provider !== undefined)
-      refuse(setting, `this build does not ask clouds for addresses (${provider.split(" ")[0]}); name the servers`);
+      refuse(
+        setting,
+        `this build does not support cloud auto-join (${provider.split(" ")[0]}); list the server addresses instead`,
+      );
   }
   if (config.acl.enabled)
     refuse(
@@ -25,7 +28,7 @@ export function refuseUnsupported(config: AgentConfig): void {
     );
   const { https, internalRpc, grpc } = config.tls;
   if (config.ports.https > 0)
-    refuse("ports.https", "HTTPS is not in this build; put a proxy that ends TLS in front of the HTTP port");
+    refuse("ports.https", "HTTPS is not in this build; put a proxy that terminates TLS in front of the HTTP port");
   if (https.verifyIncoming || internalRpc.verifyIncoming || grpc.verifyIncoming)
     refuse("tls.verify_incoming", "TLS is not in this build, so nothing would be verified; remove it");
   for (const setting of ["auto_encrypt.tls", "auto_config.enabled"])
@@ -34,7 +37,7 @@ export function refuseUnsupported(config: AgentConfig): void {
         setting,
         `this build gets neither certificates nor settings from servers; remove it, and ${INSTEAD_OF_TLS}`,
       );
-  // What goes to an anchor by https is verified all the same.
+  // Calls to an HTTPS anchor do use verified TLS, so the remaining settings are honoured.
   if (config.anchor.startsWith("https:")) return;
   const inTheClear = `TLS is not in this build, so agents would talk in the clear; remove it, and ${INSTEAD_OF_TLS}`;
   if (internalRpc.verifyServerHostname) refuse("tls.verify_server_hostname", inTheClear);

@@ -67,7 +67,7 @@ test("a server that starts empty under its old id: gets nothing, has no weight i
   await withWiped(41, async (cluster, leader, other, wiped) => {
     await wiped.restart();
     await cluster.until(() => errors(leader).includes("lost its data"), "the leader says so");
-    await cluster.until(() => errors(wiped).includes("counts on its vote"), "the server says so");
+    await cluster.until(() => errors(wiped).includes("is a voter but has no Raft state"), "the server says so");
     for (const node of [leader, wiped]) {
       assert.match(errors(node), new RegExp(`operator raft remove-peer -id=${wiped.id}`));
       assert.match(errors(node), /delete the file node-id/);
@@ -120,7 +120,7 @@ test("a server that starts empty under its old id: gets no snapshot while it has
     for (let i = 0; i < 60; i += 1) await cluster.run(leader.fetch("PUT", `/v1/kv/many/${i}`, "x"));
     await cluster.until(() => leader.server.raft.baseIndex > 20, "the log is compacted");
     await wiped.restart();
-    await cluster.until(() => errors(wiped).includes("counts on its vote"), "the server says so");
+    await cluster.until(() => errors(wiped).includes("is a voter but has no Raft state"), "the server says so");
     await cluster.until(() => errors(leader).includes("lost its data"), "the leader says so");
     await cluster.advance(20_000);
     assert.equal(wiped.server.raft.lastIndex, 0);

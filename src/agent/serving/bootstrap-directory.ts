@@ -1,9 +1,9 @@
-// The other servers of the datacenter, as each says of itself when it is asked; who they are comes from the LAN pool. From
-// them a new group makes its first configuration (`bootstrap_expect`), and a leader takes up servers that come later.
+// Polls the other servers in the LAN pool for their state. A new group builds its first configuration from the replies
+// (`bootstrap_expect`), and a leader uses them to add servers that join later.
 //
-// A group begins when exactly as many empty servers as expected know each other, each all of them. The first that sees so
-// begins it; the others take over its configuration. An empty server that a group in work names among its own has lost its
-// disk, unless it saw all the others empty (founders.ts): it gets nothing from here, and waits for an operator.
+// A group bootstraps when exactly the expected number of empty servers all know each other. The first to notice
+// bootstraps, and the others adopt its configuration. An empty server that a running group lists as a voter has lost
+// its disk, unless it saw all the others empty (founders.ts). It gets no configuration and waits for an operator.
 import { decode, encode } from "../../codec/value.ts";
 import type { Timer, Timers } from "../../host/timers.ts";
 import type { ClusterId } from "../pool/cluster-id.ts";
@@ -22,28 +22,28 @@ import { LEVELS, VERSION } from "../../version.ts";
 const HELLO_PATH = "/rpc/1/hello";
 
 const TIMEOUT_MS = 2000;
-/** How often servers are asked, before there is a group and after. */
+/** Poll intervals before and after the group has formed. */
 const FORMING_MS = 250;
 const FORMED_MS = 5000;
 
-/** What a server says of itself. */
+/** A server's description of itself. */
 interface Hello {
   member: Member;
-  /** `host:port` where it takes calls. */
+  /** The `host:port` on which it accepts calls. */
   address: string;
   expect: number;
-  /** It holds nothing; only the first configuration, with nobody elected; or more. */
+  /** "empty": no Raft state. "begun": only the first configuration, with no election yet. "working": anything more. */
   state: "empty" | "begun" | "working";
   configuration: Configuration;
-  /** The ids of the empty servers it knows, its own among them, sorted. */
+  /** Sorted ids of the empty servers that it knows, including itself. */
   knows: readonly string[];
-  /** The cluster it belongs to; "" when it does not know. */
+  /** Its cluster id; "" if unknown. */
   cluster: string;
-  /** `SpokenLevels`; absent from version 0.1.0. */
+  /** `SpokenLevels`. Version 0.1.0 does not send it. */
   levels?: unknown;
 }
 
-/** What it needs of the agent. */
+/** Dependencies of `BootstrapDirectory`. */
 export interface BootstrapDirectoryOptions {
   readonly server: Server;
   readonly cluster: ClusterId;
@@ -51,25 +51,25 @@ export interface BootstrapDirectoryOptions {
   readonly level: GroupLevel;
   readonly client: PeerClient;
   readonly timers: Timers;
-  /** This server, and where it takes calls. */
+  /** This server, and the address on which it accepts calls. */
   self(): Member;
   readonly address: string;
-  /** How many servers the first configuration is to have; 0 or 1: not made here. */
+  /** The number of servers in the first configuration. 0 or 1 disables bootstrapping here. */
   readonly expect: number;
   /** The other servers of the pool. */
   peers(): readonly Peer[];
   log(level: "info" | "warn" | "error", message: string, fields?: Record<string, unknown>): void;
 }
 
-/** No group has so many. */
+/** Limit on tracked servers, far above any real group size. */
 const KNOWN_MAX = 256;
 
-/** True for what a server says of itself. */
+/** Validates a received `Hello`. */
 function isHello(hello: unknown): hello is Hello {
   if (typeof hello !== "object" || hello === null) return false;
   const { member, address, state, configuration, knows, cluster } = hello as Record<string, unknown>;
   const isKnown = state === "empty" || state === "begun" || state === "working";
-  // Who is empty has no configuration yet, and an empty one is none.
+  // An empty server sends an empty configuration, which `isConfiguration` rejects.
   const { servers } = (configuration ?? {}) as { servers?: unknown };
   const isEmpty = Array.isArray(servers) && servers.length === 0;
   return (
@@ -87,7 +87,7 @@ function isMember(member: unknown): member is Member {
   if (typeof member !== "object" || member === null) return false;
   const { name, id, address, datacenter, status, server } = member as Record<string, unknown>;
   if (![name, id, address, datacenter].every((text) => typeof text === "string" && text !== "")) return false;
-  // Of itself a server says nothing else.
+  // A server always reports itself as alive.
   if (status !== "alive" || !isUuid(id as string)) return false;
   if (server === null) return true;
   if (typeof server !== "object") return false;
@@ -96,11 +96,11 @@ function isMember(member: unknown): member is Member {
   return Object.values(meta).every((text) => typeof text === "string");
 }
 
-/** The directory, and the work of filling it. */
+/** Tracks the other servers, bootstraps the group and adds new servers to it. */
 export class BootstrapDirectory {
   readonly #options: BootstrapDirectoryOptions;
   readonly #known = new Map<string, { hello: Hello }>();
-  /** Ids of servers that refuse, as the log has it. */
+  /** Ids of the servers for which a refusal has already been logged. */
   readonly #refusals = new Set<string>();
   #timer: Timer | null = null;
   #stopped = true;
@@ -132,17 +132,17 @@ export class BootstrapDirectory {
     this.#options.timers.cancel(this.#timer);
   }
 
-  /** Where a server said last that it takes calls; null when it has not said so. */
+  /** Returns the address that a server last reported, or null if there is none. */
   addressOf(id: string): string | null {
     return this.#known.get(id)?.hello.address ?? null;
   }
 
-  /** This server leads from now on: alone it would hear from nobody that it is at another address than before. */
+  /** Called on becoming leader. A lone server does not poll, so it must check here whether its address changed. */
   led(): void {
     if (!this.#stopped) void this.#change(new Map());
   }
 
-  /** The pool says something new of a server: it is asked soon. */
+  /** Called when a server changes in the pool. Schedules a poll. */
   memberChanged(): void {
     if (this.#stopped || this.#isAsking) return;
     const { timers } = this.#options;
@@ -163,7 +163,7 @@ export class BootstrapDirectory {
         this.#note(answer);
         levels.set(answer.member.id, spokenLevels(answer.levels));
       } catch (error) {
-        // Nobody there yet: it is asked again.
+        // The next round tries again.
         this.#unanswered(peer, error);
       }
     };
@@ -171,7 +171,7 @@ export class BootstrapDirectory {
     await Promise.all(asked.map(ask));
     await this.#keepFounders();
     this.#isAsking = false;
-    // Alone it need not wake for this: the pool will tell.
+    // A lone server needs no timer: `memberChanged` restarts polling.
     if (this.#stopped || peers().length === 0) return;
     this.#bootstrap();
     void this.#change(levels);
@@ -201,11 +201,11 @@ export class BootstrapDirectory {
       if (server.raft.stableIndex > 0) await founders.forget();
       else if (server.isVirgin) await founders.add(empty.map(({ hello }) => hello.member.id));
     } catch (error) {
-      log("error", "failed to write with whom this server forms a group", { error });
+      log("error", "failed to save the list of founding servers", { error });
     }
   }
 
-  /** The ids of the empty servers that expect the same, this one among them, sorted. */
+  /** Returns the sorted ids of the empty servers with the same `expect`, including this one. */
   #empty(): string[] {
     const { server, self, expect, founders } = this.#options;
     const own = server.isVirgin ? [self().id] : [];
@@ -215,11 +215,11 @@ export class BootstrapDirectory {
     return [...own, ...others.map(({ hello }) => hello.member.id)].sort();
   }
 
-  /** Who refuses will go on refusing until somebody does something: that is said once. */
+  /** Logs a refusal once per server, since it will repeat until an operator intervenes. */
   #unanswered({ id, address }: Peer, error: unknown): void {
     if (!(error instanceof OperationalError) || error.code !== "refused" || this.#refusals.has(id)) return;
     this.#refusals.add(id);
-    this.#options.log("warn", "a server refuses this one", { address, error });
+    this.#options.log("warn", "another server refused this server's call", { address, error });
   }
 
   #note(hello: Hello): void {
@@ -236,7 +236,7 @@ export class BootstrapDirectory {
     this.#sayIfOutdated(hello);
   }
 
-  /** The group's log and snapshots have what this version cannot read. */
+  /** Logs an error if this version cannot read the group's log and snapshots. */
   #sayIfOutdated({ levels, address }: Hello): void {
     const { group } = spokenLevels(levels);
     if (this.#saidOutdated || group <= LEVELS.max) return;
@@ -248,7 +248,7 @@ export class BootstrapDirectory {
     );
   }
 
-  /** Nobody gets a vote with an empty log. */
+  /** Logs an error if this server lost its data. A server is never promoted to voter with an empty log. */
   #sayIfLost({ state, configuration, address }: Hello): void {
     const { server, self, log } = this.#options;
     const { id } = self();
@@ -257,16 +257,16 @@ export class BootstrapDirectory {
     this.#saidLost = true;
     log(
       "error",
-      "this server holds nothing, but the group counts on its vote: its data was lost. It takes no part, since it may have forgotten " +
-        `a promise. Either take it out of the group, "proconsul operator raft remove-peer -id=${id}", and it is taken in again as a ` +
+      "this server is a voter but has no Raft state: its data was lost. It will not participate, since it may have forgotten " +
+        `a vote or log entries. Either remove it with "proconsul operator raft remove-peer -id=${id}", and it will rejoin as a ` +
         "new server; or stop it, delete the file node-id in its data directory, and start it: it then joins under another id",
       { said_by: address },
     );
   }
 
   /**
-   * This server's group began when this one was there, and it only missed the moment: it was cut off, stood still or was being
-   * restarted. So it has forgotten nothing, though it is empty.
+   * Reports whether this server is a founder that merely missed the bootstrap, because it was partitioned, paused or
+   * restarting. Such a server is empty but has lost no data.
    */
   #isYounger({ servers }: Configuration): boolean {
     const { self, founders } = this.#options;
@@ -311,8 +311,8 @@ export class BootstrapDirectory {
   }
 
   /**
-   * The leader takes up servers that came later, without a vote: autopilot gives them one (server/group/autopilot.ts). Who takes
-   * calls at another address than before is found there from then on, this one too: followers send it what they are asked.
+   * On the leader, adds new servers as non-voters for autopilot to promote (server/group/autopilot.ts). Also updates
+   * changed addresses, including the leader's own, since followers forward requests to it.
    */
   async #change(levels: ReadonlyMap<string, SpokenLevels>): Promise<void> {
     const { server, self, address, level, log } = this.#options;
@@ -348,7 +348,7 @@ export class BootstrapDirectory {
     if (this.#refusals.has(id)) return;
     this.#refusals.add(id);
     const { level, log } = this.#options;
-    log("warn", "a server's version is too old for this datacenter, and it is not taken in: upgrade it", {
+    log("warn", "a server's version is too old for this datacenter, so it was not added: upgrade it", {
       name,
       address,
       level: level.needed,
@@ -356,8 +356,8 @@ export class BootstrapDirectory {
   }
 
   /**
-   * A server that was removed while it was away, and is back: its log is this group's, of another time. One that holds
-   * another group's log is left alone, since that log would be thrown away.
+   * Reports whether a server holds an older log of this group, as when it was removed while away. A server with another
+   * group's log is not added, since that log would be discarded.
    */
   #isOfThisGroup({ configuration }: Hello): boolean {
     const { servers } = this.#options.server.raft.configuration;

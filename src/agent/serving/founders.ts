@@ -1,12 +1,12 @@
-// With whom this server is to form a new group: whom it saw empty while it held nothing itself. That is on its disk, beside the log,
-// before it says so to anybody, and until the log holds something. So a server that is restarted while its group begins without
-// it knows that it has forgotten nothing and only missed the moment; one whose disk was lost has no such record.
+// Records the servers that this one saw empty while it was empty itself. The record is written next to the log before
+// it is reported to other servers, and deleted once the log has entries. A server that restarts during bootstrap can
+// therefore tell that it lost no data. A server that lost its disk has no such record.
 import type { Blobs } from "../../platform.ts";
 import { text, utf8 } from "../../util/bytes.ts";
 
 const FILE = "founders";
 
-/** The ids of the others, as far as they are on the disk. */
+/** The persisted ids of the other founding servers. */
 export class Founders {
   readonly #files: Pick<Blobs, "read" | "write" | "delete">;
   #ids: ReadonlySet<string> = new Set();
@@ -24,7 +24,7 @@ export class Founders {
     if (kept !== null) this.#ids = new Set(text(kept).split("\n"));
   }
 
-  /** These are empty, as this server is. */
+  /** Records servers that were seen empty while this one is empty. */
   async add(ids: readonly string[]): Promise<void> {
     if (ids.every((id) => this.#ids.has(id))) return;
     const all = new Set([...this.#ids, ...ids]);
@@ -32,7 +32,7 @@ export class Founders {
     this.#ids = all;
   }
 
-  /** The log holds something: what is lost from now on is lost. */
+  /** Deletes the record once the log has entries. From then on, an empty log means data loss. */
   async forget(): Promise<void> {
     if (this.#ids.size === 0) return;
     await this.#files.delete(FILE);

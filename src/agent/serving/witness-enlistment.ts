@@ -1,6 +1,6 @@
-// The leader of two servers takes in the witness of its configuration (`witness`): enlists it for this cluster and adds it to the Raft
-// group; autopilot gives it its vote, and takes it out when there are more servers or fewer (server/group/autopilot.ts). A witness that
-// has lost its storage is another one under the same address: the old one is removed first.
+// The leader of a two-server group enlists the configured `witness` for this cluster and adds it to the Raft group.
+// Autopilot promotes it to voter, and removes it if the number of servers changes (server/group/autopilot.ts). A
+// witness that lost its storage has a new id at the same address, so the old id is removed first.
 import { decode, encode } from "../../codec/value.ts";
 import type { Timer, Timers } from "../../host/timers.ts";
 import type { PeerClient } from "../../rpc/peer-door.ts";
@@ -8,9 +8,9 @@ import type { Server } from "../../server/server.ts";
 import { type WitnessOrder, WITNESS_PATH } from "../../server/witness/witness-orders.ts";
 import type { ClusterId } from "../pool/cluster-id.ts";
 
-/** What it works with. */
+/** Dependencies of `WitnessEnlistment`. */
 export interface WitnessKeeperOptions {
-  /** Where the witness is called; null: there is to be none. */
+  /** The witness's address; null if none is configured. */
   readonly address: string | null;
   readonly server: Pick<Server, "group" | "leading">;
   readonly cluster: Pick<ClusterId, "value">;
@@ -19,22 +19,22 @@ export interface WitnessKeeperOptions {
   log(level: "info" | "warn" | "error", message: string, fields?: Record<string, unknown>): void;
 }
 
-const LOOK_MS = 2000;
+const CHECK_INTERVAL_MS = 2000;
 const TIMEOUT_MS = 5000;
 
-/** Works while this server leads. */
+/** Keeps the witness in the group while this server is the leader. */
 export class WitnessEnlistment {
   readonly #options: WitnessKeeperOptions;
   #timer: Timer | null = null;
   #isStopped = false;
-  /** What failed last, as the log has it. */
-  #said = "";
+  /** The last logged error, to avoid repeating it. */
+  #lastError = "";
 
   constructor(options: WitnessKeeperOptions) {
     this.#options = options;
   }
 
-  /** This server leads from now on. */
+  /** Called when this server becomes the leader. */
   led(): void {
     const { address, server, log } = this.#options;
     const known = server.group.servers.find(({ witness }) => witness === true);
@@ -57,26 +57,26 @@ export class WitnessEnlistment {
     if (this.#isStopped) return;
     this.#timer = timers.after(ms, () => {
       if (!server.leading) return;
-      this.#look(address)
+      this.#reconcile(address)
         .then(
-          () => (this.#said = ""),
+          () => (this.#lastError = ""),
           (error: unknown) => {
             const text = String(error);
-            if (text !== this.#said && server.leading)
-              log("warn", "the witness cannot be taken in yet, will retry", { address, error });
-            this.#said = text;
+            if (text !== this.#lastError && server.leading)
+              log("warn", "the witness cannot be added yet, will retry", { address, error });
+            this.#lastError = text;
           },
         )
-        .finally(() => this.#later(address, LOOK_MS));
+        .finally(() => this.#later(address, CHECK_INTERVAL_MS));
     });
   }
 
-  async #look(address: string): Promise<void> {
+  async #reconcile(address: string): Promise<void> {
     const { group } = this.#options.server;
     const { servers } = group;
     const known = servers.find(({ witness }) => witness === true);
     if (known === undefined) {
-      // A group that is being changed, or of another size, has no use for one.
+      // Only a group of exactly two servers, both voters, needs a witness.
       const isPair = servers.length === 2 && servers.every(({ voter }) => voter);
       if (!isPair) return;
       const id = await this.#enlist(address);
@@ -88,7 +88,7 @@ export class WitnessEnlistment {
     if (isFine && known.address === address) return;
     const id = await this.#enlist(address);
     if (id === known.id && known.address === address) return;
-    this.#options.log("warn", "the witness is another one: removing the one before", { id: known.id, by: id });
+    this.#options.log("warn", "the witness has changed: replacing the old one", { id: known.id, by: id });
     if (id === known.id) await group.change({ kind: "add", id, address });
     else await group.change({ kind: "remove", id: known.id });
   }
