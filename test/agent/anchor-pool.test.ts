@@ -224,13 +224,13 @@ test("who may not come in is told why; who has the same name and id takes the pl
   };
   assert.match(refused(hello("m2", 2, { dc: "other" })), /this is datacenter 'edge', not 'other'/);
   assert.match(refused(hello("m2", 2, { role: "consul" })), /only clients/);
-  assert.match(refused(hello("m1", 2)), /another agent is there as 'm1'/);
+  assert.match(refused(hello("m1", 2)), /another agent is already named 'm1'/);
   assert.match(refused(hello("m2", 1)), /member 'm1' has the same node id/);
   assert.match(refused(hello("object", 3)), /the datacenter's own/);
-  assert.match(refused(hello("m2", 2, { id: "no" })), /no UUID/);
+  assert.match(refused(hello("m2", 2, { id: "no" })), /not a UUID/);
   assert.match(refused(hello("m2", 2, { long: "x".repeat(7000) })), /too long/);
-  assert.match(refused("{"), /no message/);
-  assert.match(refused(encodeMessage({ type: "leave" })), /has not said who it is/);
+  assert.match(refused("{"), /message is malformed/);
+  assert.match(refused(encodeMessage({ type: "leave" })), /has not sent a hello/);
   const again = world.open("again");
   pool.message(again, hello("m1", 1));
   assert.equal(a.closedWith, REPLACED);

@@ -45,9 +45,9 @@ test("a client without its servers: is refused by another cluster, and let in af
     const join = () => cluster.run(client.fetch("PUT", `/v1/agent/join/${other.serfAddress}`));
     const { status, text } = await join();
     assert.equal(status, 500);
-    assert.match(text, /'c3' is of another cluster than 's2'.*of a client, correct the address that it joins/);
+    assert.match(text, /'c3' is in a different cluster from 's2'.*on a client, correct the address that it joins/);
     const said = other.logs.filter(({ message }) => message.startsWith("refused a call"));
-    assert.match(String(said[0]?.fields?.["reason"]), /'c3' is of another cluster than 's2'/);
+    assert.match(String(said[0]?.fields?.["reason"]), /'c3' is in a different cluster from 's2'/);
     assert.ok(!isIn(other, client));
     await cluster.advance(120_000);
     assert.equal((await join()).status, 200);

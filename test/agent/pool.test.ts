@@ -304,6 +304,6 @@ test("pool: who has stopped answers that it takes no part, and its own requests 
   const ping = encodeRequest({ type: "ping", from: "n1", target: "n2", updates: [], received: 0 });
   const answer = decodeAnswer(openAnswer(await pool.handle("10.0.0.1", concat([head, ping])))!);
   assert.ok(answer?.type === "refused" && answer.reason === "left");
-  await assert.rejects(pool.fire("e", new Uint8Array(0), false), /takes no part/);
+  await assert.rejects(pool.fire("e", new Uint8Array(0), false), /is not in this pool/);
   await pool.leave();
 });

@@ -62,10 +62,10 @@ test("refused: another cluster of the same datacenter name, in the LAN pool and 
         const { said, logged } = await join(cluster, one, other, wan);
         assert.match(
           said,
-          /Member 's1[^']*' is of another cluster than 's2[^']*', though both call their datacenter 'dc1'/,
+          /Member 's1[^']*' is in a different cluster from 's2[^']*', though both call their datacenter 'dc1'/,
         );
-        assert.match(said, /give the datacenter of one of them another name/);
-        assert.match(logged, /is of another cluster than/);
+        assert.match(said, /rename one of the datacenters/);
+        assert.match(logged, /is in a different cluster from/);
         for (const pool of [false, true]) assert.equal(members(other, pool).length, 1);
       },
     );
@@ -80,7 +80,7 @@ test("refused: a third datacenter that brings a cluster of a name that is taken"
       const [third] = cluster.serversOf("c") as [Node];
       assert.equal((await cluster.run(other.fetch("PUT", `/v1/agent/join/${third.wanAddress}?wan=1`))).status, 200);
       const { said } = await join(cluster, other, one, true);
-      assert.match(said, /'s3\.a' is of another cluster than 's1\.a', though both call their datacenter 'a'/);
+      assert.match(said, /'s3\.a' is in a different cluster from 's1\.a', though both call their datacenter 'a'/);
       assert.deepEqual(members(one, true), ["s1.a"]);
     },
   );
@@ -135,7 +135,7 @@ test("refused: calls of another version of the protocol, with both versions name
     const { running } = server;
     assert.ok(running !== null);
     for (const [path, bytes, says] of [
-      ["/gossip/1/lan", [9, 0, 0, 1, 2, 3], /speaks version 1 of gossip, not 9: upgrade the older of both/],
+      ["/gossip/1/lan", [9, 0, 0, 1, 2, 3], /speaks version 1 of gossip, not 9: upgrade the older agent/],
       ["/rpc/1/forward", [0x50, 9, 0, 0, 0, 0, 0], /speaks version 9 of the protocol, this agent 1: upgrade the older/],
       ["/rpc/1/forward", [0x47, 0x45, 0x54, 0x20], /another program is at that address/],
     ] as const) {

@@ -1,10 +1,10 @@
-// The pool of a datacenter that sleeps, as its only server is in it. Nobody gossips with who is not there: the other members are
-// leaves, agents that each hold a WebSocket open to this one. Who is alive is what the runtime says of those sockets; what is known
-// of a leaf stands in its socket, and of one that has failed in a blob, so that a sleep forgets nobody and costs nothing.
+// The pool of a hibernating datacenter, on its only server. There is no gossip: the other members are leaves, each with
+// an open WebSocket, and liveness comes from those sockets. A live leaf's record is attached to its socket and failed
+// leaves are stored in a blob, so hibernation loses nothing.
 //
-//   a socket closes        the leaf may come back for `GRACE_MS`, then it has failed
-//   it says nothing        pings are missed at the next look, `LOOK_MS` apart: the only thing that wakes the agent for a leaf
-//   a start without it     the runtime has dropped all sockets (a new build): leaves have `RETURN_MS` to come back
+// - A socket closes: the leaf has `GRACE_MS` to reconnect before it is marked failed.
+// - A leaf stops pinging: a sweep every `SWEEP_MS` detects it. Only this sweep wakes the agent for an idle leaf.
+// - The runtime drops all sockets (on a deploy): leaves have `RETURN_MS` after startup to reconnect.
 import type { MemberEventKind, MemberView, Tags } from "../../gossip/types.ts";
 import type { Timer } from "../../host/timers.ts";
 import type { Anchor, AnchorLink, Blobs } from "../../platform.ts";
@@ -19,15 +19,15 @@ import type { Logger } from "../telemetry/logs.ts";
 import { MEMBER_VERSIONS } from "./member-tags.ts";
 import { EVENT_WORDS, type PoolListener, type PoolOptions } from "./gossip-pool.ts";
 
-/** What it works with. */
+/** Dependencies of `AnchorPool`. */
 export interface AnchorPoolOptions extends Pick<PoolOptions, "gossip" | "datacenter" | "timers"> {
   readonly anchor: Anchor;
   readonly blobs: Pick<Blobs, "read" | "write">;
   readonly log: Logger;
   readonly listener: Pick<PoolListener, "member" | "userEvent">;
-  /** Failed members are forgotten after this long. */
+  /** Failed members are reaped after this long. */
   readonly reconnectTimeoutMs: number;
-  /** Milliseconds since the epoch: these outlast a sleep. */
+  /** Milliseconds since the epoch. Wall time stays valid across hibernation. */
   wall(): number;
   /** Null while the catalog cannot be read. */
   nodes(): readonly PoolNode[] | null;
@@ -35,7 +35,7 @@ export interface AnchorPoolOptions extends Pick<PoolOptions, "gossip" | "datacen
 
 const GRACE_MS = 5000;
 const RETURN_MS = 30_000;
-const LOOK_MS = 60_000;
+const SWEEP_MS = 60_000;
 /** Leaves ping every ten seconds. */
 const SILENT_MS = 35_000;
 const GONE_BLOB = "serf/gone-leaves.json";
@@ -46,11 +46,11 @@ const MESSAGE_CHARS_MAX = 65_536;
 interface Known {
   readonly view: MemberView;
   readonly link: AnchorLink | null;
-  /** By when it must be back, when it is alive and has no link; when it went, when it has failed or left. Epoch milliseconds. */
+  /** Epoch milliseconds: the reconnect deadline of a live member without a link, or the time it failed or left. */
   readonly atMs: number;
 }
 
-/** What is kept of a member that has failed. */
+/** The stored record of a failed member. */
 interface Gone extends LeafRecord {
   readonly atMs: number;
 }
@@ -61,10 +61,10 @@ export class AnchorPool implements LanPool {
   readonly #known = new Map<string, Known>();
   #self: MemberView;
   #timer: Timer | null = null;
-  #lookedAtMs = 0;
+  #sweptAtMs = 0;
   #eventTime = 0;
   #isStarted = false;
-  /** The nodes of the catalog are among the known. */
+  /** Whether the catalog's nodes have been added to `#known`. */
   #isFilled = false;
 
   constructor(options: AnchorPoolOptions) {
@@ -91,23 +91,23 @@ export class AnchorPool implements LanPool {
     for (const { atMs, ...record } of readGone(await blobs.read(GONE_BLOB)))
       this.#known.set(record.name, { view: this.#view(record, "failed"), link: null, atMs });
     for (const link of anchor.links()) {
-      // One that has not said who it is yet will do so.
+      // This leaf has not sent its hello yet.
       if (link.record === "") continue;
       const record = JSON.parse(link.record) as LeafRecord;
       this.#known.set(record.name, { view: this.#view(record, "alive"), link, atMs: wall() });
     }
     this.#isStarted = true;
     listener.member("join", this.#self);
-    this.#look();
+    this.#sweep();
   }
 
-  /** A leaf, or who wants to be one, has sent this. */
+  /** Handles a message from a leaf, or from an agent that is trying to join. */
   message(link: AnchorLink, sent: string): void {
     const message = sent.length > MESSAGE_CHARS_MAX ? null : decodeLeafMessage(sent);
-    if (message === null) return refuse(link, "this is no message that an agent of this version sends");
+    if (message === null) return refuse(link, "the message is malformed or from an incompatible version");
     if (message.type === "hello") return this.#hello(link, message);
     const known = this.#linked(link);
-    if (known === undefined) return refuse(link, "it has not said who it is, or is not a member any more");
+    if (known === undefined) return refuse(link, "the agent has not sent a hello, or is no longer a member");
     switch (message.type) {
       case "leave":
         this.#gone(known, "left");
@@ -125,7 +125,7 @@ export class AnchorPool implements LanPool {
     }
   }
 
-  /** The socket of a leaf is closed, by whomever. */
+  /** Called when either side closes a leaf's socket. */
   closed(link: AnchorLink): void {
     const known = this.#linked(link);
     if (known === undefined) return;
@@ -134,7 +134,7 @@ export class AnchorPool implements LanPool {
   }
 
   join(): Promise<never> {
-    const why = "this datacenter is joined, by the address of its Worker, and joins nobody";
+    const why = "this datacenter cannot join other agents: join it from them, using the URL of its Worker";
     return Promise.reject(new OperationalError("refused", why));
   }
 
@@ -156,7 +156,7 @@ export class AnchorPool implements LanPool {
 
   loopDelay(): void {}
 
-  /** Its leaves would have nobody: it ends without a word, and is there again when somebody asks. */
+  /** An anchor never leaves, since its leaves have no other server. It stops silently and restarts on demand. */
   leave(): Promise<void> {
     return Promise.resolve();
   }
@@ -178,10 +178,10 @@ export class AnchorPool implements LanPool {
     const record = JSON.stringify({ name, tags, versions });
     const fault = record.length > RECORD_CHARS_MAX ? "its tags are too long" : this.#fault(link, name, tags);
     if (fault !== null) {
-      this.#options.log.warn("an agent may not come in", { name, error: fault });
+      this.#options.log.warn("refused an agent's join", { name, error: fault });
       return refuse(link, fault);
     }
-    // A node under another name than before: it is one node all the same.
+    // The same node id under a new name is a rename, so the old name leaves.
     for (const known of this.#known.values())
       if (known.view.name !== name && known.view.tags["id"] === tags["id"] && known.view.status !== "left")
         this.#gone(known, "left");
@@ -191,29 +191,29 @@ export class AnchorPool implements LanPool {
     link.keep(record);
     const view = this.#view({ name, tags, versions }, "alive");
     this.#known.set(name, { view, link, atMs: this.#options.wall() });
-    if (before?.view.status === "failed") this.#keepGone();
+    if (before?.view.status === "failed") this.#saveFailed();
     const isNew = before?.view.status !== "alive";
     const isSame = !isNew && JSON.stringify(before?.view.tags) === JSON.stringify(view.tags);
     say(link, { type: "welcome", members: this.members });
-    // The catalog is looked at in any case; the others need not hear that a leaf has a new socket.
+    // Always reconcile the catalog, but do not broadcast a mere reconnect.
     if (isSame) this.#options.listener.member("update", view);
     else this.#tell(isNew ? "join" : "update", view, link);
     this.#arm();
   }
 
-  /** Why this leaf may not come in. */
+  /** Returns the reason to refuse a leaf, or null to admit it. */
   #fault(link: AnchorLink, name: string, tags: Tags): string | null {
     const { datacenter } = this.#options;
     if (tags["dc"] !== datacenter) return `this is datacenter '${datacenter}', not '${tags["dc"] ?? ""}'`;
-    if (tags["role"] !== "node") return "only clients may come in, not servers";
-    if (name === "" || name.length > NAME_CHARS_MAX) return "it has no proper name";
+    if (tags["role"] !== "node") return "only clients may join, not servers";
+    if (name === "" || name.length > NAME_CHARS_MAX) return "its node name is empty or too long";
     const id = tags["id"] ?? "";
-    if (!isUuid(id)) return "its node id is no UUID";
+    if (!isUuid(id)) return "its node id is not a UUID";
     if (name === this.#self.name || id === this.#self.tags["id"]) return "its name or node id is the datacenter's own";
     for (const { view, link: other } of this.#known.values()) {
       if (other === null || other.id === link.id) continue;
       if (view.name === name && view.tags["id"] !== id)
-        return `another agent is there as '${name}': give it another name`;
+        return `another agent is already named '${name}': give it another name`;
       if (view.name !== name && view.tags["id"] === id) return `member '${view.name}' has the same node id`;
     }
     return null;
@@ -228,12 +228,12 @@ export class AnchorPool implements LanPool {
   #gone({ view: before }: Known, status: "failed" | "left"): void {
     const view: MemberView = { ...before, status };
     this.#known.set(view.name, { view, link: null, atMs: this.#options.wall() });
-    if (status === "failed" || before.status === "failed") this.#keepGone();
+    if (status === "failed" || before.status === "failed") this.#saveFailed();
     this.#tell(status === "left" ? "leave" : "failed", view);
     this.#arm();
   }
 
-  /** False: no member has that name. One that is alive stays. */
+  /** Returns false if no member has that name. Live members are not affected. */
   #forceLeave(name: string, prune: boolean): boolean {
     const known = this.#known.get(name);
     if (known === undefined) return name === this.#self.name;
@@ -245,12 +245,12 @@ export class AnchorPool implements LanPool {
     return true;
   }
 
-  /** Why the event cannot be sent; null when it was. */
+  /** Sends an event. Returns null on success, or an error message. */
   #fire(name: string, payload: Uint8Array, coalesce: boolean): string | null {
     const { gossip, wall, listener } = this.#options;
     const { userEventBytes } = gossip.limits;
     if (name.length + payload.length > userEventBytes) return `user event exceeds the limit of ${userEventBytes} bytes`;
-    // A counter would not outlast a sleep.
+    // Use wall time, since a counter would not survive hibernation.
     this.#eventTime = Math.max(this.#eventTime + 1, wall());
     const event = { time: this.#eventTime, name, payload, coalesce };
     this.#broadcast({ type: "event", ...event }, null);
@@ -272,11 +272,11 @@ export class AnchorPool implements LanPool {
 
   // --------------------------------------------------------------------------------------------------------- liveness
 
-  /** Who has been silent for too long, has not come back, or was remembered long enough. */
-  #look(): void {
+  /** Fails leaves that are silent or missed their reconnect deadline, and reaps expired members. */
+  #sweep(): void {
     const { wall, reconnectTimeoutMs } = this.#options;
     const now = wall();
-    this.#lookedAtMs = now;
+    this.#sweptAtMs = now;
     for (const known of Array.from(this.#known.values())) {
       const { view, link, atMs } = known;
       if (link !== null) {
@@ -287,14 +287,14 @@ export class AnchorPool implements LanPool {
         if (atMs <= now) this.#gone(known, "failed");
       } else if (atMs + reconnectTimeoutMs <= now) {
         this.#known.delete(view.name);
-        if (view.status === "failed") this.#keepGone();
+        if (view.status === "failed") this.#saveFailed();
         this.#tell("reap", view);
       }
     }
     this.#arm();
   }
 
-  /** Sets the one timer, which outlasts a sleep, to what is due next. */
+  /** Sets the timer for the next deadline. The timer survives hibernation. */
   #arm(): void {
     const { timers, wall, reconnectTimeoutMs } = this.#options;
     timers.cancel(this.#timer);
@@ -302,12 +302,12 @@ export class AnchorPool implements LanPool {
     let dueMs = Infinity;
     for (const { view, link, atMs } of this.#known.values()) {
       const isAlive = view.status === "alive";
-      dueMs = Math.min(dueMs, link !== null ? this.#lookedAtMs + LOOK_MS : isAlive ? atMs : atMs + reconnectTimeoutMs);
+      dueMs = Math.min(dueMs, link !== null ? this.#sweptAtMs + SWEEP_MS : isAlive ? atMs : atMs + reconnectTimeoutMs);
     }
-    if (this.#isStarted && dueMs < Infinity) this.#timer = timers.after(dueMs - wall(), () => this.#look(), true);
+    if (this.#isStarted && dueMs < Infinity) this.#timer = timers.after(dueMs - wall(), () => this.#sweep(), true);
   }
 
-  /** Nodes that were members when the sockets were dropped are members still, for a while. */
+  /** Restores members from the catalog, so that leaves whose sockets were dropped have time to reconnect. */
   #fill(): void {
     if (this.#isFilled || !this.#isStarted) return;
     const { nodes, wall, datacenter } = this.#options;
@@ -322,7 +322,7 @@ export class AnchorPool implements LanPool {
       this.#known.set(name, { view, link: null, atMs: wall() + (isPassing ? RETURN_MS : 0) });
       isKept &&= isPassing;
     }
-    if (!isKept) this.#keepGone();
+    if (!isKept) this.#saveFailed();
     this.#arm();
   }
 
@@ -330,13 +330,13 @@ export class AnchorPool implements LanPool {
     return { name, address: "", anchor: this.#self.name, tags, versions, status, incarnation: 0 };
   }
 
-  #keepGone(): void {
+  #saveFailed(): void {
     const gone = Array.from(this.#known.values()).flatMap(({ view, atMs }): Gone[] =>
       view.status === "failed" ? [{ name: view.name, tags: view.tags, versions: view.versions, atMs }] : [],
     );
     this.#options.blobs
       .write(GONE_BLOB, utf8(JSON.stringify(gone)))
-      .catch((error: unknown) => this.#options.log.error("failed to note which members have failed", { error }));
+      .catch((error: unknown) => this.#options.log.error("failed to save the list of failed members", { error }));
   }
 }
 

@@ -1,5 +1,5 @@
-// The three ways to be in the pool of a datacenter, and which one an agent goes: by gossip, as a leaf of the address of the web that
-// `retry_join` names, or as the anchor of such leaves, where the platform keeps their sockets.
+// Chooses the agent's LAN pool: a leaf pool if `retry_join` names a URL, an anchor pool if the platform holds the
+// sockets of leaves, and a gossip pool otherwise.
 import type { AgentConfig } from "../../config/config-types.ts";
 import type { Timers } from "../../host/timers.ts";
 import type { Peers, Platform } from "../../platform.ts";
@@ -18,32 +18,32 @@ import { poolSettings } from "./gossip-settings.ts";
 import type { GossipPool, PoolListener, PoolOptions } from "./gossip-pool.ts";
 import type { PoolConstructors } from "./pool-constructors.ts";
 
-/** What of the agent its pool uses. */
+/** The parts of the agent that its pool uses. */
 export interface PooledAgent {
   readonly config: AgentConfig;
   readonly platform: Platform;
   readonly timers: Timers;
   readonly logs: Logs;
   readonly metrics: Meter;
-  /** The way to the members of a pool that gossips. */
+  /** The transport for gossip. */
   readonly encryption: { readonly peers: Peers };
 }
 
-/** What it is made with. */
+/** Dependencies of `LanPools`. */
 export interface LanPoolsOptions {
-  /** Null where the platform is an anchor. */
+  /** Null if the platform is an anchor. */
   readonly ways: PoolConstructors | null;
   readonly agent: PooledAgent;
-  /** The way to an anchor. */
+  /** Used to call an anchor. */
   readonly client: PeerClient;
   readonly listener: PoolListener;
-  /** An anchor has let this agent in, for the first time or again. */
+  /** Called each time an anchor admits this agent. */
   attached(): void;
-  /** For an anchor: what the catalog has of its leaves; null while it cannot be read. */
+  /** For an anchor: the catalog's nodes, or null while the catalog cannot be read. */
   nodes(): readonly PoolNode[] | null;
 }
 
-/** One of the three is the agent's pool; the others are null. */
+/** Exactly one of `gossip`, `leaf` and `anchor` is set, and `pool` refers to it. */
 export class LanPools {
   readonly gossip: GossipPool | null;
   readonly leaf: LeafPool | null;
@@ -51,7 +51,7 @@ export class LanPools {
   readonly pool: LanPool;
   readonly #given: Pick<PoolOptions, "platform" | "defaultPort" | "datacenter">;
 
-  /** @throws OperationalError `unsupported` when the platform cannot hold on to an anchor. */
+  /** @throws OperationalError `unsupported` if the platform cannot connect to an anchor. */
   constructor(options: LanPoolsOptions) {
     const { agent, ways, client, listener, attached, nodes } = options;
     const { config, platform, timers, logs, metrics: meter, encryption } = agent;
@@ -61,7 +61,10 @@ export class LanPools {
     this.#given = given;
     const needs = (): PoolConstructors => {
       if (ways !== null) return ways;
-      throw new OperationalError("unsupported", "this agent is an anchor: it joins no other, by retry_join or gossip");
+      throw new OperationalError(
+        "unsupported",
+        "this agent is an anchor: it cannot join other agents by retry_join or gossip",
+      );
     };
     this.leaf = config.anchor === "" ? null : needs().leaf({ ...given, ...anchorOf(config, platform), attached });
     this.anchor =
@@ -80,7 +83,7 @@ export class LanPools {
     this.pool = (this.leaf ?? this.anchor ?? this.gossip) as LanPool;
   }
 
-  /** Joins through those of the addresses where it sees nobody alive; who does not gossip, through none. @throws OperationalError as `join` does. */
+  /** Joins those addresses that have no live member. Does nothing without gossip. @throws as `join` does. */
   async seek(addresses: readonly string[]): Promise<Pick<JoinResult, "contacted" | "failures">> {
     if (this.gossip === null) return { contacted: 0, failures: [] };
     const { found, failures } = await resolveAddresses(addresses, this.#given);
@@ -90,7 +93,7 @@ export class LanPools {
     return { contacted: joined.contacted, failures: [...failures, ...joined.failures] };
   }
 
-  /** The servers that a client can use. */
+  /** The servers that a client agent can use. */
   get servers(): Peer[] {
     return this.leaf?.servers ?? serversOf(this.pool.members, this.#given.datacenter);
   }
@@ -104,6 +107,6 @@ function anchorOf(
   if (webSocket !== undefined) return { anchor, token, webSocket };
   throw new OperationalError(
     "unsupported",
-    `retry_join ${anchor}: this runtime cannot hold on to an address of the web`,
+    `retry_join ${anchor}: this runtime has no WebSocket client, so it cannot join by URL`,
   );
 }

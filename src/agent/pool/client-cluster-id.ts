@@ -1,6 +1,6 @@
-// Which cluster a client belongs to: that of its servers, kept in its data directory and told in a tag as they do. Addresses that it
-// remembers may be another cluster's by now, which then refuses it, and it goes on to those of `retry_join`. It forgets its cluster
-// when that is not there any more: when all whom it knows refuse it, or when it has seen no server for two minutes.
+// A client agent's cluster id. It is learned from the servers, stored in the data directory and advertised in a tag. If
+// a saved address now belongs to another cluster, that cluster refuses the agent, which falls back to `retry_join`. The
+// id is cleared when all known agents refuse this one, or after two minutes without a server.
 import type { AgentConfig } from "../../config/config-types.ts";
 import type { MemberView, Tags } from "../../gossip/types.ts";
 import type { Timer, Timers } from "../../host/timers.ts";
@@ -12,7 +12,7 @@ import type { Logger } from "../telemetry/logs.ts";
 import { memberTags, serverTags } from "./member-tags.ts";
 import { ServerSeeker } from "./server-seeker.ts";
 
-/** What of its agent it uses. */
+/** The parts of the agent that `ClientCluster` uses. */
 export interface ClusteredAgent {
   readonly config: AgentConfig;
   readonly platform: Platform;
@@ -23,20 +23,20 @@ export interface ClusteredAgent {
 
 const ALONE_MS = 120_000;
 
-/** The one of this client, and the way back to it. */
+/** Tracks a client agent's cluster id and reconnects it to its servers. */
 export class ClientCluster {
   readonly #agent: ClusteredAgent;
   readonly #id: ClusterId;
   readonly #seeker: ServerSeeker;
   #timer: Timer | null = null;
 
-  /** @param isFound there is a server to use. */
+  /** @param isFound reports whether a server is available. */
   constructor(agent: ClusteredAgent, isFound: () => boolean) {
     this.#agent = agent;
     const { platform, timers, log, lan, config } = agent;
     this.#id = new ClusterId({
       blobs: platform.blobs,
-      // The pool may have ended.
+      // The pool may have stopped.
       changed: () => void lan.pool.setTags(this.#tags).catch(() => {}),
       failed: (error) => log.error("failed to write the cluster's id", { error }),
     });
@@ -44,38 +44,38 @@ export class ClientCluster {
       timers,
       isFound,
       seek: () => lan.seek([...serversOfBefore(lan.pool.members), ...config.retryJoin.addresses]),
-      turnedAway: () => this.#forget("all whom it knows refuse it"),
+      turnedAway: () => this.#forget("all known agents refuse it"),
     });
   }
 
-  /** What this agent says of itself. */
+  /** This agent's member tags. */
   get #tags(): Tags {
     const tags = memberTags(this.#agent.config);
     if (this.#id.value !== "") tags[CLUSTER_TAG] = this.#id.value;
     return tags;
   }
 
-  /** Reads what is kept, and looks for its servers. Gives what to say of itself when that is more than the settings do. */
+  /** Loads the stored id and starts looking for servers. Returns the tags to advertise if there is an id. */
   async start(): Promise<Tags | undefined> {
     await this.#id.load();
     this.lost();
     if (this.#id.value === "") return undefined;
-    this.#look();
+    this.#sync();
     return this.#tags;
   }
 
-  /** There is no server. */
+  /** Called when no server is available. */
   lost(): void {
     this.#seeker.lost();
   }
 
-  /** A server has come, gone, or says something else. */
+  /** Called when a server joins, leaves, fails or changes its tags. */
   serversChanged(): void {
-    // Who is a leaf of an address of the web joins nobody else.
-    if (this.#agent.lan.gossip !== null) this.#look();
+    // A leaf only ever joins its anchor, so it needs no cluster id.
+    if (this.#agent.lan.gossip !== null) this.#sync();
   }
 
-  #look(): void {
+  #sync(): void {
     const { timers, lan } = this.#agent;
     const isServer = (member: MemberView): boolean => member.status === "alive" && serverTags(member) !== null;
     const servers = lan.pool.members.filter(isServer);
@@ -89,7 +89,7 @@ export class ClientCluster {
 
   #forget(why: string): void {
     if (this.#id.value === "") return;
-    this.#agent.log.warn("this client's cluster is not there any more: it may join another of the same datacenter", {
+    this.#agent.log.warn("this client's cluster is gone: it may now join another with the same datacenter name", {
       why,
     });
     this.#id.take("");

@@ -1,26 +1,26 @@
-// Which cluster a server belongs to, so that two of them that call themselves by one datacenter name do not take each other for
-// one: the id of one of the servers that formed its Raft group, kept in the data directory and told in a tag. A server that
-// knows none yet takes that of its group; clusters of before there were such ids get one when they have a leader.
+// The cluster id stops two clusters with the same datacenter name from merging. It is the id of one of the servers that
+// formed the Raft group, stored in the data directory and advertised in a tag. A server without one adopts its group's
+// id. A group without one gets it from its leader.
 import type { Configuration } from "../../raft/types.ts";
 import type { Blobs } from "../../platform.ts";
 import { text, utf8 } from "../../util/bytes.ts";
 
-/** The tag of members that says it. */
+/** The member tag that carries the cluster id. */
 export const CLUSTER_TAG = "cluster";
 
-/** Where it is kept: an agent without it has never been in a datacenter. */
+/** The blob that stores the id. An agent without this blob has never been in a datacenter. */
 export const CLUSTER_ID_BLOB = "cluster-id";
 
-/** What it works with. */
+/** Dependencies of `ClusterId`. */
 export interface ClusterIdOptions {
   readonly blobs: Blobs;
-  /** There is one, or another. */
+  /** Called when the id is set or changed. */
   changed(): void;
-  /** It cannot be kept. */
+  /** Called if the id cannot be persisted. */
   failed(error: unknown): void;
 }
 
-/** The one of this server's group. */
+/** The id of this agent's cluster. */
 export class ClusterId {
   readonly #options: ClusterIdOptions;
   #value = "";
@@ -29,30 +29,30 @@ export class ClusterId {
     this.#options = options;
   }
 
-  /** "" while it is not known. */
+  /** "" if unknown. */
   get value(): string {
     return this.#value;
   }
 
-  /** Reads what is kept. */
+  /** Loads the stored id. */
   async load(): Promise<void> {
     const kept = await this.#options.blobs.read(CLUSTER_ID_BLOB);
     if (kept !== null) this.#value = text(kept).trim();
   }
 
-  /** This server leads a group: one that has no id gets the least of its servers'. */
+  /** Called on the leader. A group without an id takes its smallest server id. */
   leading({ servers }: Configuration): void {
-    // A witness belongs to a cluster, and makes none.
+    // A witness's id never becomes the cluster id.
     const [first] = servers.flatMap(({ id, witness }) => (witness === true ? [] : [id])).sort();
     if (this.#value === "" && first !== undefined) this.take(first);
   }
 
-  /** Another server of the same group says so. Should two say different things, the lesser one counts. */
+  /** Adopts the id reported by another server in the group. On a conflict, the smaller id wins. */
   heard(value: string): void {
     if (value !== "" && (this.#value === "" || value < this.#value)) this.take(value);
   }
 
-  /** This is it from now on; "" for none. */
+  /** Sets and persists the id; "" clears it. */
   take(value: string): void {
     this.#value = value;
     this.#options.blobs.write(CLUSTER_ID_BLOB, utf8(value)).catch((error: unknown) => this.#options.failed(error));

@@ -1,6 +1,6 @@
-// The node's own network coordinate on its way to the catalog, where `rtt` and `?near=` find it: sent when the catalog has
-// another one or none, looked at as often as Consul sends it: every 15 seconds and a random time more, in a cluster of thousands
-// more rarely.
+// Syncs the node's network coordinate to the catalog, for `rtt` and `?near=`. It is sent only if the catalog's copy is
+// missing or different. The check runs at Consul's update rate: every 15 seconds plus jitter, and less often in
+// clusters with thousands of nodes.
 // https://developer.hashicorp.com/consul/docs/architecture/coordinates
 import type { InternalTimings } from "../../config/config-types.ts";
 import { catalogNode } from "../../endpoint/catalog.ts";
@@ -12,26 +12,26 @@ import type { Coordinate } from "../../types/records.ts";
 import type { Random } from "../../util/random.ts";
 import type { Logger } from "../telemetry/logs.ts";
 
-/** What it works with. */
+/** Dependencies of `CoordinateSync`. */
 export interface CoordinateSyncOptions {
   route: Route;
   timers: Timers;
   random: Random;
   logger: Logger;
   nodeName: string;
-  /** The coordinate as the agent has it now. */
+  /** Returns the agent's current coordinate. */
   coordinate(): Coordinate;
   timings: Pick<InternalTimings, "syncCoordinateIntervalMinMs" | "syncCoordinateRateTarget">;
-  /** How many members the datacenter has now. */
+  /** Returns the current number of members in the datacenter. */
   clusterSize(): number;
 }
 
-/** The first look: the catalog is to know the node by then. It is repeated until it does. */
+/** Delay before the first sync, and between retries until the node is in the catalog. */
 const FIRST_MS = 1000;
 const MS_PER_SECOND = 1000;
 const NOW: QueryOptions = { consistency: "default", index: 0, waitMs: 0 };
 
-/** Keeps the catalog in step with the coordinate, from `start` to `stop`. */
+/** Keeps the catalog's coordinate up to date, from `start` to `stop`. */
 export class CoordinateSync {
   readonly #options: CoordinateSyncOptions;
   #timer: Timer | null = null;
@@ -51,17 +51,17 @@ export class CoordinateSync {
   }
 
   #wait(ms: number): void {
-    if (!this.#stopped) this.#timer = this.#options.timers.after(ms, () => void this.#look());
+    if (!this.#stopped) this.#timer = this.#options.timers.after(ms, () => void this.#sync());
   }
 
-  /** Between two looks, before the random part: all agents together send no more than the target. */
+  /** The interval without jitter, scaled so that the whole cluster stays within the target rate. */
   get #intervalMs(): number {
     const { timings, clusterSize } = this.#options;
     const sharedMs = (clusterSize() / timings.syncCoordinateRateTarget) * MS_PER_SECOND;
     return Math.max(timings.syncCoordinateIntervalMinMs, sharedMs);
   }
 
-  async #look(): Promise<void> {
+  async #sync(): Promise<void> {
     const { random, logger } = this.#options;
     let nextMs = this.#intervalMs * (1 + random.float());
     try {
@@ -72,7 +72,7 @@ export class CoordinateSync {
     this.#wait(nextMs);
   }
 
-  /** Makes the catalog have the coordinate; false when it does not know the node yet. @throws OperationalError */
+  /** Sends the coordinate if needed. Returns false if the node is not in the catalog yet. @throws OperationalError */
   async #send(): Promise<boolean> {
     const { route, nodeName } = this.#options;
     const Coord = this.#options.coordinate();

@@ -1,8 +1,8 @@
-// Why a pool does not do what its agent asks, in the words of the API.
+// API errors for requests that a pool rejects.
 import type { RejectReason } from "../../gossip/types.ts";
 import { OperationalError } from "../../types/error.ts";
 
-/** The error for a reason of the gossip machine's. */
+/** Converts the gossip machine's reject reason into an error. */
 export function rejection(reason: RejectReason, limits: { userEventBytes: number }): OperationalError {
   switch (reason) {
     case "leaving":

@@ -1,5 +1,5 @@
-// A pool's calls to other members: a request of the gossip machine to bytes, and what came of it to the machine's input. Why
-// a join failed is kept in the words of whoever knows, since the machine only has reasons.
+// A pool's outgoing calls: encodes the gossip machine's requests and turns the outcomes into machine inputs. Also keeps
+// the error messages of failed joins, since the machine only has reason codes.
 import { decodeAnswer, encodeRequest } from "../../codec/gossip-message.ts";
 import type { FailureReason, GossipEffect, GossipInput, JoinFailure, PoolState } from "../../gossip/types.ts";
 import type { Peers, Platform } from "../../platform.ts";
@@ -10,7 +10,7 @@ import type { Logger } from "../telemetry/logs.ts";
 import type { PoolInstruments } from "./gossip-metrics.ts";
 import { openAnswer, type PoolScope, requestHead } from "./gossip-envelope.ts";
 
-/** What calls are made with. */
+/** Dependencies of `PoolCalls`. */
 export interface PoolCallsOptions {
   readonly scope: PoolScope;
   readonly path: string;
@@ -21,11 +21,11 @@ export interface PoolCallsOptions {
   readonly instruments: Pick<PoolInstruments, "connect" | "sent">;
 }
 
-/** The way out of one pool. */
+/** Makes the outgoing calls of one pool. */
 export class PoolCalls {
   readonly #options: PoolCallsOptions;
   readonly #head: Uint8Array;
-  /** By address, for joins that have not ended. */
+  /** Errors and member names of joins in progress, by address. */
   readonly #joinErrors = new Map<string, string>();
   readonly #joinNames = new Map<string, string>();
 
@@ -34,7 +34,7 @@ export class PoolCalls {
     this.#head = requestHead(options.scope);
   }
 
-  /** Calls, and gives what the machine is to be told. Never rejects. */
+  /** Makes a call and returns its outcome as a machine input. Never rejects. */
   async call({ id, to, message, timeoutMs }: GossipEffect & { type: "call" }): Promise<GossipInput> {
     const { peers, platform, path } = this.#options;
     const isJoin = message.type === "push-pull" && message.join;
@@ -67,7 +67,7 @@ export class PoolCalls {
     return { type: "reply", id, message: answer, rttMs };
   }
 
-  /** The failures of a join that has ended, with words where the machine had none. */
+  /** Fills in the missing error messages of a finished join. */
   explain(failures: readonly JoinFailure[]): JoinFailure[] {
     return failures.map((failure) => {
       const text = failure.text || (this.#joinErrors.get(failure.address) ?? "");
@@ -76,7 +76,7 @@ export class PoolCalls {
     });
   }
 
-  /** Who has answered the join that has ended, by address. */
+  /** Returns the names of the members that replied to a finished join, by address. */
   names(addresses: readonly string[]): Map<string, string> {
     const names = new Map<string, string>();
     for (const address of addresses) {
@@ -87,7 +87,7 @@ export class PoolCalls {
     return names;
   }
 
-  /** A name may resolve to this very agent, alone: that is nobody to have joined. */
+  /** Detects a reply that lists only this agent. A hostname may resolve to it, which does not count as a join. */
   #isOwn({ members }: PoolState): boolean {
     const { name, address } = this.#options.self;
     return members.length > 0 && members.every(({ member }) => member.name === name && member.address === address);
@@ -100,7 +100,7 @@ function failureOf(error: unknown): FailureReason {
   return error.isRefused ? "refused" : "unreachable";
 }
 
-/** The words of an agent that refuses all calls, such as one that takes encrypted ones only. */
+/** Extracts the error from an agent that refuses all calls, such as one that requires encryption. */
 function refusalIn(bytes: Uint8Array): string | null {
   try {
     decodeReply(bytes);

@@ -1,10 +1,8 @@
-// One gossip pool as an agent is in it: drives the machine of src/gossip over calls between agents. What that asks of its
-// host is in src/gossip/DESIGN.md.
+// An agent's membership in one gossip pool. Drives the machine in src/gossip over calls between agents; see
+// src/gossip/DESIGN.md for the host's duties.
 //
-//   const pool = new Pool({ ...poolSettings(config, "lan"), peers, platform, timers, logs, module: "agent.server.serf", listener });
-//   await pool.start();
-//   // a call to pool.path comes in: answer with pool.handle(from, bytes)
-//   await pool.leave(); await pool.stop();
+// Create a `GossipPool` from `poolSettings` and call `start`. Pass incoming calls on `path` to `handle`. To shut down
+// gracefully, call `leave` and then `stop`.
 import { decodeRequest, encodeAnswer } from "../../codec/gossip-message.ts";
 import { Gossip } from "../../gossip/gossip.ts";
 import type {
@@ -38,7 +36,7 @@ import { WanRejoin } from "../wan/wan-rejoin.ts";
 import type { PoolSettings } from "./gossip-settings.ts";
 import { type PoolMemory, SavedMembers } from "./saved-members.ts";
 
-/** A user event as the pool delivers it, once. */
+/** A user event. The pool delivers each one once. */
 export interface PoolEvent {
   /** Its Lamport time. */
   readonly time: number;
@@ -47,35 +45,35 @@ export interface PoolEvent {
   readonly coalesce: boolean;
 }
 
-/** What a pool tells its agent. */
+/** Callbacks from a pool to its agent. */
 export interface PoolListener {
-  /** This agent's own joining is among them. */
+  /** Also called for this agent's own join. */
   member(event: MemberEventKind, member: MemberView): void;
   userEvent(event: PoolEvent): void;
-  /** Most members know another agent by this one's name: this one must stop. */
+  /** Another agent won the majority vote in a name conflict. This agent must stop. */
   nameLost(address: string): void;
-  /** `retry_join` has used up its attempts: Consul's agent then ends with exit code 1. */
+  /** `retry_join` ran out of attempts. Consul's agent exits with code 1 in this case. */
   joinExhausted(): void;
-  /** A bug: the pool has stopped. */
+  /** The pool stopped because of a bug. */
   failed(error: unknown): void;
 }
 
-/** What a pool is made with. */
+/** Settings and dependencies of `GossipPool`. */
 export interface PoolOptions extends PoolSettings {
   readonly platform: Pick<Platform, "now" | "random" | "blobs" | "resolve">;
-  /** The way to other agents. */
+  /** The transport to other agents. */
   readonly peers: Peers;
   readonly timers: Timers;
   readonly logs: Logs;
   readonly meter: Meter;
-  /** The log's name without the pool: `agent.server.serf` or `agent.client.serf`. */
+  /** The logger name without the pool suffix: `agent.server.serf` or `agent.client.serf`. */
   readonly module: string;
   readonly listener: PoolListener;
 }
 
-/** Requests that wait for their answer, of all members together. */
+/** Maximum number of unanswered incoming requests, across all members. */
 const OPEN_REQUESTS_MAX = 1024;
-/** How the log names what happens to members: as Serf does. */
+/** Serf's names for member events, used in the log. */
 export const EVENT_WORDS: Record<MemberEventKind, string> = {
   join: "EventMemberJoin",
   leave: "EventMemberLeave",
@@ -90,20 +88,20 @@ interface Waiter {
   rejected(reason: RejectReason): void;
 }
 
-/** One pool. */
+/** A LAN or WAN gossip pool. */
 export class GossipPool {
   readonly #options: PoolOptions;
   readonly #gossip: Gossip;
   readonly #host: MachineHost<GossipInput, GossipEffect>;
   readonly #log: Logger;
   readonly #joiner: Joiner;
-  /** Of the pool of several datacenters only: within one, members find each other. */
+  /** WAN pool only. LAN members find each other without it. */
   readonly #keeper: WanRejoin | null;
   readonly #snapshot: SavedMembers;
   readonly #calls: PoolCalls;
   readonly #instruments: PoolInstruments;
   readonly #refusals: RefusalLog;
-  /** Answers that are owed, by request. */
+  /** Reply callbacks of incoming requests, by request id. */
   readonly #open = new Map<number, (answer: GossipAnswer) => void>();
   /** The agent's own requests to the machine, by `ref`. */
   readonly #waiters = new Map<number, Waiter>();
@@ -111,9 +109,9 @@ export class GossipPool {
   #lastId = 0;
   #isStarted = false;
   #isLeaving = false;
-  /** It was a member before, and knows up to which event it has heard: what came since is no old one. */
+  /** Rejoining with a saved event clock, so events missed since then must not be ignored as old. */
   #isBack = false;
-  /** Members of a former life that nobody has spoken of; in the pool of one datacenter, until somebody is found. */
+  /** Saved members not yet heard of in this run. A LAN pool drops them as soon as it finds any member. */
   #remembered: PoolMemory["members"] = [];
   #forgetting: Timer | null = null;
   #times = { member: 0, event: 0 };
@@ -184,15 +182,15 @@ export class GossipPool {
     });
   }
 
-  /** The path of calls to this pool, at every member. */
+  /** The path on which every member accepts calls for this pool. */
   get path(): string {
     return `/gossip/1/${this.#options.kind}`;
   }
 
   /**
-   * Takes part from now on, and looks for others: those of a former life and those of `retry_join`, without waiting for them.
-   * @param tags what to say of itself, when that is more than the settings do.
-   * @throws OperationalError when what a former life remembered cannot be read.
+   * Starts gossiping, and joins the saved members and `retry_join` addresses in the background.
+   * @param tags replaces the tags from the settings.
+   * @throws OperationalError if the saved members cannot be read.
    */
   async start(tags?: Tags): Promise<void> {
     const { rejoinAfterLeave, retryJoin, gossip, listener } = this.#options;
@@ -211,12 +209,12 @@ export class GossipPool {
     void this.#joiner.rejoin(this.#remembered, gossip.timings.reconnectIntervalMs);
     void this.#joiner.retryJoin(retryJoin, () => listener.joinExhausted());
     this.#keeper?.start();
-    // Who is not spoken of for so long is forgotten as if it had failed in this life.
+    // Saved members that never show up expire after the same timeout as failed ones.
     if (this.#keeper !== null && this.#remembered.length > 0)
       this.#forgetting = this.#options.timers.after(gossip.timings.reconnectTimeoutMs, () => (this.#remembered = []));
   }
 
-  /** Answers a call of another member, from an IP address. Never rejects, whatever the bytes. */
+  /** Handles a call from the member at IP address `from`. Never rejects, even on malformed input. */
   async handle(from: string, bytes: Uint8Array): Promise<Uint8Array> {
     this.#instruments.accept.add(1);
     const answer = sealAnswer(encodeAnswer(await this.#answer(from, bytes)));
@@ -224,14 +222,14 @@ export class GossipPool {
     return answer;
   }
 
-  /** The event loop came so much too late: what others are held to have missed may be this agent's own doing. */
+  /** Reports an event loop stall, so that other members are not blamed for the timeouts it caused. */
   loopDelay(ms: number): void {
     if (this.#isStarted && ms > this.#options.gossip.timings.stallMs) this.#dispatch({ type: "loop-delay", ms });
   }
 
   /**
-   * Joins through any of these addresses: names are resolved, and ports added where there are none.
-   * @throws OperationalError `shutting-down` when the pool is being left, or has ended.
+   * Joins through any of these addresses, resolving hostnames and adding the default port.
+   * @throws OperationalError `shutting-down` if the pool is leaving or has stopped.
    */
   async join(addresses: readonly string[], ignoreOld: boolean): Promise<JoinResult> {
     const { found, failures } = await resolveAddresses(addresses, this.#options);
@@ -244,7 +242,7 @@ export class GossipPool {
     });
   }
 
-  /** Takes a failed member for left, with `prune` forgets it at once. False: no member has that name. */
+  /** Marks a failed member as left; `prune` also reaps it immediately. Returns false if the name is unknown. */
   forceLeave(name: string, prune: boolean): Promise<boolean> {
     const before = this.#remembered.length;
     this.#remembered = this.#remembered.filter((member) => member.name !== name);
@@ -258,8 +256,8 @@ export class GossipPool {
   }
 
   /**
-   * Sends an event to all members; it is delivered here too, before this returns.
-   * @throws OperationalError `refused` when it is too large, `shutting-down` when the pool is being left.
+   * Sends an event to all members. It is delivered locally before this returns.
+   * @throws OperationalError `refused` if it is too large, `shutting-down` if the pool is leaving.
    */
   fire(name: string, payload: Uint8Array, coalesce: boolean): Promise<void> {
     return new Promise((resolve, reject) => {
@@ -267,18 +265,18 @@ export class GossipPool {
     });
   }
 
-  /** Says this of itself from now on. @throws OperationalError as `fire` does. */
+  /** Updates this agent's tags. @throws OperationalError as `fire` does. */
   setTags(tags: Tags): Promise<void> {
     return new Promise((resolve, reject) => {
       this.#ask((ref) => ({ type: "tags", ref, tags }), reject, { done: resolve });
     });
   }
 
-  /** Leaves for good, and has the others know. Takes some seconds in company. `stop` comes after. */
+  /** Leaves gracefully. Notifying other members takes a few seconds. Call `stop` afterwards. */
   async leave(): Promise<void> {
     this.#joiner.stop();
     this.#keeper?.stop();
-    // Known to a next life even if this one does not get to the end of it.
+    // Persist the intent first, in case the process dies before the leave completes.
     this.#isLeaving = true;
     void this.#snapshot.flush();
     if (this.#isStarted && !this.#host.stopped && !this.#gossip.hasLeft) {
@@ -290,7 +288,7 @@ export class GossipPool {
     await this.#snapshot.flush();
   }
 
-  /** Ends at once, without a word to the others. */
+  /** Stops immediately, without notifying other members. */
   async stop(): Promise<void> {
     this.#end();
     await this.#snapshot.flush();
@@ -299,12 +297,12 @@ export class GossipPool {
 
   // ----------------------------------------------------------------------------------------------------------- status
 
-  /** This agent as the pool has it. */
+  /** This agent's own member record. */
   get self(): MemberView {
     return this.#gossip.self;
   }
 
-  /** All known members of whatever status, sorted by name, this agent among them. */
+  /** All known members in any status, including this agent, sorted by name. */
   get members(): MemberView[] {
     return this.#gossip.members;
   }
@@ -318,12 +316,12 @@ export class GossipPool {
     return this.#gossip.counts;
   }
 
-  /** This agent's network coordinate; null when there are none. */
+  /** This agent's network coordinate; null if coordinates are disabled. */
   get coordinate(): Coordinate | null {
     return this.#gossip.coordinate;
   }
 
-  /** Another member's coordinate, as of its last answer to a probe from here. */
+  /** Another member's coordinate, from its last reply to our probe. */
   coordinateOf(name: string): Coordinate | null {
     return this.#gossip.coordinateOf(name);
   }
@@ -332,7 +330,7 @@ export class GossipPool {
     return this.#gossip.hasLeft;
   }
 
-  /** The machine's own view, for metrics: health, queues, what was dropped. */
+  /** Machine internals for metrics: health score, queue depths and drop counts. */
   get status(): Pick<Gossip, "healthScore" | "queueDepths" | "dropped" | "memberTime" | "eventTime"> {
     return this.#gossip;
   }
@@ -351,7 +349,7 @@ export class GossipPool {
       left: counts.left,
       member_time: memberTime,
       members: counts.alive + counts.leaving + counts.left + counts.failed,
-      // There are no queries (src/gossip/DESIGN.md).
+      // Serf queries are not implemented (src/gossip/DESIGN.md).
       query_queue: 0,
       query_time: 1,
     };
@@ -369,7 +367,7 @@ export class GossipPool {
     const message = opened === null ? null : decodeRequest(opened);
     if (message === null) return { type: "refused", reason: "malformed", text: "malformed request" };
     if (!this.#isStarted || this.#host.stopped)
-      return { type: "refused", reason: "left", text: `'${this.#gossip.name}' takes no part` };
+      return { type: "refused", reason: "left", text: `'${this.#gossip.name}' is not in the pool` };
     if (this.#open.size >= OPEN_REQUESTS_MAX) return { type: "refused", reason: "left", text: "too many requests" };
     const isJoin = message.type === "push-pull" && message.join;
     return new Promise((resolve) => {
@@ -382,10 +380,10 @@ export class GossipPool {
     });
   }
 
-  /** Puts a request of the agent's own to the machine. */
+  /** Submits a local request to the machine. */
   #ask(input: (ref: number) => GossipInput, reject: (error: OperationalError) => void, waiter: Partial<Waiter>): void {
     if (!this.#isStarted || this.#host.stopped) {
-      reject(new OperationalError("shutting-down", "the agent takes no part in this pool"));
+      reject(new OperationalError("shutting-down", "the agent is not in this pool"));
       return;
     }
     this.#lastId += 1;
@@ -451,7 +449,7 @@ export class GossipPool {
     const host = event === "update" || event === "reap" ? "" : ` ${splitHostPort(member.address).host}`;
     this.#instruments.members[event].add(1);
     this.#log.info(`serf: ${EVENT_WORDS[event]}: ${member.name}${host}`);
-    // Whoever is known from now on is known by the machine.
+    // Drop the saved members that the machine's member list now supersedes.
     if (this.#remembered.length > 0 && this.#isInCompany)
       this.#remembered =
         this.#keeper === null ? [] : this.#remembered.filter(({ name }) => this.#gossip.member(name) === null);
@@ -484,14 +482,14 @@ export class GossipPool {
     return { members: [...known, ...remembered], memberTime, eventTime, hasLeft: this.#isLeaving };
   }
 
-  /** Nobody waits for anything any more. */
+  /** Stops the machine and settles all pending requests. */
   #end(): void {
     this.#joiner.stop();
     this.#keeper?.stop();
     this.#options.timers.cancel(this.#forgetting);
     this.#host.stop();
     for (const answer of this.#open.values())
-      answer({ type: "refused", reason: "left", text: `'${this.#gossip.name}' takes no part` });
+      answer({ type: "refused", reason: "left", text: `'${this.#gossip.name}' is not in the pool` });
     this.#open.clear();
     for (const waiter of this.#waiters.values()) waiter.rejected("leaving");
     this.#waiters.clear();

@@ -1,4 +1,4 @@
-// What a gossip pool is run with, from the agent's configuration: who it is in the pool, its timings, whom it lets in.
+// Derives a gossip pool's settings from the agent's configuration: identity, timings and admission rules.
 // https://developer.hashicorp.com/consul/docs/reference/agent/configuration-file/gossip
 import type { AgentConfig, GossipPoolConfig, RetryJoin } from "../../config/config-types.ts";
 import { GOSSIP_LIMITS, LAN_TIMINGS, WAN_TIMINGS } from "../../gossip/options.ts";
@@ -9,14 +9,14 @@ import { CLUSTER_TAG } from "./cluster-id.ts";
 import { DATACENTER_ADVICE } from "./gossip-envelope.ts";
 import { MEMBER_VERSIONS, memberTags, RECONNECT_TIMEOUT_TAG } from "./member-tags.ts";
 
-/** The pool of a datacenter, or the one of servers of all datacenters. */
+/** The LAN pool holds one datacenter's agents. The WAN pool holds the servers of all datacenters. */
 export type PoolKind = "lan" | "wan";
 
-/** What of a pool the configuration decides. */
+/** The pool settings that come from the configuration. */
 export interface PoolSettings {
   readonly kind: PoolKind;
   readonly datacenter: string;
-  /** Everything of the machine but its seed. */
+  /** All options of the gossip machine except its seed. */
   readonly gossip: Omit<GossipOptions, "seed">;
   /** Addresses without a port get this one. */
   readonly defaultPort: number;
@@ -24,22 +24,22 @@ export interface PoolSettings {
   readonly rejoinAfterLeave: boolean;
 }
 
-/** The least that is left of a probe interval for helpers, where the configuration leaves nothing (as `-dev` does). */
+/** Share of the probe interval reserved for indirect probes if the configured timeout leaves none, as with `-dev`. */
 const HELPERS_SHARE = 0.5;
 
-/** Leaves are anchored at servers: those stay. */
+/** Leaves use servers as anchors, since servers are long-lived. */
 const SERVER_TAG = { tag: "role", value: "consul" };
 const SERF_PORT = 8301;
 
-/** Name, payload and filters of an event; no datagram has to hold it. */
+/** Limit on an event's name, payload and filters. Events do not have to fit in a datagram. */
 const EVENT_BYTES_MAX = 2048;
 
-/** The settings of one of the pools. The WAN pool is only for servers whose `ports.serf_wan` is on. */
+/** Returns one pool's settings. Only servers with `ports.serf_wan` enabled have a WAN pool. */
 export function poolSettings(config: AgentConfig, kind: PoolKind): PoolSettings {
   const pool = kind === "lan" ? config.gossipLan : config.gossipWan;
-  assert(pool !== null, "an agent without a WAN port is in no WAN pool");
+  assert(pool !== null, "an agent without a WAN port has no WAN pool");
   const { nodeName, datacenter } = config;
-  // A client whose LAN port is off is a leaf: nobody can call it, and a server speaks for it.
+  // A client agent with its LAN port disabled is a leaf. It cannot be called, so a server gossips on its behalf.
   const isReachable = pool.port > 0;
   return {
     kind,
@@ -77,15 +77,15 @@ function timingsOf(pool: GossipPoolConfig, kind: PoolKind): GossipTimings {
   };
 }
 
-/** Two clusters of one datacenter name would be taken for one. */
+/** Stops two clusters with the same datacenter name from merging. */
 const CLUSTER_RULE: MergeRule = {
   type: "agree",
   tag: CLUSTER_TAG,
   within: "dc",
   by: SERVER_TAG,
   message:
-    "Member '{name}' is of another cluster than '{other}', though both call their datacenter '{within}': give the datacenter of one of " +
-    "them another name, or, if it was to be one cluster, start the new servers with empty data directories and without -bootstrap; of a client, " +
+    "Member '{name}' is in a different cluster from '{other}', though both call their datacenter '{within}': rename one of the " +
+    "datacenters or, if they should be one cluster, start the new servers with empty data directories and without -bootstrap; on a client, " +
     "correct the address that it joins (it forgets its old cluster when it has seen no server for two minutes)",
 };
 
@@ -102,7 +102,7 @@ function lanRules(datacenter: string): MergeRule[] {
       type: "one-of",
       tag: "segment",
       values: [""],
-      message: "Member '{name}' is of network segment '{value}'; segments are not supported",
+      message: "Member '{name}' is in network segment '{value}'; segments are not supported",
     },
     { type: "unique", tag: "id", message: "Member '{name}' has conflicting node ID '{value}' with member '{other}'" },
   ];

@@ -1,18 +1,18 @@
-// What an operator asks of an agent's pools: to join them through another agent, and to take a failed member for left.
+// The operator's `join` and `force-leave` actions on an agent's pools.
 import { OperationalError } from "../../types/error.ts";
 import type { GossipPool } from "./gossip-pool.ts";
 import { joinError } from "./retry-join.ts";
 import type { Wan } from "../wan/wan.ts";
 
-/** Joins a pool through the agent at an address; null: this agent is in none of that kind. @throws OperationalError that says why not. */
+/** Joins a pool through the agent at `address`. @throws OperationalError if `pool` is null or the join fails. */
 export async function joinThrough(address: string, pool: Pick<GossipPool, "join"> | null): Promise<void> {
   if (pool === null)
-    throw new OperationalError("refused", "a client agent is in no WAN pool: join datacenters at their servers");
+    throw new OperationalError("refused", "a client agent is not in the WAN pool: run join -wan on a server");
   const { contacted, failures } = await pool.join([address], true);
   if (contacted === 0 && failures.length > 0) throw joinError(failures);
 }
 
-/** Takes a failed member for left, in the pools that are given. @throws OperationalError when none has it. */
+/** Marks a failed member as left in the given pools. @throws OperationalError if neither pool has it. */
 export async function forceLeave(
   node: string,
   prune: boolean,

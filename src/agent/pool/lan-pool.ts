@@ -1,11 +1,10 @@
-// What an agent asks of the pool of its datacenter, whichever way it is in it: by gossip (`gossip-pool.ts`), as a leaf of an anchor
-// (`leaf-pool.ts`), or as such an anchor (`anchor-pool.ts`).
+// The interface shared by the three kinds of LAN pool: gossip-pool.ts, leaf-pool.ts and anchor-pool.ts.
 import type { MemberView } from "../../gossip/types.ts";
 import type { UserMap } from "../../types/records.ts";
 import { toUserMap } from "../../util/user-map.ts";
 import type { GossipPool } from "./gossip-pool.ts";
 
-/** The pool as the agent uses it; each member is described there. */
+/** The pool operations that the agent uses. They are documented on `GossipPool`. */
 export type LanPool = Pick<
   GossipPool,
   | "path"
@@ -23,10 +22,10 @@ export type LanPool = Pick<
   | "statistics"
 >;
 
-/** The path of calls between members that gossip; to others nobody makes any. */
+/** The path of LAN gossip calls. Leaf and anchor pools receive none. */
 export const LAN_PATH = "/gossip/1/lan";
 
-/** The section `serf_lan` of `info` of who does not gossip. */
+/** Returns the `serf_lan` section of `info` for a pool without gossip. */
 export function poolStatistics(members: readonly MemberView[], eventTime: number): UserMap {
   const count = (status: string): number => members.filter((member) => member.status === status).length;
   const rows = {
@@ -39,5 +38,5 @@ export function poolStatistics(members: readonly MemberView[], eventTime: number
   return toUserMap(Object.entries(rows).map(([key, value]) => [key, String(value)] as const));
 }
 
-/** Members as they are listed. */
+/** Orders members by name. */
 export const byName = (a: MemberView, b: MemberView): number => (a.name < b.name ? -1 : a.name > b.name ? 1 : 0);

@@ -1,5 +1,5 @@
-// One WebSocket of a leaf to its anchor. Its pings are answered by the anchor's platform, so they cost nothing; a socket on which
-// nothing has come since the last one is given up, since a connection that was cut says nothing.
+// A leaf's WebSocket to its anchor. The anchor's platform answers pings without waking the anchor. A broken connection
+// may not report an error, so the socket is closed if nothing has arrived since the last ping.
 import type { Timer, Timers } from "../../host/timers.ts";
 import type { Platform, Socket } from "../../platform.ts";
 import {
@@ -11,26 +11,26 @@ import {
   PONG_TEXT,
 } from "./leaf-messages.ts";
 
-/** What it is opened with. */
+/** Options for `LeafLink`. */
 export interface LeafLinkOptions {
   readonly open: NonNullable<Platform["webSocket"]>;
   readonly url: string;
   readonly token: string;
   readonly timers: Timers;
-  /** What is said first. */
+  /** Returns the first message to send. */
   readonly hello: () => LeafMessage;
   message(message: AnchorMessage): void;
-  /** Called once; nothing comes after it. */
+  /** Called once. No callback follows it. */
   closed(code: number, why: string): void;
 }
 
 const PING_MS = 10_000;
-/** What a socket that was lost is said to have been closed with (RFC 6455, 7.4.1). */
+/** The close code reported for a lost connection (RFC 6455, 7.4.1). */
 const LOST = 1006;
 const GOING_AWAY = 1001;
 const PROTOCOL_ERROR = 1002;
 
-/** Open from the start until `closed` is called, or `close`. */
+/** Connects on construction, and stays open until `close` or the `closed` callback. */
 export class LeafLink {
   readonly #options: LeafLinkOptions;
   readonly #socket: Socket;
@@ -53,7 +53,7 @@ export class LeafLink {
     if (!this.#isClosed) this.#socket.send(encodeMessage(message));
   }
 
-  /** Closes it without a word more to anybody. */
+  /** Closes the socket without calling `closed`. */
   close(): void {
     this.#end(GOING_AWAY, "");
   }
@@ -65,7 +65,7 @@ export class LeafLink {
     const message = decodeAnchorMessage(text);
     if (message !== null) return this.#options.message(message);
     this.#end(PROTOCOL_ERROR, "not understood");
-    this.#options.closed(PROTOCOL_ERROR, "it sent what no anchor of this version sends");
+    this.#options.closed(PROTOCOL_ERROR, "the anchor's message is malformed or from an incompatible version");
   }
 
   #watch(): void {

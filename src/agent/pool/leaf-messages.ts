@@ -1,15 +1,15 @@
-// What a leaf and its anchor say to each other on their WebSocket, as JSON in text frames. A leaf is an agent that nobody
-// calls; its anchor speaks for it in the datacenter (src/agent/pool/anchor-pool.ts, leaf-pool.ts). Beside these there is `ping`, which the
-// platform of an anchor answers with `pong` while the anchor sleeps.
+// The WebSocket messages between a leaf (leaf-pool.ts) and its anchor (anchor-pool.ts), sent as JSON in text frames. A
+// leaf cannot be called, so its anchor represents it in the datacenter. Leaves also send a plain `ping`, which the
+// anchor's platform answers with `pong` even during hibernation.
 import type { MemberEventKind, MemberStatus, MemberView, Tags, Versions } from "../../gossip/types.ts";
 import { encodeBase64 } from "../../util/base64.ts";
 import { bool, bytes, decode, DecodeError, type Decoder, int, list, map, object, string } from "../../util/decode.ts";
 
 /** Where a leaf opens its WebSocket. */
 export const LEAF_PATH = "/rpc/1/leaf";
-/** A text frame that costs its anchor nothing, and its answer. */
+/** The keepalive frame. It does not wake the anchor. */
 export const PING_TEXT = "ping";
-/** That answer. */
+/** The reply to `PING_TEXT`. */
 export const PONG_TEXT = "pong";
 
 /** How a leaf describes itself. */
@@ -19,37 +19,37 @@ export interface LeafRecord {
   readonly versions: Versions;
 }
 
-/** From a leaf. `ref` comes back in `done`. */
+/** A message from a leaf. `ref` is echoed in `done`. */
 export type LeafMessage =
   | ({ type: "hello" } & LeafRecord)
   | { type: "leave" }
   | { type: "event"; ref: number; name: string; payload: Uint8Array; coalesce: boolean }
   | { type: "force-leave"; ref: number; name: string; prune: boolean };
 
-/** From an anchor. */
+/** A message from an anchor. */
 export type AnchorMessage =
-  /** The leaf is a member; these are all of them, itself among them. */
+  /** The leaf was admitted. Lists all members, including the leaf. */
   | { type: "welcome"; members: readonly MemberView[] }
   | { type: "member"; event: MemberEventKind; member: MemberView }
   | { type: "event"; time: number; name: string; payload: Uint8Array; coalesce: boolean }
-  /** `why` is "" when it is done. */
+  /** `why` is the error, or "" on success. */
   | { type: "done"; ref: number; found: boolean; why: string }
-  /** The leaf may not come in, or said what the anchor cannot take; the socket is closed after this. */
+  /** The leaf was not admitted or sent an invalid message. The socket closes next. */
   | { type: "refused"; why: string }
   | { type: "left" };
 
-/** Why an anchor closes a leaf's socket. */
+/** The close codes that an anchor uses. */
 export const CLOSED = { left: 4000, replaced: 4001, silent: 4002, refused: 4003 } as const;
 
-/** A message as it is sent. */
+/** Encodes a message as JSON, with bytes in base64. */
 export function encodeMessage(message: LeafMessage | AnchorMessage): string {
   return JSON.stringify(message, (_key, value: unknown) => (value instanceof Uint8Array ? encodeBase64(value) : value));
 }
 
-/** What a leaf sent; null when it is nothing that a leaf sends. */
+/** Decodes a leaf's message. Returns null if it is invalid. */
 export const decodeLeafMessage = (text: string): LeafMessage | null => read(leafForms, text) as LeafMessage | null;
 
-/** What an anchor sent; null when it is nothing that an anchor sends. */
+/** Decodes an anchor's message. Returns null if it is invalid. */
 export const decodeAnchorMessage = (text: string): AnchorMessage | null =>
   read(anchorForms, text) as AnchorMessage | null;
 
@@ -67,7 +67,7 @@ const kinds: readonly MemberEventKind[] = ["join", "leave", "failed", "update", 
 function oneOf<T extends string>(values: readonly T[]): Decoder<T> {
   return (value, path) => {
     if (values.some((each) => each === value)) return value as T;
-    throw new DecodeError(`${path} is none of ${values.join(", ")}`);
+    throw new DecodeError(`${path} must be one of ${values.join(", ")}`);
   };
 }
 
@@ -79,7 +79,7 @@ const memberFields = object({
   status: oneOf(statuses),
   incarnation: int,
 });
-/** Nobody hears of anchors from an anchor: it is the only one. */
+/** The `anchor` field is ignored, since the sender is the only anchor. */
 const member: Decoder<MemberView> = (value, path) => ({ ...memberFields(value, path), anchor: null });
 
 const leafForms: Forms = {
@@ -106,7 +106,7 @@ function read(forms: Forms, text: string): object | null {
     const form = typeof type === "string" && Object.hasOwn(forms, type) ? forms[type] : undefined;
     return form === undefined ? null : { type, ...decode(form, value) };
   } catch {
-    // Whatever is wrong with it, nobody of this version sent it.
+    // Malformed, or from an incompatible version.
     return null;
   }
 }

@@ -1,5 +1,5 @@
-// The pool of a datacenter that a client joins by an address of the web (`retry_join = ["https://…"]`). It calls that anchor and holds
-// a WebSocket open to it, by which the anchor knows that it lives, and it hears who else is there and of events. Nobody calls a leaf.
+// The pool of a client agent that joins by URL (`retry_join = ["https://…"]`). It keeps a WebSocket open to that
+// anchor, which proves that the leaf is alive and delivers member updates and events. A leaf receives no calls.
 import type { RetryJoin } from "../../config/config-types.ts";
 import type { MemberEventKind, MemberView, Tags } from "../../gossip/types.ts";
 import type { Timer } from "../../host/timers.ts";
@@ -16,7 +16,7 @@ import type { Logger } from "../telemetry/logs.ts";
 import { Joiner, type JoinResult } from "./retry-join.ts";
 import { EVENT_WORDS, type PoolListener, type PoolOptions } from "./gossip-pool.ts";
 
-/** What it works with. */
+/** Dependencies of `LeafPool`. */
 export interface LeafPoolOptions extends Pick<PoolOptions, "gossip" | "datacenter" | "timers" | "logs" | "module"> {
   /** `https://host[:port]`. */
   readonly anchor: string;
@@ -26,13 +26,13 @@ export interface LeafPoolOptions extends Pick<PoolOptions, "gossip" | "datacente
   readonly platform: Pick<Platform, "random">;
   readonly webSocket: NonNullable<Platform["webSocket"]>;
   readonly listener: Omit<PoolListener, "failed">;
-  /** It has been let in, for the first time or again. */
+  /** Called each time the anchor admits this agent. */
   attached(): void;
 }
 
 const TIMEOUT_MS = 10_000;
 const LEAVE_MS = 5000;
-/** Before a lost anchor is called again: so much and up to as much more, then longer and longer. */
+/** Bounds of the exponential reconnect backoff. Jitter adds up to 100%. */
 const BACKOFF_MIN_MS = 200;
 const BACKOFF_MAX_MS = 15_000;
 const NOTHING = new Uint8Array(0);
@@ -53,9 +53,9 @@ export class LeafPool implements LanPool {
   readonly #waiters = new Map<number, Waiter>();
   #self: MemberView;
   #link: LeafLink | null = null;
-  /** Told whether the anchor lets this agent in: "" or why not. */
+  /** Receives the result of the pending join: "" if admitted, otherwise the error. */
   #entering: ((why: string) => void) | null = null;
-  /** Told that the anchor has heard that this agent leaves. */
+  /** Called when the anchor acknowledges the leave. */
   #leaving: (() => void) | null = null;
   #isAttached = false;
   #wasAttached = false;
@@ -93,7 +93,7 @@ export class LeafPool implements LanPool {
     return [this.#self, ...this.#members.values()].sort(byName);
   }
 
-  /** Whom requests go to: the anchor, whether or not the socket stands just now. None before it has let this agent in. */
+  /** Empty until this agent is first admitted. After that, requests go to the anchor even while the socket is down. */
   get servers(): Peer[] {
     return this.#wasAttached ? [{ id: "", address: this.#options.anchor }] : [];
   }
@@ -106,7 +106,7 @@ export class LeafPool implements LanPool {
   }
 
   join(): Promise<never> {
-    const why = `this agent is a client of ${this.#options.anchor} (retry_join) and joins nobody else`;
+    const why = `this agent is a client of ${this.#options.anchor} (retry_join) and cannot join other agents`;
     return Promise.reject(new OperationalError("refused", why));
   }
 
@@ -126,12 +126,12 @@ export class LeafPool implements LanPool {
 
   loopDelay(): void {}
 
-  /** Tells the anchor. Without a connection it cannot, and the others will hold this agent for failed. */
+  /** Notifies the anchor. Without a connection, this agent will be marked failed instead. */
   async leave(): Promise<void> {
     this.#joiner.stop();
     this.#isStopped = true;
     const link = this.#link;
-    if (link === null || !this.#isAttached) this.#log.warn("leaving without a word: the anchor is not reached");
+    if (link === null || !this.#isAttached) this.#log.warn("leaving without notifying the anchor: it is unreachable");
     else {
       await new Promise<void>((resolve) => {
         const timer = this.#options.timers.after(LEAVE_MS, resolve);
@@ -150,7 +150,7 @@ export class LeafPool implements LanPool {
     this.#isStopped = true;
     this.#joiner.stop();
     this.#options.timers.cancel(this.#timer);
-    this.#entering?.("the agent ends");
+    this.#entering?.("the agent is shutting down");
     this.#link?.close();
     this.#lost();
     return Promise.resolve();
@@ -170,19 +170,19 @@ export class LeafPool implements LanPool {
     return { contacted: 0, names: new Map(), failures: [{ address: anchor, reason: "unreachable", text }] };
   }
 
-  /** "" when the anchor has let this agent in, else why it has not. Never rejects. */
+  /** Tries to join once. Resolves to "" if admitted, otherwise to the error message. */
   async #attempt(): Promise<string> {
     const { anchor, datacenter, client, timers, token, webSocket: open } = this.#options;
-    // Of a WebSocket that is refused some runtimes do not say why; of a call they do.
+    // Make a plain call first, since some runtimes do not report why a WebSocket was refused.
     try {
       await client.call({ id: "", address: anchor }, PING_PATH, NOTHING, TIMEOUT_MS);
     } catch (error) {
       if (!(error instanceof OperationalError)) throw error;
       return error.code === "no-path-to-datacenter"
-        ? `no datacenter '${datacenter}' is there (${error.message}): datacenter, or -datacenter, must be its name`
+        ? `datacenter '${datacenter}' not found (${error.message}): set datacenter or -datacenter to the anchor's datacenter`
         : error.message;
     }
-    if (this.#isStopped) return "the agent ends";
+    if (this.#isStopped) return "the agent is shutting down";
     return new Promise<string>((resolve) => {
       this.#entering = (why) => {
         this.#entering = null;
@@ -215,7 +215,7 @@ export class LeafPool implements LanPool {
     this.#leaving?.();
     if (!wasAttached || this.#isStopped) return;
     if (code === CLOSED.replaced) {
-      this.#log.error("another agent has come in with this one's name and node id: this agent must stop");
+      this.#log.error("another agent has joined with the same name and node id: this agent must stop");
       return listener.nameLost(anchor);
     }
     this.#log.warn("lost the connection to the anchor", { anchor, error: why });
@@ -226,7 +226,7 @@ export class LeafPool implements LanPool {
     this.#timer = this.#options.timers.after(backoffMs * (1 + this.#random.float()), () => {
       void this.#attempt().then((why) => {
         if (why === "" || this.#isStopped) return;
-        this.#log.warn("failed to come back to the anchor, will retry", { error: why });
+        this.#log.warn("failed to reconnect to the anchor, will retry", { error: why });
         this.#again(Math.min(backoffMs * 2, BACKOFF_MAX_MS));
       });
     });
@@ -242,7 +242,7 @@ export class LeafPool implements LanPool {
     this.#waiters.clear();
   }
 
-  // ----------------------------------------------------------------------------------------------------------- messages
+  // --------------------------------------------------------------------------------------------------------- messages
 
   #heard(message: AnchorMessage): void {
     const { listener, timers } = this.#options;
@@ -286,7 +286,7 @@ export class LeafPool implements LanPool {
   }
 
   #changed(event: MemberEventKind, member: MemberView): void {
-    // Of itself this agent knows best.
+    // This agent is authoritative for its own record.
     if (member.name === this.#self.name) return;
     if (event === "reap") this.#members.delete(member.name);
     else this.#members.set(member.name, member);
@@ -298,7 +298,7 @@ export class LeafPool implements LanPool {
     const { timers, anchor } = this.#options;
     const link = this.#link;
     if (link === null || !this.#isAttached)
-      return Promise.reject(new OperationalError("unreachable", `${anchor}: there is no connection just now`));
+      return Promise.reject(new OperationalError("unreachable", `${anchor}: not connected`));
     this.#lastRef += 1;
     const ref = this.#lastRef;
     return new Promise((resolve, reject) => {

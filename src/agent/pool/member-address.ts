@@ -1,9 +1,9 @@
-// Addresses of gossip members: `host:port`, with brackets around an IPv6 address. What people write may leave the port out.
+// Addresses of gossip members: `host:port`, with IPv6 addresses in brackets. User input may omit the port.
 import type { JoinFailure } from "../../gossip/types.ts";
 import type { Platform } from "../../platform.ts";
 import { formatIp, joinHostPort, parseIp } from "../../util/ip-address.ts";
 
-/** Host, without brackets, and port; port 0 when there is none. */
+/** Splits an address into its host, without brackets, and its port (0 if missing). */
 export function splitHostPort(address: string): { host: string; port: number } {
   const bracket = /^\[([^\]]*)\](?::(\d{1,5}))?$/.exec(address);
   if (bracket !== null) return { host: bracket[1] as string, port: Number(bracket[2] ?? 0) };
@@ -14,18 +14,18 @@ export function splitHostPort(address: string): { host: string; port: number } {
   return { host: address.slice(0, colon), port: /^\d{1,5}$/.test(port) ? Number(port) : 0 };
 }
 
-/** The address as it is called: with `defaultPort` when it has none, an IPv6 address in brackets and in its usual form. */
+/** Normalises an address: adds `defaultPort` if needed, and writes IPv6 in canonical form with brackets. */
 export function withPort(address: string, defaultPort: number): string {
   const { host, port } = splitHostPort(address.trim());
   const ip = parseIp(host);
   return joinHostPort(ip === null ? host : formatIp(ip), port || defaultPort);
 }
 
-/** Addresses that called lately, as they were written: the same few call again and again. */
+/** Cache for `plainIp`, since the same few addresses call repeatedly. */
 const plain = new Map<string, string>();
 const PLAIN_MAX = 1024;
 
-/** The IP address of a connection: an IPv4 address in IPv6 clothing as itself, without a zone. */
+/** Normalises a connection's IP address: strips the zone and unwraps an IPv4-mapped IPv6 address. */
 export function plainIp(address: string): string {
   let ip = plain.get(address);
   if (ip === undefined) {
@@ -43,7 +43,7 @@ function toPlainIp(address: string): string {
   return ip === null ? bare : formatIp(ip);
 }
 
-/** The addresses to call for those that were written: names resolved where the platform can, ports added. No two are equal. */
+/** Resolves hostnames if the platform can, adds default ports and removes duplicates. */
 export async function resolveAddresses(
   addresses: readonly string[],
   { platform, defaultPort }: { platform: Pick<Platform, "resolve">; defaultPort: number },

@@ -1,5 +1,5 @@
-// Members and what they say of themselves, with Consul's tags (Serf's `role`, `dc`, `id` and so on): from the configuration
-// to tags, and from a member of a gossip pool to what the catalog, the API and other servers want to know of it.
+// Consul's member tags (`role`, `dc`, `id` and so on). Builds this agent's tags from the configuration, and converts
+// members into the forms that the catalog, the API and other servers use.
 import type { AgentMember } from "../../client/types.ts";
 import type { AgentConfig } from "../../config/agent-config.ts";
 import type { MemberStatus, MemberView, Tags, Versions } from "../../gossip/types.ts";
@@ -11,23 +11,23 @@ import { toUserMap } from "../../util/user-map.ts";
 import { CONSUL_VERSION, levelsText, VERSION } from "../../version.ts";
 import { splitHostPort } from "./member-address.ts";
 
-/** What a server says of itself beside its name, status and address. */
+/** A server's parsed tags. */
 export interface ServerTags {
   readonly id: string;
   readonly datacenter: string;
-  /** `host:port` where it takes the calls of other agents. */
+  /** The `host:port` on which it accepts calls from other agents. */
   readonly address: string;
   readonly version: string;
-  /** How many servers it waits for; 0 when it does not say. */
+  /** Its `bootstrap_expect`; 0 if unset. */
   readonly expect: number;
   readonly isBootstrap: boolean;
-  /** It has no vote, and is to have none. */
+  /** A permanent non-voter. */
   readonly isReadReplica: boolean;
-  /** The port of the pool between datacenters; 0 when it is in none. */
+  /** Its WAN gossip port; 0 if it is not in the WAN pool. */
   readonly wanJoinPort: number;
 }
 
-/** Protocol versions as Serf's members state them. */
+/** The Serf protocol versions that this agent advertises. */
 export const MEMBER_VERSIONS: Versions = {
   protocolMin: 1,
   protocolMax: 5,
@@ -37,10 +37,10 @@ export const MEMBER_VERSIONS: Versions = {
   delegateCurrent: 4,
 };
 
-/** The tag by which a client says for how long it is to be remembered when it has failed. */
+/** The tag in which a client agent sets how long it stays in the pool after failing. */
 export const RECONNECT_TIMEOUT_TAG = "rc_tm";
 
-/** The tag by which a member that nobody can call says which address its node has. */
+/** The tag that carries the node address of a leaf. */
 const ADDRESS_TAG = "addr";
 
 const SERVER_ROLE = "consul";
@@ -75,7 +75,7 @@ export function memberTags(config: AgentConfig): UserMap {
     if (config.bootstrap || config.dev) tags.push(["bootstrap", "1"]);
     if (config.bootstrapExpect > 0) tags.push(["expect", String(config.bootstrapExpect)]);
   }
-  // A leaf of the pool has no address there that could be called; the catalog wants one all the same.
+  // A leaf has no gossip address, but the catalog still needs one for its node.
   if (config.ports.serfLan <= 0) tags.push([ADDRESS_TAG, config.advertiseAddress]);
   if (!config.server && config.advertiseReconnectTimeoutMs > 0) {
     tags.push([RECONNECT_TIMEOUT_TAG, formatDuration(config.advertiseReconnectTimeoutMs * nsPerMs)]);
@@ -83,15 +83,15 @@ export function memberTags(config: AgentConfig): UserMap {
   return toUserMap(tags);
 }
 
-/** True for a member that says it is a server. */
+/** Reports whether the tags are those of a server. */
 export function isServer(tags: Tags): boolean {
   return tags.role === SERVER_ROLE;
 }
 
-/** By the tags of a member, which stay the same object until it says something else; they are asked for with every request. */
+/** Caches parsed tags, which every request needs. A member keeps the same tags object until its tags change. */
 const read = new WeakMap<Tags, { readonly address: string; readonly server: ServerTags | null }>();
 
-/** What a server says; null for a client, and for who calls itself a server without a port. */
+/** Parses a server's tags. Returns null for a client agent, or for a server without a port. */
 export function serverTags(member: Pick<MemberView, "tags" | "address">): ServerTags | null {
   const { tags, address } = member;
   let known = read.get(tags);
@@ -114,7 +114,7 @@ function readServer({ tags, address }: Pick<MemberView, "tags" | "address">): Se
   };
 }
 
-/** The member as the catalog is to have it. */
+/** Converts a member to its catalog form. */
 export function catalogMember({ name, address, tags, status, versions }: MemberView): Member {
   const server = serverTags({ tags, address });
   return {
@@ -130,7 +130,7 @@ export function catalogMember({ name, address, tags, status, versions }: MemberV
 const hostOf = ({ tags, address }: Pick<MemberView, "tags" | "address">): string =>
   address === "" ? (tags[ADDRESS_TAG] ?? "") : splitHostPort(address).host;
 
-/** What the service `consul` of a server shows of its tags. */
+/** Builds the metadata of a server's `consul` service. */
 function serverMeta(tags: Tags, versions: Versions): UserMap {
   const isReadReplica = tags.read_replica === "1" || tags.nonvoter === "1";
   const meta: [string, string][] = [
@@ -147,7 +147,7 @@ function serverMeta(tags: Tags, versions: Versions): UserMap {
   return toUserMap(meta);
 }
 
-/** The member as the API shows it. */
+/** Converts a member to its API form. */
 export function shownMember({ name, address, tags, status, versions }: MemberView): AgentMember {
   const { port } = splitHostPort(address);
   return {
@@ -165,12 +165,12 @@ export function shownMember({ name, address, tags, status, versions }: MemberVie
   };
 }
 
-/** Consul's version, without what the build adds to it. */
+/** Returns the Consul version without the build suffix. */
 function versionOf(tags: Tags): string {
   return (tags.build ?? "").split(":")[0] as string;
 }
 
-/** A port or a small number of a tag; 0 when it is none. */
+/** Parses a tag as a port or other small number. Returns 0 if it is missing or invalid. */
 function portOf(tag: string | undefined): number {
   return tag !== undefined && /^\d{1,5}$/.test(tag) && Number(tag) < 65_536 ? Number(tag) : 0;
 }

@@ -1,16 +1,15 @@
-// The ways to be in a pool of agents. Whoever makes an agent hands them in, so that a datacenter whose only pool is the sockets that its
-// platform keeps (`anchor-pool.ts`) carries no gossip.
+// Pool constructors are passed in to the agent, so that an anchor-only bundle (anchor-pool.ts) has no gossip code.
 import { LeafPool, type LeafPoolOptions } from "./leaf-pool.ts";
 import { GossipPool, type PoolOptions } from "./gossip-pool.ts";
 
-/** What makes a pool of each kind. */
+/** A constructor for each kind of pool. */
 export interface PoolConstructors {
   gossip(options: PoolOptions): GossipPool;
-  /** Of a client that has an address of the web in the place of servers. */
+  /** For a client agent that joins an anchor by URL. */
   leaf(options: LeafPoolOptions): LeafPool;
 }
 
-/** Both. */
+/** The default constructors. */
 export const poolConstructors: PoolConstructors = {
   gossip: (options) => new GossipPool(options),
   leaf: (options) => new LeafPool(options),

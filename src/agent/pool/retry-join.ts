@@ -1,6 +1,6 @@
-// The ways into a pool that are tried again and again: `retry_join` (https://developer.hashicorp.com/consul/docs/reference/agent/configuration-file/join)
-// and the members of before a restart (Serf's rejoin). A join is done when one address has answered;
-// should that one know no server either, `server-seeker.ts` goes on.
+// Joins a pool with retries, through `retry_join` or the members saved before a restart (Serf's rejoin). A join
+// succeeds once any address replies. If that agent knows no server either, server-seeker.ts keeps looking.
+// https://developer.hashicorp.com/consul/docs/reference/agent/configuration-file/join
 import type { RetryJoin } from "../../config/config-types.ts";
 import { faultList } from "../../config/definitions/definition-decoder.ts";
 import type { FailureReason, JoinFailure, RefusalReason } from "../../gossip/types.ts";
@@ -13,16 +13,16 @@ import type { Logger } from "../telemetry/logs.ts";
 import type { PoolKind } from "./gossip-settings.ts";
 import type { PoolMemory } from "./saved-members.ts";
 
-/** What came of a join. */
+/** The result of a join. */
 export interface JoinResult {
-  /** So many of the addresses have answered. None and no failure: they were all this agent's own. */
+  /** The number of addresses that replied. 0 with no failures means that all were this agent's own. */
   readonly contacted: number;
   readonly failures: readonly JoinFailure[];
-  /** Who has answered, by address. */
+  /** Names of the members that replied, by address. */
   readonly names: ReadonlyMap<string, string>;
 }
 
-/** Members of before that are asked at once. */
+/** How many saved members are contacted at a time. */
 const REJOIN_BATCH = 3;
 
 const WHY: Record<FailureReason | RefusalReason, string> = {
@@ -37,7 +37,7 @@ const WHY: Record<FailureReason | RefusalReason, string> = {
   left: "the agent there is leaving",
 };
 
-/** A join that reached nobody, with a line for each address, in the form of Go's multierror, which Consul's users read. */
+/** Builds the error for a failed join: one line per address, in Go's multierror format as in Consul. */
 export function joinError(failures: readonly JoinFailure[]): OperationalError {
   const faults = failures.map(({ address, reason, text }) => {
     const why = text === "" ? WHY[reason] : text;
@@ -46,7 +46,7 @@ export function joinError(failures: readonly JoinFailure[]): OperationalError {
   return new OperationalError("refused", faultList(faults));
 }
 
-/** What both ways in work with. */
+/** Dependencies of `Joiner`. */
 export interface JoinerOptions {
   readonly kind: PoolKind;
   readonly timers: Timers;
@@ -54,13 +54,13 @@ export interface JoinerOptions {
   /** The agent's own log, and the pool's. */
   readonly agentLog: Logger;
   readonly log: Logger;
-  /** @throws OperationalError when the pool has ended. */
+  /** @throws OperationalError if the pool has stopped. */
   join(addresses: readonly string[]): Promise<JoinResult>;
-  /** There is somebody else in the pool. */
+  /** Reports whether the pool has another live member. */
   isInCompany(): boolean;
 }
 
-/** Tries until it is told to stop. */
+/** Retries joins until they succeed or `stop` is called. */
 export class Joiner {
   readonly #options: JoinerOptions;
   readonly #timers = new Set<Timer>();
@@ -90,7 +90,7 @@ export class Joiner {
     }
   }
 
-  /** Joins through the members of a former life, those first that were alive; again and again until there is somebody. */
+  /** Joins through the saved members, starting with those that were alive. Retries until another member is found. */
   async rejoin(members: PoolMemory["members"], intervalMs: number): Promise<void> {
     const { random, log, isInCompany } = this.#options;
     const isWanted = (): boolean => !this.#isStopped && !isInCompany();
@@ -111,14 +111,14 @@ export class Joiner {
     }
   }
 
-  /** Nothing is tried any more. */
+  /** Cancels all retries. */
   stop(): void {
     this.#isStopped = true;
     for (const timer of this.#timers) this.#options.timers.cancel(timer);
     this.#timers.clear();
   }
 
-  /** Null when somebody answered. */
+  /** Tries to join once. Returns null on success. */
   async #attempt(addresses: readonly string[], cluster: string): Promise<OperationalError | null> {
     const { agentLog } = this.#options;
     const { contacted, failures } = await this.#join(addresses);
@@ -128,7 +128,7 @@ export class Joiner {
       agentLog.warn(`(${cluster}) couldn't join`, { number_of_nodes: 0, error });
       return error;
     }
-    // All of them this very agent: it is in its own pool.
+    // An agent that only reached itself counts as having joined one node.
     const num_agents = Math.max(1, contacted);
     agentLog.info(`(${cluster}) joined`, { number_of_nodes: num_agents });
     agentLog.info("Join cluster completed. Synced with initial agents", { cluster, num_agents });
@@ -139,14 +139,14 @@ export class Joiner {
     try {
       return await this.#options.join(addresses);
     } catch (error) {
-      // The pool has ended: there is nothing to join any more.
+      // The pool has stopped.
       if (!(error instanceof OperationalError)) throw error;
       this.stop();
       return { contacted: 0, failures: [], names: new Map() };
     }
   }
 
-  /** Never over once stopped. */
+  /** Never resolves after `stop`. */
   #sleep(ms: number): Promise<void> {
     return new Promise((resolve) => {
       if (this.#isStopped) return;

@@ -1,24 +1,24 @@
-// What an agent remembers of a pool on disk, so that it finds back after a restart: the members it knew, its Lamport clocks,
-// and whether it left. The form is that of Serf's snapshot, whole at every write: a line for each member and clock.
+// Saves pool state to disk so that the agent can rejoin after a restart: known members, Lamport clocks, and whether it
+// left. The file uses Serf's snapshot format, one line per member or clock, but is always rewritten in full.
 import { LAMPORT_TIME_MAX } from "../../gossip/lamport.ts";
 import type { Timer, Timers } from "../../host/timers.ts";
 import type { Blobs } from "../../platform.ts";
 import { text, utf8 } from "../../util/bytes.ts";
 import type { Logger } from "../telemetry/logs.ts";
 
-/** What is remembered. */
+/** The saved state of a pool. */
 export interface PoolMemory {
-  /** `alive` ones are asked before those that had failed. */
+  /** Live members are tried before failed ones. */
   members: { name: string; address: string; isAlive: boolean }[];
   memberTime: number;
   eventTime: number;
   hasLeft: boolean;
 }
 
-/** At most one write in so much time, so that a large pool's changes do not become as many writes. */
+/** Minimum time between writes, which batches the changes of a large pool. */
 const WRITE_INTERVAL_MS = 1000;
 
-/** The lines of a snapshot. */
+/** Formats the saved state as text. */
 export function formatMemory({ members, memberTime, eventTime, hasLeft }: PoolMemory): string {
   const lines = members.map(({ name, address, isAlive }) => `${isAlive ? "alive" : "failed"}: ${name} ${address}`);
   lines.push(`clock: ${memberTime}`, `event-clock: ${eventTime}`);
@@ -26,11 +26,11 @@ export function formatMemory({ members, memberTime, eventTime, hasLeft }: PoolMe
   return `${lines.join("\n")}\n`;
 }
 
-/** Reads a snapshot; lines that are none of its are passed over. */
+/** Parses the saved state, skipping unrecognised lines. */
 export function parseMemory(written: string): PoolMemory {
   const memory: PoolMemory = { members: [], memberTime: 0, eventTime: 0, hasLeft: false };
   for (const line of written.split("\n")) {
-    // A name may have spaces, an address has none.
+    // Names may contain spaces, but addresses may not.
     const member = /^(alive|failed): (.+) (\S+)$/.exec(line);
     const clock = /^(clock|event-clock): (\d+)$/.exec(line);
     if (member !== null) {
@@ -45,17 +45,17 @@ export function parseMemory(written: string): PoolMemory {
   return memory;
 }
 
-/** What a snapshot keeper is made with. */
+/** Dependencies of `SavedMembers`. */
 export interface PoolSnapshotOptions {
   readonly blobs: Pick<Blobs, "read" | "write">;
   readonly name: string;
   readonly timers: Timers;
   readonly log: Logger;
-  /** What is to be remembered now. */
+  /** Returns the current state to save. */
   memory(): PoolMemory;
 }
 
-/** Keeps one snapshot up to date. */
+/** Keeps one pool's saved state up to date. */
 export class SavedMembers {
   readonly #options: PoolSnapshotOptions;
   #timer: Timer | null = null;
@@ -67,19 +67,19 @@ export class SavedMembers {
     this.#options = options;
   }
 
-  /** What the agent's former life remembered; null when there was none. @throws OperationalError when it cannot be read. */
+  /** Loads the previous run's state, or null if there is none. @throws OperationalError if it cannot be read. */
   async load(): Promise<PoolMemory | null> {
     const bytes = await this.#options.blobs.read(this.#options.name);
     return bytes === null ? null : parseMemory(text(bytes));
   }
 
-  /** Something may be different: it is written before long. */
+  /** Schedules a write, because the state may have changed. */
   touch(): void {
     if (this.#isStopped || this.#timer?.pending === true) return;
     this.#timer = this.#options.timers.after(WRITE_INTERVAL_MS, () => void this.flush());
   }
 
-  /** Writes now what has changed. A failure is logged: the agent works without. */
+  /** Writes any changes now. A failure is only logged, since the agent can run without the file. */
   flush(): Promise<void> {
     this.#options.timers.cancel(this.#timer);
     const { blobs, name, log, memory } = this.#options;
@@ -96,7 +96,7 @@ export class SavedMembers {
     return this.#writing;
   }
 
-  /** Nothing more is written by itself; what is being written is waited for. */
+  /** Cancels scheduled writes and waits for the write in progress. */
   stop(): Promise<void> {
     this.#isStopped = true;
     this.#options.timers.cancel(this.#timer);

@@ -1,23 +1,23 @@
-// An agent that does not see whom it needs looks for them itself, again and again: a client for any server, a server for its leader. After a
-// cut that lasted, both sides hold each other for dead, and gossip alone tries one dead member in half a minute; and agents that were
-// started while the network was cut know nobody of the other side, though each has found somebody and its `retry_join` is done.
+// Keeps retrying joins while a client agent has no server, or a server has no leader. Gossip alone is not enough. After
+// a long partition each side considers the other dead, and gossip retries only one dead member every 30 seconds. Agents
+// started during a partition may also finish `retry_join` without learning of the other side.
 import type { Timer, Timers } from "../../host/timers.ts";
 import type { JoinResult } from "./retry-join.ts";
 
-/** What it works with. */
+/** Dependencies of `ServerSeeker`. */
 export interface ServerSeekerOptions {
   readonly timers: Timers;
-  /** Whom it needs is there. */
+  /** Reports whether the needed server or leader is available. */
   isFound(): boolean;
-  /** Tries to join whoever may be one, or know one. May reject. */
+  /** Tries to join agents that may be servers or know one. May reject. */
   seek(): Promise<Pick<JoinResult, "contacted" | "failures">>;
-  /** All of them are there, and none lets this agent in. */
+  /** Called when every address replied but refused this agent. */
   turnedAway(): void;
 }
 
 const INTERVAL_MS = 3000;
 
-/** Seeks from `lost` until one is found. */
+/** Searches from a call to `lost` until a server is found. */
 export class ServerSeeker {
   readonly #options: ServerSeekerOptions;
   #timer: Timer | null = null;
@@ -28,7 +28,7 @@ export class ServerSeeker {
     this.#options = options;
   }
 
-  /** Whom it needs may be gone, or was never there. */
+  /** Starts searching, because the needed server may be missing. */
   lost(): void {
     if (this.#stopped || this.#isSeeking || this.#timer?.pending === true) return;
     this.#timer = this.#options.timers.after(INTERVAL_MS, () => void this.#seek());
@@ -48,7 +48,7 @@ export class ServerSeeker {
       const isRefused = failures.length > 0 && failures.every(({ reason }) => reason === "vetoed");
       if (contacted === 0 && isRefused) turnedAway();
     } catch {
-      // Nobody there yet: it is tried again.
+      // Retried below.
     }
     this.#isSeeking = false;
     if (!isFound()) this.lost();

@@ -202,12 +202,12 @@ test("what is refused says why: another token, another datacenter, nobody there,
     await leaf.end();
   };
   await refused({ token: "not-the-token-of-it" }, /Failed to join http:[^ ]*: it answered 403: its gateway_token and/);
-  await refused({ dc: "elsewhere" }, /no datacenter 'elsewhere' is there .*-datacenter, must be its name/);
+  await refused({ dc: "elsewhere" }, /datacenter 'elsewhere' not found .*-datacenter to the anchor's datacenter/);
   await refused({ anchor: "http://127.0.0.1:1" }, /Failed to join http:\/\/127.0.0.1:1: .*(ECONNREFUSED|bad port)/);
   await refused({ anchor: "http://192.0.2.1" }, /plain http is only allowed on loopback, use https/);
   const leaf = await makeLeaf(t, { anchor: worker.base });
   await leaf.start();
   await until("it is in", async () => (await statusOf(worker, "m1")) === "passing");
-  await refused({ node: "m1" }, /another agent is there as 'm1'/);
+  await refused({ node: "m1" }, /another agent is already named 'm1'/);
   assert.equal(await statusOf(worker, "m1"), "passing");
 });
