@@ -1,15 +1,15 @@
-// IP addresses in names: in the labels of `<hex>.addr`, and under in-addr.arpa and ip6.arpa (RFC 1035 §3.5, 3596 §2.5).
+// IP addresses encoded in names: `<hex>.addr`, in-addr.arpa and ip6.arpa (RFC 1035 §3.5, 3596 §2.5).
 
 import { formatIp, parseIp } from "../util/ip-address.ts";
 import { allocate } from "../util/byte-pool.ts";
 import { splitName } from "./name.ts";
 
-/** 4 bytes for IPv4 (also when written as ::ffff:1.2.3.4), 16 for IPv6, null when the text is no address. */
+/** Returns 4 bytes for IPv4 (including ::ffff:1.2.3.4), 16 for IPv6, or null if the text is not an address. */
 export function parseAddress(text: string): Uint8Array | null {
   return parseDotted(text) ?? parseIp(text)?.bytes ?? null;
 }
 
-/** The usual case in one pass, since it is done for every instance; null for anything but a plain IPv4 address. */
+/** Single-pass fast path, since this runs for every instance. Returns null unless the text is plain IPv4. */
 function parseDotted(text: string): Uint8Array | null {
   const { length } = text;
   if (length < 7 || length > 15) return null;
@@ -24,7 +24,7 @@ function parseDotted(text: string): Uint8Array | null {
       value = -1;
     } else {
       const digit = code - 0x30;
-      // A zero in front is refused: some would read the rest as octal.
+      // Refuse leading zeros, which some parsers read as octal.
       if (digit < 0 || digit > 9 || value === 0) return null;
       value = value === -1 ? digit : value * 10 + digit;
       if (value > 255) return null;
@@ -35,24 +35,24 @@ function parseDotted(text: string): Uint8Array | null {
   return bytes;
 }
 
-/** The usual text of 4 or 16 bytes. */
+/** Formats a 4-byte or 16-byte address. */
 export function formatAddress(bytes: Uint8Array): string {
   return formatIp({ family: bytes.length === 4 ? 4 : 6, bytes });
 }
 
-/** The same text for every way of writing one address, so that addresses can be compared; null when it is none. */
+/** Normalises an address for comparison. Returns null if it is invalid. */
 export function canonicalAddress(text: string): string | null {
   const address = parseIp(text);
   return address === null ? null : formatIp(address);
 }
 
-/** The bytes of a label such as "0a000001" (8 hexadecimal digits) or one of 32 digits; null for anything else. */
+/** Decodes a label of 8 or 32 hex digits, such as "0a000001". Returns null for any other label. */
 export function addressFromHex(label: string): Uint8Array | null {
   if (!/^([0-9a-f]{8}|[0-9a-f]{32})$/i.test(label)) return null;
   return Uint8Array.from({ length: label.length / 2 }, (_, at) => Number.parseInt(label.slice(at * 2, at * 2 + 2), 16));
 }
 
-/** The address that a name under in-addr.arpa or ip6.arpa stands for, as text; null when it is not a whole one. */
+/** Extracts the address from an in-addr.arpa or ip6.arpa name. Returns null if it is incomplete. */
 export function addressFromReverseName(name: string): string | null {
   const labels = splitName(name.toLowerCase()).reverse();
   if (labels[0] !== "arpa") return null;

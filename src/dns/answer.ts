@@ -1,40 +1,40 @@
-// An answer before it is bytes: rows that are put in a new order each time, and what stands still beside them.
+// An answer before encoding: rows that are shuffled for each reply, plus records that stay fixed.
 
 import type { Random } from "../util/random.ts";
 import { RCODE, type ResourceRecord } from "./record.ts";
 
-/** What one instance (or node, or name) contributes. It is used whole or not at all. */
+/** The records of one instance, node or name. A row is used whole or not at all. */
 export interface Row {
-  /** Rows with the same key say the same: the first one in order is used. */
+  /** Rows with the same key are duplicates. Only the first is used. */
   key: string;
   answers: readonly ResourceRecord[];
-  /** Records that help with `answers`. */
+  /** Additional records that belong to `answers`. */
   additionals: readonly ResourceRecord[];
 }
 
 export interface DnsAnswer {
   rcode: number;
   rows: readonly Row[];
-  /** True when the rows are in no order of their own. */
+  /** True if the order of the rows has no meaning. */
   shuffle: boolean;
-  /** Rows used at most; 0 is no limit. */
+  /** Maximum number of rows to use; 0 means no limit. */
   limit: number;
   authorities: readonly ResourceRecord[];
-  /** Records beside those of the rows. */
+  /** Additional records that belong to no row. */
   additionals: readonly ResourceRecord[];
   /** False when the answer may differ by client network (RFC 7871 §7.2.1). */
   global: boolean;
-  /** All must say true for the answer to be used again; null when it must not be. */
+  /** The answer can be reused while all of these return true. Null if it is not cacheable. */
   fresh: readonly (() => boolean)[] | null;
   /** False when no two rows share a key or a target. */
   alike: boolean;
-  /** Whose turn it is to come first; null leaves it to chance. */
+  /** Picks the first row. If null, the choice is purely random. */
   deck: Deck | null;
 }
 
 /**
- * Deals the rows' places one by one, each once before any comes again, the order new by chance each time round. The row that
- * comes first, which most clients take, is dealt so: every instance gets the same share, sooner than chance alone would give.
+ * Deals row indexes like cards: each once per round, reshuffled between rounds. Most clients use the first row, so
+ * dealing it spreads load over the instances more evenly than independent random picks would.
  */
 class Deck {
   readonly #places: number[];
@@ -57,11 +57,11 @@ export interface Sections {
   answers: ResourceRecord[];
   authorities: readonly ResourceRecord[];
   additionals: ResourceRecord[];
-  /** True when rows were left over for want of room. */
+  /** True if some rows did not fit. */
   more: boolean;
 }
 
-/** An answer of no rows, to fill in. */
+/** Creates an answer with no rows. */
 export function emptyAnswer(rcode: number = RCODE.NOERROR): DnsAnswer {
   return {
     rcode,
@@ -77,24 +77,24 @@ export function emptyAnswer(rcode: number = RCODE.NOERROR): DnsAnswer {
   };
 }
 
-/** True while everything that the answer was made of is as it was. */
+/** True if none of the results behind the answer has changed. */
 export function isFresh(answer: DnsAnswer): boolean {
   if (answer.fresh === null) return false;
   for (const fresh of answer.fresh) if (!fresh()) return false;
   return true;
 }
 
-/** True when two replies made of the answer may differ. */
+/** True if two replies built from the answer may differ. */
 export function varies(answer: DnsAnswer): boolean {
   return answer.shuffle && answer.rows.length > 1;
 }
 
 /**
- * Makes the records of one reply: in a fresh order, duplicates left out, the answer's limit kept, and no more rows once
- * there are `answersMax` answers.
+ * Selects the records for one reply. Shuffles the rows, drops duplicates, and stops at the answer's row limit or at
+ * `answersMax` answers.
  */
 export function arrange(answer: DnsAnswer, random: Random, answersMax: number): Sections {
-  // Shuffled as it goes (Fisher and Yates), so that no more is drawn than is used.
+  // An incremental Fisher-Yates shuffle, so that only the rows in use are drawn.
   const shuffle = varies(answer);
   const rows = shuffle ? answer.rows.slice() : (answer.rows as Row[]);
   const first = shuffle && answer.deck !== null ? answer.deck.next(random) : -1;
@@ -102,7 +102,7 @@ export function arrange(answer: DnsAnswer, random: Random, answersMax: number): 
   const answers: ResourceRecord[] = [];
   const additionals: ResourceRecord[] = [];
   const keys = answer.alike && rows.length > 1 ? new Set<string>() : null;
-  const helped = answer.alike && rows.length > 1 ? new Set<string>() : null;
+  const targets = answer.alike && rows.length > 1 ? new Set<string>() : null;
   let more = false;
   let used = 0;
   for (let at = 0; at < rows.length; at += 1) {
@@ -116,7 +116,7 @@ export function arrange(answer: DnsAnswer, random: Random, answersMax: number): 
       keys.add(row.key);
     }
     for (const record of row.answers) answers.push(record);
-    if (row.additionals.length > 0 && isNewHelp(row, helped)) {
+    if (row.additionals.length > 0 && isNewTarget(row, targets)) {
       for (const record of row.additionals) additionals.push(record);
     }
     used += 1;
@@ -126,7 +126,7 @@ export function arrange(answer: DnsAnswer, random: Random, answersMax: number): 
   return { answers, authorities: answer.authorities, additionals, more };
 }
 
-/** Moves one of the items from `at` on to `at`, by chance. */
+/** Swaps a random item at index `at` or later into position `at`. */
 function draw<T>(items: T[], at: number, random: Random): T {
   swap(items, at, at + random.below(items.length - at));
   return items[at]!;
@@ -138,12 +138,12 @@ function swap<T>(items: T[], a: number, b: number): void {
   items[b] = item;
 }
 
-/** Several instances on one node have the same target: its addresses are told once. */
-function isNewHelp(row: Row, helped: Set<string> | null): boolean {
+/** Instances on one node share an SRV target, whose addresses are added only once. */
+function isNewTarget(row: Row, targets: Set<string> | null): boolean {
   const first = row.answers[0];
-  if (helped === null || first?.type !== "SRV") return true;
-  if (helped.has(first.target)) return false;
-  helped.add(first.target);
+  if (targets === null || first?.type !== "SRV") return true;
+  if (targets.has(first.target)) return false;
+  targets.add(first.target);
   return true;
 }
 
@@ -154,13 +154,13 @@ export function shuffled<T>(items: readonly T[], random: Random): T[] {
   return copy;
 }
 
-/** Makes an answer ready to be used again and again. */
+/** Prepares an answer for reuse from the cache. */
 export function keep(answer: DnsAnswer): void {
   answer.alike = areAlike(answer.rows);
   if (varies(answer)) answer.deck = new Deck(answer.rows.length);
 }
 
-/** True when two of the rows share a key, or the target that their records help with. */
+/** True if two rows share a key or an SRV target. */
 function areAlike(rows: readonly Row[]): boolean {
   const keys = new Set<string>();
   const targets = new Set<string>();

@@ -1,44 +1,45 @@
-// Replies already encoded, by question. A hit needs no look-up, no records and no encoding: a copy with the client's id.
+// Caches encoded replies by question. A hit only copies the bytes and sets the client's id.
 //
-// Correct: an entry is used only while every result that it was made of says that it is fresh, so a reply is never older
-// than the source's own knowledge. Random: where order matters an entry holds several replies, each from a shuffle of its
-// own; a hit takes one by chance, and one that was used a few times gives way to a new shuffle. Each reply by itself is
-// thus as random as without the cache; only neighbours in time may be alike.
+// Freshness: an entry is used only while every result behind it is fresh, so a reply is never older than the source.
+//
+// Randomness: an entry for a shuffled answer holds several variants, each shuffled separately. A hit picks one at
+// random, and a variant is replaced after a few uses. Each reply is as random as an uncached one, but replies sent
+// close together may be identical.
 
 import type { Random } from "../util/random.ts";
 import { type DnsAnswer, isFresh, keep, varies } from "./answer.ts";
 import { copyOf } from "./copy.ts";
 import { HEADER_BYTES } from "./wire-reader.ts";
 
-/** A reply with id 0 and without the bits that echo the question's. */
+/** A reply with id 0 and without the flags that are echoed from the question. */
 export interface Encoded {
   bytes: Uint8Array;
-  /** Where the SOA's serial, which is the time, must be written; 0 for nowhere. */
+  /** Offset at which to write the SOA serial (the current time); 0 if there is no SOA. */
   serialAt: number;
 }
 
 const VARIANTS_MAX = 16;
-/** How often a variant is used before a new shuffle takes its place. */
+/** How many times a variant is used before it is reshuffled. */
 const USES_MAX = 16;
 const ENTRIES_MAX = 4096;
-/** All encoded replies, and the records that they are made of, together. */
+/** Memory limit for all encoded replies plus the records behind them. */
 const BYTES_MAX = 64 * 1024 * 1024;
-/** What a record takes in memory, with its share of the row: a reply of three may be made of thousands. */
+/** Memory per record, including row overhead. A three-record reply may be drawn from thousands of records. */
 const RECORD_BYTES = 400;
 
 interface Entry {
-  /** The question section, exactly as asked: the reply repeats it, letter case and all. */
+  /** The exact bytes of the question section. The reply repeats them, including letter case. */
   question: Uint8Array;
   form: number;
   answer: DnsAnswer;
   variants: (Encoded | undefined)[];
   uses: Uint8Array;
   bytes: number;
-  /** Used since eviction last looked at it. */
+  /** True if the entry was used since the last eviction pass. */
   used: boolean;
 }
 
-/** What `find` found. A vacant `slot` is to be filled by `put`. */
+/** The result of `find`. If it has a `slot`, the caller fills that slot with `put`. */
 export type Found = { encoded: Encoded } | { answer: DnsAnswer; slot: number };
 
 export class ReplyCache {
@@ -50,7 +51,7 @@ export class ReplyCache {
     this.#random = random;
   }
 
-  /** Number of questions kept. */
+  /** Number of cached questions. */
   get size(): number {
     return this.#entries.size;
   }
@@ -61,9 +62,9 @@ export class ReplyCache {
   }
 
   /**
-   * Looks a packet up.
-   * @param form a number for all else that the encoding depends on: transport, EDNS, size.
-   * @returns a reply; or the answer, still fresh, of which the slot wants a new reply; or null.
+   * Looks up the question in a packet.
+   * @param form encodes the other inputs that affect the reply: transport, EDNS and size.
+   * @returns a cached reply, or a fresh answer with the slot that needs a new reply, or null on a miss.
    */
   find(packet: Uint8Array, questionEnd: number, form: number): Found | null {
     const key = hashOf(packet, questionEnd, form);
@@ -85,7 +86,7 @@ export class ReplyCache {
     return { encoded };
   }
 
-  /** Keeps a reply made of `answer`, which must be fresh; in the slot that `find` gave, or as a question's first. */
+  /** Caches a reply built from `answer`, which must be fresh. `slot` comes from `find`, or is 0 after a miss. */
   put(packet: Uint8Array, questionEnd: number, form: number, answer: DnsAnswer, slot: number, encoded: Encoded): void {
     const key = hashOf(packet, questionEnd, form);
     let entry = this.#entries.get(key);
@@ -111,7 +112,7 @@ export class ReplyCache {
     if (this.#entries.size > ENTRIES_MAX || this.#bytes > BYTES_MAX) this.#evict(entry);
   }
 
-  /** Lets the oldest go, those first that were not used since the last time (a second chance for the others). */
+  /** Second-chance eviction: drops the oldest entries, but requeues those used since the last pass. */
   #evict(keep: Entry): void {
     let chances = this.#entries.size;
     for (const [key, entry] of this.#entries) {
@@ -138,7 +139,7 @@ function recordsOf({ rows }: DnsAnswer): number {
   return records;
 }
 
-/** FNV-1a of the question and the form. Questions with the same hash take each other's place, nothing worse. */
+/** FNV-1a of the question and the form. A collision only makes one entry replace the other. */
 function hashOf(packet: Uint8Array, questionEnd: number, form: number): number {
   let hash = 0x811c9dc5 ^ form;
   for (let at = HEADER_BYTES; at < questionEnd; at += 1) hash = Math.imul(hash ^ packet[at]!, 0x01000193);

@@ -1,25 +1,25 @@
-// What the operator sets about DNS: Consul's `dns_config` and what belongs to it
+// DNS configuration: Consul's `dns_config` and related settings
 // (https://developer.hashicorp.com/consul/docs/reference/agent/configuration-file/dns).
 
-/** Seconds are whole; Consul cuts fractions of its durations off. */
+/** Values in seconds are integers, because Consul truncates fractions. */
 export interface DnsConfig {
   /** TTL of answers about nodes and addresses. */
   nodeTtlSeconds: number;
-  /** TTLs of services: by name, by prefix (`db-*`), for all others (`*`). */
+  /** Service TTLs, keyed by name, prefix (`db-*`) or catch-all (`*`). See ttl.ts. */
   serviceTtlSeconds: ReadonlyMap<string, number>;
-  /** Leaves out instances with warnings too. More caution, fewer instances. */
+  /** Excludes instances in the warning state as well as critical ones. */
   onlyPassing: boolean;
-  /** Sets the TC bit on cut answers, so that clients ask again by TCP. Off, they silently get fewer records. */
+  /** Sets the TC bit on truncated replies, so that clients retry over TCP. Otherwise truncation is silent. */
   enableTruncate: boolean;
-  /** Answers that a UDP client without EDNS gets at most; never more than 8. */
+  /** Maximum number of answers for a UDP client without EDNS. Capped at 8. */
   udpAnswerLimit: number;
-  /** Addresses that any client gets at most; 0 is no limit. Does not apply to SRV. */
+  /** Maximum number of addresses per reply; 0 means no limit. Does not apply to SRV. */
   aRecordLimit: number;
   disableCompression: boolean;
-  /** Adds the nodes' metadata as TXT records beside answers. */
+  /** Adds node metadata to the additional section as TXT records. */
   nodeMetaTxt: boolean;
   soa: { refreshSeconds: number; retrySeconds: number; expireSeconds: number; minimumTtlSeconds: number };
-  /** Where foreign names go, as `address:port`. None: they are refused. */
+  /** Servers (`address:port`) for names outside our domains. If empty, such questions are refused. */
   recursors: readonly string[];
   recursorStrategy: "sequential" | "random";
   recursorTimeoutMs: number;
@@ -44,7 +44,7 @@ export const DEFAULT_DNS_CONFIG: DnsConfig = {
   translateWanAddresses: false,
 };
 
-/** The TTL of a service in seconds: its exact name first, then the longest prefix, then "*"; 0 when nothing fits. */
+/** Returns a service's TTL in seconds. Tries the exact name, the longest prefix, then "*". Defaults to 0. */
 export function serviceTtlSeconds(config: DnsConfig, service: string): number {
   const exact = config.serviceTtlSeconds.get(service);
   if (exact !== undefined && !service.endsWith("*")) return exact;
@@ -60,7 +60,7 @@ export function serviceTtlSeconds(config: DnsConfig, service: string): number {
   return found;
 }
 
-/** A recursor as `address:port`: port 53 and the brackets of IPv6 are added where they lack. */
+/** Normalises a recursor to `address:port`, adding port 53 and IPv6 brackets if they are missing. */
 export function recursorAddress(recursor: string): string {
   if (recursor.startsWith("[")) return recursor.includes("]:") ? recursor : `${recursor}:53`;
   const colons = recursor.split(":").length - 1;

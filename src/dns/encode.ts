@@ -1,5 +1,5 @@
-// An answer's records to bytes, cut to what the client can take. The rules are Consul's (dns_config of its reference, and
-// what it was seen to do); where they differ from RFC 2181 §9 and 6891 §6.1.1 this is said at the code.
+// Encodes an answer and truncates it to the size that the client accepts. Follows Consul's `dns_config` reference and
+// observed behaviour. Deviations from RFC 2181 §9 and 6891 §6.1.1 are noted where they occur.
 
 import type { Sections } from "./answer.ts";
 import type { DnsConfig } from "./config.ts";
@@ -10,38 +10,38 @@ import type { Transport } from "./source.ts";
 import type { WireWriter } from "./wire-writer.ts";
 
 const OPTION_CLIENT_SUBNET = 8;
-/** What a UDP client can take that tells nothing (RFC 1035 §4.2.1). */
+/** The UDP size limit for a client without EDNS (RFC 1035 §4.2.1). */
 const UDP_BYTES = 512;
-/** Beyond this an IP packet has no room for its own headers. */
+/** A larger payload would leave no room for the headers in an IP packet. */
 const UDP_BYTES_MAX = 65_467;
-/** The UDP header, which Consul takes off what a client can take. */
+/** Consul subtracts the UDP header from the client's size limit. */
 const UDP_HEADER_BYTES = 8;
 const TCP_BYTES_MAX = 65_523;
-/** Answers that are not even tried by TCP: more never fit. */
+/** Maximum number of answers to try over TCP. More would never fit. */
 const TCP_ANSWERS_MAX = 4096;
 const TCP_SRV_ANSWERS_MAX = 1024;
-/** The most that `udp_answer_limit` may allow. */
+/** Upper bound for `udp_answer_limit`. */
 const UDP_ANSWERS_MAX = 8;
 
-/** No answer is shorter: an owner of two bytes, ten of head, and something said. */
+/** The smallest possible record: a 2-byte owner, a 10-byte header and 1 byte of data. */
 const ANSWER_BYTES_MIN = 13;
 
-/** What the encoding depends on beside the records. */
+/** The inputs to the encoder other than the records. */
 export interface ReplyForm {
   name: string;
   type: number;
   class: number;
   transport: Transport;
-  /** The client's EDNS; null without. */
+  /** The client's EDNS options, or null if it sent none. */
   edns: { udpBytes: number; subnet: ClientSubnet | null } | null;
   rcode: number;
   authoritative: boolean;
   recursionAvailable: boolean;
-  /** Whether the answer holds for everyone, or for the client's network alone. */
+  /** True if the answer is valid for all clients, false if only for this client's network. */
   global: boolean;
 }
 
-/** More answers than this make no difference to the reply. */
+/** Returns the number of answers beyond which the reply no longer changes. */
 export function answersMax(
   { transport, type, edns }: Pick<ReplyForm, "transport" | "type" | "edns">,
   config: DnsConfig,
@@ -60,8 +60,8 @@ function udpBytes(edns: ReplyForm["edns"]): number {
 }
 
 /**
- * Writes a reply with id 0 and without the bits that echo the question's; `writer` holds it afterwards.
- * @returns true when answers were left out.
+ * Encodes a reply into `writer`, with id 0 and without the flags that are echoed from the question.
+ * @returns true if answers were dropped.
  */
 export function encodeReply(writer: WireWriter, form: ReplyForm, sections: Sections, config: DnsConfig): boolean {
   const compress = !config.disableCompression;
@@ -71,7 +71,7 @@ export function encodeReply(writer: WireWriter, form: ReplyForm, sections: Secti
   const total = sections.answers.length;
   let truncated: boolean;
   if (form.transport === "tcp") {
-    // As in Consul, answers beyond the number that is tried do not count as left out.
+    // As in Consul, dropping answers beyond the TCP maximum does not count as truncation.
     truncated = fit(draft, TCP_BYTES_MAX, TCP_BYTES_MAX, compress);
   } else {
     const size = udpBytes(form.edns);
@@ -79,9 +79,9 @@ export function encodeReply(writer: WireWriter, form: ReplyForm, sections: Secti
     const few = size === UDP_BYTES && total > most;
     if (few) {
       draft.cut(most);
-      draft.keepHelp();
+      draft.trimAdditionals();
     }
-    // Few answers are measured as if uncompressed: a relay between us and the client may write them so.
+    // Measure a count-limited reply uncompressed, because a relay may re-encode it without compression.
     fit(draft, size - UDP_HEADER_BYTES, size, compress && !few);
     truncated = draft.count < total || sections.more;
   }
@@ -89,7 +89,7 @@ export function encodeReply(writer: WireWriter, form: ReplyForm, sections: Secti
   return truncated;
 }
 
-/** The client's size is told back as it came; so is its network, with the scope of the answer (RFC 7871 §7.2.1). */
+/** Echoes the client's UDP size and subnet, and adds the scope of the answer (RFC 7871 §7.2.1). */
 function optRecord({ rcode, global }: ReplyForm, udpBytes: number, subnet: ClientSubnet | null): OptRecord {
   const options: { code: number; data: Uint8Array }[] = [];
   if (subnet !== null) {
@@ -103,8 +103,8 @@ function optRecord({ rcode, global }: ReplyForm, udpBytes: number, subnet: Clien
 }
 
 /**
- * Leaves answers out until the reply has at most `budget` bytes, but never the last one. If that alone is more than
- * `limit`, what helps with it goes: better an answer without than none, or than one too large to arrive.
+ * Drops answers until the reply fits in `budget` bytes, but keeps at least one. If the reply still exceeds `limit`,
+ * drops the additional records, so that the answer itself can be delivered.
  */
 function fit(draft: Draft, budget: number, limit: number, compress: boolean): boolean {
   let size = draft.measure(compress);
@@ -113,17 +113,17 @@ function fit(draft: Draft, budget: number, limit: number, compress: boolean): bo
     trimmed = true;
     const before = draft.count;
     draft.dropAuthorities();
-    draft.keepHelp();
-    // A little too large is one answer too many; otherwise search.
+    draft.trimAdditionals();
+    // If the reply is only slightly too large, drop one answer. Otherwise search.
     if (size - limit > 100) draft.cut(largest(draft, before, budget, compress));
     else draft.cut(before - 1);
     size = draft.measure(compress);
   }
-  if (size > limit) draft.dropHelp();
+  if (size > limit) draft.dropAdditionals();
   return trimmed;
 }
 
-/** The most answers, at least 1 and at most `count`, that fit the budget. Sizes grow with answers, nearly in proportion. */
+/** Finds how many answers (1 to `count`) fit the budget. Interpolates, since size is nearly linear in the count. */
 function largest(draft: Draft, count: number, budget: number, compress: boolean): number {
   let fits = 1;
   let over = count + 1;
@@ -143,14 +143,14 @@ function largest(draft: Draft, count: number, budget: number, compress: boolean)
   return fits;
 }
 
-/** A reply whose length is being decided. */
+/** A reply that is being trimmed to size. */
 class Draft {
   readonly #writer: WireWriter;
   readonly #form: ReplyForm;
   readonly #answers: readonly ResourceRecord[];
   readonly #all: readonly ResourceRecord[];
-  #help: Map<string, ResourceRecord> | null = null;
-  /** How the writer's content was written; null when it is not this draft as it stands. */
+  #byOwner: Map<string, ResourceRecord> | null = null;
+  /** Whether the writer's content is compressed; null if that content is out of date. */
   #written: boolean | null = null;
   #count: number;
   #authorities: readonly ResourceRecord[];
@@ -166,16 +166,16 @@ class Draft {
     this.#additionals = additionals;
   }
 
-  /** Answers that are kept. */
+  /** Number of answers that remain. */
   get count(): number {
     return this.#count;
   }
 
-  /** Keeps the first `count` answers, and the records that help with them if those are chosen by answer. */
+  /** Keeps the first `count` answers. After `trimAdditionals`, also drops the other answers' additional records. */
   cut(count: number): void {
     this.#count = count;
     this.#written = null;
-    if (this.#help !== null) this.#additionals = this.#helpFor(this.#help);
+    if (this.#byOwner !== null) this.#additionals = this.#additionalsFor(this.#byOwner);
   }
 
   dropAuthorities(): void {
@@ -183,50 +183,50 @@ class Draft {
     this.#written = null;
   }
 
-  /** Drops all that only helps. */
-  dropHelp(): void {
+  /** Drops all additional records except OPT. */
+  dropAdditionals(): void {
     this.#additionals = this.#additionals.filter((record) => record.type === "OPT");
     this.#written = null;
   }
 
   /**
-   * From now on only one record per target of the answers is kept beside them. That drops the OPT record too, which
-   * RFC 6891 §6.1.1 wants in every answer to a question with one; Consul's answers were recorded so.
+   * From now on, keeps only one additional record per answer target. This also drops the OPT record, which violates RFC
+   * 6891 §6.1.1 but matches Consul's recorded replies.
    */
-  keepHelp(): void {
-    if (this.#help !== null || this.#all.length === 0) return;
-    const help = new Map<string, ResourceRecord>();
+  trimAdditionals(): void {
+    if (this.#byOwner !== null || this.#all.length === 0) return;
+    const byOwner = new Map<string, ResourceRecord>();
     for (const record of this.#all) {
       if (record.type === "OPT") continue;
       const owner = record.name.toLowerCase();
-      if (!help.has(owner)) help.set(owner, record);
+      if (!byOwner.has(owner)) byOwner.set(owner, record);
     }
-    this.#help = help;
-    this.#additionals = this.#helpFor(help);
+    this.#byOwner = byOwner;
+    this.#additionals = this.#additionalsFor(byOwner);
     this.#written = null;
   }
 
-  #helpFor(help: ReadonlyMap<string, ResourceRecord>): ResourceRecord[] {
+  #additionalsFor(byOwner: ReadonlyMap<string, ResourceRecord>): ResourceRecord[] {
     const kept = new Set<ResourceRecord>();
     for (let at = 0; at < this.#count; at += 1) {
       const answer = this.#answers[at]!;
       if (answer.type !== "SRV") continue;
-      let record = help.get(answer.target.toLowerCase());
+      let record = byOwner.get(answer.target.toLowerCase());
       while (record !== undefined && !kept.has(record)) {
         kept.add(record);
-        record = record.type === "CNAME" ? help.get(record.target.toLowerCase()) : undefined;
+        record = record.type === "CNAME" ? byOwner.get(record.target.toLowerCase()) : undefined;
       }
     }
     return [...kept];
   }
 
-  /** The reply's size as it stands. */
+  /** Returns the current size of the reply in bytes. */
   measure(compress: boolean): number {
     this.#write(compress);
     return this.#writer.at;
   }
 
-  /** Leaves the reply in the writer: as measured last, if that was it. */
+  /** Leaves the final reply in the writer. Reuses the output of the last `measure` if it is still valid. */
   finish(compress: boolean, truncated: boolean): void {
     if (this.#written !== compress) this.#write(compress);
     if (truncated) this.#writer.bytes[2]! |= FLAG.TC >>> 8;

@@ -1,5 +1,5 @@
-// A whole DNS message (RFC 1035 §4.1) as plain data, to and from bytes. The server's own questions take the shorter way of
-// query.ts; this one is for what recursors answer, for tests and for anyone who wants to read a message.
+// Encodes and decodes whole DNS messages (RFC 1035 §4.1), for recursors, tests and other general use. Incoming
+// questions use the faster scanner in query.ts.
 
 import type { Question, ResourceRecord } from "./record.ts";
 import { HEADER_BYTES, WireReader } from "./wire-reader.ts";
@@ -16,7 +16,7 @@ export interface Message {
   recursionAvailable: boolean;
   authenticData: boolean;
   checkingDisabled: boolean;
-  /** The header's four bits. */
+  /** The four rcode bits in the header. */
   rcode: number;
   questions: readonly Question[];
   answers: readonly ResourceRecord[];
@@ -24,10 +24,10 @@ export interface Message {
   additionals: readonly ResourceRecord[];
 }
 
-/** Bits of the header's second 16 bits. */
+/** Flags in the second 16-bit word of the header. */
 export const FLAG = { QR: 0x8000, AA: 0x0400, TC: 0x0200, RD: 0x0100, RA: 0x0080, AD: 0x0020, CD: 0x0010 } as const;
 
-/** The message in `bytes`; null when it is malformed. What follows the message is ignored. */
+/** Decodes a message, or returns null if it is malformed. Trailing bytes are ignored. */
 export function decodeMessage(bytes: Uint8Array): Message | null {
   if (bytes.length < HEADER_BYTES) return null;
   const reader = new WireReader(bytes);
@@ -70,7 +70,7 @@ function readSection(reader: WireReader, count: number): ResourceRecord[] | null
   return records;
 }
 
-/** The bytes of a message, compressed unless told otherwise. Its names and texts must fit the wire (`isWireName`). */
+/** Encodes a message, compressed by default. Names and texts must be within the wire limits (`isWireName`). */
 export function encodeMessage(message: Message, options: { compress?: boolean } = {}): Uint8Array<ArrayBuffer> {
   const writer = new WireWriter(512);
   writer.begin(options.compress ?? true);

@@ -1,17 +1,17 @@
-// Domain names (RFC 1035 §2.3.4, §3.1, §5.1). A name is kept in presentation form without the final dot: labels joined by
-// ".", a dot or backslash inside a label written "\." and "\\", any other byte that is not printable ASCII "\DDD". The root
-// is "". So a name is one string that can be compared, split and printed, and no label can pass for two.
+// Domain names (RFC 1035 §2.3.4, §3.1, §5.1), held in presentation form without the final dot. Labels are joined by
+// ".". Inside a label, a dot is written "\.", a backslash "\\", and any byte that is not printable ASCII "\DDD". The
+// root is "". A name is therefore one string that can be compared, split and printed without ambiguity.
 
 import { utf8 } from "../util/bytes.ts";
 
-/** Bytes a label may hold, and bytes a whole name may take on the wire. */
+/** Size limits for a label and for a whole name on the wire. */
 export const LABEL_BYTES_MAX = 63;
 export const NAME_BYTES_MAX = 255;
 
 const DOT = 0x2e;
 const BACKSLASH = 0x5c;
 
-/** The labels of a name, escapes left as they are; none for the root. A trailing dot is ignored. */
+/** Splits a name into labels, keeping escapes. The root has no labels. A trailing dot is ignored. */
 export function splitName(name: string): string[] {
   const text = withoutFinalDot(name);
   if (text === "") return [];
@@ -30,7 +30,7 @@ export function splitName(name: string): string[] {
   return labels;
 }
 
-/** The name without the dot that ends it, if one does. */
+/** Removes the trailing dot, if any. */
 export function withoutFinalDot(name: string): string {
   return name.endsWith(".") && !name.endsWith("\\.") ? name.slice(0, -1) : name;
 }
@@ -48,7 +48,7 @@ export function isWireName(name: string): boolean {
       start = at + 1;
     }
   }
-  // A length before the first label, and the root after the last.
+  // The 2 extra bytes are the first label's length and the terminating root label.
   return at > start && at - start <= LABEL_BYTES_MAX && name.length + 2 <= NAME_BYTES_MAX;
 }
 
@@ -62,7 +62,7 @@ function isEscapedWireName(name: string): boolean {
   return total <= NAME_BYTES_MAX;
 }
 
-/** The bytes of one label in presentation form: escapes undone, anything above ASCII in UTF-8. */
+/** Converts a label from presentation form to bytes. Resolves escapes and encodes non-ASCII text as UTF-8. */
 export function labelBytes(label: string): Uint8Array {
   const bytes: number[] = [];
   for (let at = 0; at < label.length; at += 1) {
@@ -92,7 +92,7 @@ const escapes: readonly string[] = Array.from({ length: 256 }, (_, byte) => {
   return `\\${String(byte).padStart(3, "0")}`;
 });
 
-/** One byte of a label as presentation form writes it. */
+/** Returns the presentation form of one label byte. */
 export function escapedByte(byte: number): string {
   return escapes[byte]!;
 }

@@ -1,5 +1,5 @@
-// A client's packet, read just far enough to answer it: header, the one question, EDNS (RFC 1035 §4.1, 6891, 7871). It
-// allocates nothing, since most packets are answered from the cache. What is accepted is what Consul's server accepts.
+// Scans the header, question and EDNS record of a client's packet (RFC 1035 §4.1, 6891, 7871). Scanning allocates
+// nothing, since most packets are answered from the cache. It accepts the same packets as Consul.
 
 import { copyOf } from "./copy.ts";
 import { FLAG } from "./message.ts";
@@ -7,14 +7,14 @@ import { escapedByte, LABEL_BYTES_MAX, NAME_BYTES_MAX } from "./name.ts";
 import { TYPE } from "./record.ts";
 import { HEADER_BYTES } from "./wire-reader.ts";
 
-/** What to do with a packet. `drop`: no answer, as for answers sent to us, which would otherwise start a loop. */
+/** How to handle a packet. Incoming responses get `drop`, because replying to them could start a loop. */
 export type QueryVerdict = "answer" | "drop" | "format-error" | "not-implemented";
 
 const OPTION_CLIENT_SUBNET = 8;
-/** Bits of a question that its answer carries too. */
+/** Flags that are copied from a question to its reply. */
 export const ECHOED_FLAGS: number = FLAG.RD | FLAG.CD;
 
-/** The client's network, as EDNS gives it (RFC 7871 §6): the fields as they came. */
+/** The EDNS client subnet, as received (RFC 7871 §6). */
 export interface ClientSubnet {
   family: number;
   sourceBits: number;
@@ -22,18 +22,18 @@ export interface ClientSubnet {
   address: Uint8Array;
 }
 
-/** One scratch object, filled by `read` and valid until the next. */
+/** A reusable scratch object. Its fields are valid until the next `read`. */
 export class QueryScan {
   id = 0;
   flags = 0;
   type = 0;
-  /** Where the question section ends; it starts after the header. */
+  /** End offset of the question section, which starts after the header. */
   questionEnd = 0;
-  /** False without an OPT record. */
+  /** True if the packet has an OPT record. */
   edns = false;
   udpBytes = 0;
   ednsVersion = 0;
-  /** Where the client subnet option's data is in the packet; -1 without one. */
+  /** Offset of the client subnet option's data; -1 if absent. */
   #subnetAt = -1;
   #subnetBytes = 0;
 
@@ -50,7 +50,7 @@ export class QueryScan {
     const answers = u16(packet, 6);
     const authorities = u16(packet, 8);
     const additionals = u16(packet, 10);
-    // One record of the first two is what an IXFR or a NOTIFY may bring; OPT and a signature may be added.
+    // NOTIFY may carry one answer and IXFR one authority record. The two additionals are OPT and a signature.
     if (u16(packet, 4) !== 1 || answers > 1 || authorities > 1 || additionals > 2) return "format-error";
     const nameEnd = skipName(packet, HEADER_BYTES, false);
     if (nameEnd === -1 || nameEnd + 4 > packet.length) return "format-error";
@@ -66,14 +66,14 @@ export class QueryScan {
     return "answer";
   }
 
-  /** Skips a record and takes note of it when it is the OPT record; gives where it ends, or -1. */
+  /** Skips a record, saving its fields if it is OPT. Returns the end offset, or -1 if it is malformed. */
   #skipRecord(packet: Uint8Array, start: number, additional: boolean): number {
     const at = skipName(packet, start, true);
     if (at === -1 || at + 10 > packet.length) return -1;
     const end = at + 10 + u16(packet, at + 8);
     if (end > packet.length) return -1;
     if (u16(packet, at) !== TYPE.OPT || !additional) return end;
-    // Its owner is the root, and there is only one (RFC 6891 §6.1.1).
+    // Only one OPT record is allowed, and its owner must be the root (RFC 6891 §6.1.1).
     if (at !== start + 1 || this.edns) return -1;
     this.edns = true;
     this.udpBytes = u16(packet, at + 2);
@@ -99,7 +99,7 @@ export class QueryScan {
     return true;
   }
 
-  /** The client subnet, copied from the packet that was read last; null without one. */
+  /** Copies the client subnet from the last packet read. Returns null if it has none. */
   subnet(packet: Uint8Array): ClientSubnet | null {
     if (this.#subnetAt === -1) return null;
     const sourceBits = packet[this.#subnetAt + 2]!;
@@ -108,7 +108,7 @@ export class QueryScan {
     return { family: u16(packet, this.#subnetAt), sourceBits, address };
   }
 
-  /** The question's name in presentation form, its case as asked. */
+  /** Returns the question's name in presentation form, preserving case. */
   name(packet: Uint8Array): string {
     let name = "";
     for (let at = HEADER_BYTES; packet[at] !== 0;) {
@@ -120,7 +120,7 @@ export class QueryScan {
   }
 }
 
-/** Family 0 (nothing told), IPv4 or IPv6; no more address bytes than the prefix needs, none of its bits beyond it set. */
+/** Validates a subnet: family 0 (unspecified), IPv4 or IPv6, with no extra bytes and no bits set past the prefix. */
 function isSubnet(packet: Uint8Array, at: number, length: number): boolean {
   if (length < 4) return false;
   const family = u16(packet, at);
@@ -130,7 +130,7 @@ function isSubnet(packet: Uint8Array, at: number, length: number): boolean {
   return bits % 8 === 0 || (packet[at + length - 1]! & (0xff >>> (bits % 8))) === 0;
 }
 
-/** Where a name ends, or -1 when it is malformed. What a pointer leads to is not looked at: it is not needed. */
+/** Returns the end offset of a name, or -1 if it is malformed. Pointers do not need to be followed. */
 function skipName(packet: Uint8Array, start: number, pointers: boolean): number {
   let at = start;
   while (at < packet.length) {

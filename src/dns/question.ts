@@ -1,20 +1,20 @@
-// What a name asks for: Consul's lookup forms (https://developer.hashicorp.com/consul/docs/discover/dns). The keyword is
-// the rightmost label of `service connect virtual ingress node query addr`; what follows it is the locality, what precedes
-// it names the thing. The forms of Enterprise (`.ns`, `.ap`, `.sg`) are no names here.
+// Parses a name into one of Consul's lookup forms (https://developer.hashicorp.com/consul/docs/discover/dns). The
+// keyword is the rightmost label out of `service connect virtual ingress node query addr`. The labels before it name
+// the target, and those after it give the locality. The Enterprise forms (`.ns`, `.ap`, `.sg`) are invalid here.
 
 import { addressFromHex, addressFromReverseName } from "./address.ts";
 import { splitName } from "./name.ts";
 import { TYPE } from "./record.ts";
 
-/** The domains that are the agent's own: lower case, no dot at the end; `altDomain` is "" when there is none. */
+/** The agent's domains, in lower case and without a trailing dot. `altDomain` is "" if not set. */
 export interface Zones {
   domain: string;
   altDomain: string;
 }
 
-/** Names are in lower case: the catalog must be searched without regard to case. A datacenter is "" beside a peer. */
+/** Names are in lower case, so catalog searches must be case-insensitive. `datacenter` is "" if `peer` is set. */
 export type Lookup =
-  /** `tag` is "" without a filter, `port` is "" for the service's own port. */
+  /** An empty `tag` means no filter. An empty `port` means the service's default port. */
   | { type: "service"; service: string; tag: string; port: string; datacenter: string; peer: string }
   /** Instances that can be reached through the mesh (`connect`), or gateways in front of the service (`ingress`). */
   | { type: "connect" | "ingress"; service: string; datacenter: string }
@@ -22,32 +22,32 @@ export type Lookup =
   | { type: "node"; node: string; datacenter: string; peer: string }
   | { type: "query"; query: string; datacenter: string }
   | { type: "addr"; address: Uint8Array }
-  /** A name under arpa; `address` is null when it stands for none. */
+  /** A name under arpa. `address` is null if the name does not encode one. */
   | { type: "reverse"; address: string | null }
   | { type: "nameservers" }
   | { type: "authority" }
-  /** Not ours: for the recursors. */
+  /** Outside our domains, so it goes to the recursors. */
   | { type: "foreign" }
-  /** Ours, but nothing by this name can exist. */
+  /** Inside our domains, but not a valid lookup. */
   | { type: "invalid" };
 
 export interface ParsedQuestion {
   lookup: Lookup;
-  /** The domain that names in the answer are to be under: the question's, in its case; the main one otherwise. */
+  /** The domain for names in the answer: the question's domain with its case preserved, or else the main domain. */
   domain: string;
 }
 
 const INVALID: Lookup = { type: "invalid" };
 
-/** Domain names of the configuration as `Zones` wants them. */
+/** Normalises the configured domain names. */
 export function zones(domain: string, altDomain = ""): Zones {
   const clean = (name: string): string => name.toLowerCase().replace(/^\.+|\.+$/g, "");
   return { domain: clean(domain), altDomain: clean(altDomain) };
 }
 
 /**
- * Reads a question.
- * @param hasRecursors with recursors, DS questions go to them as the parent's (RFC 4035 §3.1.4.1).
+ * Parses a question.
+ * @param hasRecursors if true, DS questions are forwarded, as they belong to the parent zone (RFC 4035 §3.1.4.1).
  */
 export function parseQuestion(
   name: string,
@@ -60,7 +60,7 @@ export function parseQuestion(
   const labels = splitName(name.toLowerCase());
   const ownLabels = zoneLabels(labels, zones);
   const toParent = hasRecursors && type === TYPE.DS;
-  // Even a server for the root leaves arpa to itself.
+  // Names under arpa are reverse lookups even if our domain is the root.
   if (ownLabels <= 0 && labels.at(-1) === "arpa" && !toParent) {
     return { lookup: { type: "reverse", address: addressFromReverseName(name) }, domain: zones.domain };
   }
@@ -70,7 +70,7 @@ export function parseQuestion(
   return { lookup: parseOwn(labels.slice(0, labels.length - ownLabels), type, datacenter), domain };
 }
 
-/** How many labels of the name the longest of the agent's domains takes; -1 when it is under none. */
+/** Returns the label count of the longest agent domain that contains the name, or -1 if none does. */
 function zoneLabels(labels: readonly string[], { domain, altDomain }: Zones): number {
   let most = -1;
   for (const zone of altDomain === "" ? [domain] : [domain, altDomain]) {
@@ -82,7 +82,7 @@ function zoneLabels(labels: readonly string[], { domain, altDomain }: Zones): nu
   return most;
 }
 
-/** A name of ours, without the domain. */
+/** Parses a name in one of our domains. `labels` excludes the domain. */
 function parseOwn(labels: readonly string[], type: number, datacenter: string): Lookup {
   if (type === TYPE.SOA) return { type: "authority" };
   if (type === TYPE.NS) return { type: "nameservers" };
@@ -114,7 +114,7 @@ function parseOwn(labels: readonly string[], type: number, datacenter: string): 
   return INVALID;
 }
 
-/** What follows the keyword. `bare` is a single label: a datacenter, or a peer for virtual addresses. */
+/** The labels after the keyword. `bare` is a single label: a datacenter, or a peer for virtual addresses. */
 interface Locality {
   datacenter: string;
   peer: string;
@@ -122,7 +122,7 @@ interface Locality {
   bare: string;
 }
 
-/** Nothing, one bare label, or up to three pairs of `<x>.dc`, `<x>.peer`, `<x>.port`; null for anything else. */
+/** Accepts no labels, one bare label, or up to three of `<x>.dc`, `<x>.peer`, `<x>.port`. Otherwise returns null. */
 function parseLocality(suffix: readonly string[]): Locality | null {
   const locality: Locality = { datacenter: "", peer: "", port: "", bare: "" };
   if (suffix.length === 0) return locality;
@@ -150,7 +150,7 @@ function parseService(parts: readonly string[], suffix: readonly string[], local
   const [first, second] = parts as [string, ...string[]];
   if (parts.length === 2 && first.startsWith("_") && second!.startsWith("_")) {
     if (first === "_") return INVALID;
-    // RFC 2782: the protocol's place holds a tag; "tcp" is everyone's.
+    // RFC 2782 form. The protocol label is used as a tag, and "tcp" matches all instances.
     const tag = second!.slice(1);
     return { type: "service", service: first.slice(1), tag: tag === "tcp" ? "" : tag, ...where };
   }
@@ -185,7 +185,7 @@ function parseNode(parts: readonly string[], suffix: readonly string[], local: s
   return { type: "node", node: parts.join("."), datacenter, peer: locality.peer };
 }
 
-/** So may a prepared query's. `_name._proto` is the form of RFC 2782, its protocol ignored. */
+/** A prepared query's name may contain dots. In the RFC 2782 form `_name._proto`, the protocol is ignored. */
 function parseQuery(parts: readonly string[], suffix: readonly string[], local: string): Lookup {
   if (parts.length === 0 || suffix.length > 1) return INVALID;
   const srvForm = parts.length >= 2 && parts[0]!.startsWith("_") && parts.at(-1)!.startsWith("_");

@@ -1,7 +1,7 @@
 // Resource records, question types and response codes by their registered names
 // (RFC 1035, 2782, 3596, 6891; https://www.iana.org/assignments/dns-parameters).
 
-/** Numbers of the record and question types that this server knows by name. */
+/** Codes of the record and question types that this server recognises. */
 export const TYPE = {
   A: 1,
   NS: 2,
@@ -25,11 +25,11 @@ export const CLASS_IN = 1;
 /** Response codes. Those above 15 need an OPT record for their upper bits (RFC 6891 §6.1.3). */
 export const RCODE = { NOERROR: 0, FORMERR: 1, SERVFAIL: 2, NXDOMAIN: 3, NOTIMP: 4, REFUSED: 5, BADVERS: 16 } as const;
 
-/** What every record has. Names are in the form of name.ts; `ttl` is seconds. */
+/** Fields common to all records. Names use the form described in name.ts, and `ttl` is in seconds. */
 interface RecordHead {
   name: string;
   ttl: number;
-  /** The Internet's when absent. */
+  /** Defaults to IN. */
   class?: number;
 }
 
@@ -47,7 +47,7 @@ export interface NameRecord extends RecordHead {
   type: "CNAME" | "NS" | "PTR";
   target: string;
 }
-/** Intervals are seconds. */
+/** Intervals are in seconds. */
 export interface SoaRecord extends RecordHead {
   type: "SOA";
   mname: string;
@@ -75,16 +75,16 @@ export interface SrvRecord extends RecordHead {
   port: number;
   target: string;
 }
-/** A record of a type not named above: its data as it came. */
+/** A record of any other type, with its raw data. */
 export interface OpaqueRecord extends RecordHead {
   type: "other";
   code: number;
   data: Uint8Array;
 }
-/** The pseudo-record of EDNS (RFC 6891): its owner is the root and its other fields mean something else. */
+/** The EDNS pseudo-record (RFC 6891). Its owner is the root, and it repurposes the class and TTL fields. */
 export interface OptRecord {
   type: "OPT";
-  /** The UDP payload that the sender can take, in bytes. */
+  /** The largest UDP payload that the sender accepts, in bytes. */
   udpBytes: number;
   /** The upper eight bits of the response code. */
   extendedRcode: number;
@@ -104,7 +104,7 @@ export type ResourceRecord =
   | OpaqueRecord
   | OptRecord;
 
-/** A question: `type` and `class` are numbers, since any may be asked. */
+/** A question. `type` and `class` are numbers, since clients may send any value. */
 export interface Question {
   name: string;
   type: number;

@@ -1,5 +1,5 @@
-// Records of nodes and of service instances, as Consul makes them: addresses, SRV targets, CNAMEs for addresses that are
-// host names, TXT of node metadata (RFC 1464). What must be looked up further is in chase.ts.
+// Builds the records of nodes and service instances as Consul does: addresses, SRV targets and TXT records for node
+// metadata (RFC 1464). An address that is a host name needs a CNAME and further lookups, which resolve.ts handles.
 
 import type { HealthCheck, Node } from "../types/records.ts";
 import { hex, utf8 } from "../util/bytes.ts";
@@ -14,20 +14,20 @@ import { type Family, nodeAddress, serviceAddress, servicePort } from "./transla
 const TEXT_BYTES_MAX = 255;
 const TXT_BYTES_MAX = 65_000;
 
-/** What a question's records are made for. */
+/** The question for which records are built. */
 export interface Asked {
-  /** The owner of the answers. */
+  /** The owner name of the answer records. */
   name: string;
   type: number;
   family: Family;
-  /** What names in the answer end with. */
+  /** The domain suffix for names in the answer. */
   domain: string;
-  /** The agent's own. */
+  /** The local datacenter. */
   datacenter: string;
   config: DnsConfig;
 }
 
-/** An address record that the question's type lets in; null otherwise. */
+/** Builds an A or AAAA record. Returns null if the question type excludes it. */
 export function addressRecord(
   name: string,
   type: number,
@@ -38,7 +38,7 @@ export function addressRecord(
   return type === TYPE.A || !takesAddress(type) ? null : { type: "AAAA", name, ttl, address };
 }
 
-/** Types whose answers have addresses; a TXT or NS question about a service gets them too, as Consul does it. */
+/** True for question types that get address records. As in Consul, these include TXT and NS for a service. */
 function takesAddress(type: number): boolean {
   return (
     type === TYPE.A ||
@@ -50,7 +50,7 @@ function takesAddress(type: number): boolean {
   );
 }
 
-/** The name of a node; a peer's node is named under the peer. */
+/** Returns a node's DNS name. A node imported from a peer is named under that peer. */
 export function nodeName(node: Node & { PeerName?: string }, domain: string): string {
   const where = node.PeerName ? `${node.PeerName}.peer` : node.Datacenter;
   return dotted(`${node.Node}.node.${where}`, domain);
@@ -60,7 +60,7 @@ export function dotted(name: string, domain: string): string {
   return domain === "" ? name : `${name}.${domain}`;
 }
 
-/** A node's metadata, a record a pair: `key=value`, or the value alone for keys that begin with `rfc1035-`. */
+/** Builds one TXT record per metadata pair: `key=value`, or only the value if the key starts with `rfc1035-`. */
 export function metaRecords(name: string, node: Node, ttl: number): TxtRecord[] {
   const records: TxtRecord[] = [];
   for (const [key, value] of Object.entries(node.Meta ?? {})) {
@@ -70,7 +70,7 @@ export function metaRecords(name: string, node: Node, ttl: number): TxtRecord[] 
   return records;
 }
 
-/** RFC 1464 §2: in the key, "=" and the spaces at its ends are quoted by "`", and so is "`" everywhere. */
+/** RFC 1464 §2: a backtick escapes "=" and leading or trailing spaces in the key, and backticks anywhere. */
 function attribute(key: string, value: string): string {
   const quoted = key
     .replaceAll("`", "``")
@@ -79,7 +79,7 @@ function attribute(key: string, value: string): string {
   return `${quoted}=${value.replaceAll("`", "``")}`;
 }
 
-/** A text of more than 255 bytes is told in several character strings (RFC 1035 §3.3.14). */
+/** Splits a text into character strings of at most 255 bytes (RFC 1035 §3.3.14). */
 function characterStrings(text: Uint8Array): Uint8Array[] {
   if (text.length <= TEXT_BYTES_MAX) return [text];
   const parts: Uint8Array[] = [];
@@ -87,7 +87,7 @@ function characterStrings(text: Uint8Array): Uint8Array[] {
   return parts;
 }
 
-/** Leaves out instances with a critical check, and those with any but passing ones under `only_passing`. */
+/** Filters out instances with a critical check. With `only_passing`, all checks must be passing. */
 export function healthy(instances: readonly DnsInstance[], onlyPassing: boolean): readonly DnsInstance[] {
   const out = (check: HealthCheck): boolean => (onlyPassing ? check.Status !== "passing" : check.Status === "critical");
   return instances.some((instance) => instance.Checks.some(out))
@@ -95,7 +95,7 @@ export function healthy(instances: readonly DnsInstance[], onlyPassing: boolean)
     : instances;
 }
 
-/** The weight for the state that the instance is in. */
+/** Returns the instance's weight for its current health. */
 function weightOf({ Service, Checks }: DnsInstance): number {
   const warning = Checks.some(
     (check) => check.Status === "warning" && (check.ServiceName === Service.Service || check.ServiceName === ""),
@@ -106,12 +106,12 @@ function weightOf({ Service, Checks }: DnsInstance): number {
 
 /** How an instance is reached. */
 export type Place =
-  /** At an address that is its own or, with `node`, at its node's, which has a name for it. */
+  /** An IP address. `node` is true if it is the address that the node's DNS name resolves to. */
   | { type: "address"; address: Uint8Array; node: boolean }
-  /** At a host name outside the catalog. */
+  /** A host name. */
   | { type: "name"; name: string };
 
-/** Where an instance is reached; null when it has no usable address. `wan` is about the service's datacenter. */
+/** Returns how to reach an instance, or null if it has no usable address. `wan` applies to the service address. */
 export function placeOf(instance: DnsInstance, asked: Asked, wan: boolean): Place | null {
   const { Node, Service } = instance;
   const own = serviceAddress(Service, asked.family, wan);
@@ -121,12 +121,12 @@ export function placeOf(instance: DnsInstance, asked: Asked, wan: boolean): Plac
   if (own === "") {
     if (nodes === "") return null;
     if (nodeIp === null) return namedPlace(nodes);
-    // The node's name stands for its plain address; any other is named by the address itself.
+    // The node's name resolves to its main address. Any other address needs a `<hex>.addr` name.
     return { type: "address", address: nodeIp, node: nodes === Node.Address };
   }
   const ip = parseAddress(own);
   if (ip !== null) return { type: "address", address: ip, node: false };
-  // A service whose address is the name that was asked for would lead back here.
+  // Avoid a CNAME loop when the service's address is the queried name itself.
   if (nodeIp !== null && withoutFinalDot(own).toLowerCase() === asked.name.toLowerCase()) {
     return { type: "address", address: nodeIp, node: true };
   }
@@ -138,7 +138,7 @@ function namedPlace(address: string): Place | null {
   return name !== "" && isWireName(name) ? { type: "name", name } : null;
 }
 
-/** The row of an instance at an address; null when the question's type has nothing of it. */
+/** Builds the row for an instance with an IP address. Returns null if the question type excludes that address. */
 export function addressRow(
   instance: DnsInstance,
   place: Place & { type: "address" },
@@ -155,7 +155,7 @@ export function addressRow(
   return record && srvRow(instance, asked, ttl, srv, target, [record]);
 }
 
-/** The name that an SRV record gives for an address: the node's if it is the node's and can be written, else the address. */
+/** Returns the SRV target: the node's name if it is valid and the address is the node's, else `<hex>.addr`. */
 function addressTarget({ Node, Service }: DnsInstance, place: Place & { type: "address" }, domain: string): string {
   if (place.node) {
     const name = nodeName(Node, domain);
@@ -166,14 +166,14 @@ function addressTarget({ Node, Service }: DnsInstance, place: Place & { type: "a
   return isWireName(name) ? name : dotted(label, domain);
 }
 
-/** The row of an SRV answer, with the records that help: the target's addresses and the node's metadata. */
+/** Builds an SRV row. Its additional records are the target's addresses and the node's metadata. */
 export function srvRow(
   instance: DnsInstance,
   asked: Asked,
   ttl: number,
   { port, host }: { port: number; host: string },
   target: string,
-  help: readonly ResourceRecord[],
+  glue: readonly ResourceRecord[],
 ): Row {
   const answer: SrvRecord = {
     type: "SRV",
@@ -189,11 +189,11 @@ export function srvRow(
   return {
     key: `${instance.Node.Node}\0${host}\0${port}`,
     answers: [answer],
-    additionals: meta.length === 0 ? help : [...help, ...meta],
+    additionals: meta.length === 0 ? glue : [...glue, ...meta],
   };
 }
 
-/** What an instance is told apart by in SRV answers; null when it lacks the port. */
+/** Returns the host and port that identify an instance in SRV answers, or null if it lacks the named port. */
 export function srvPlace(instance: DnsInstance, portName: string, wan: boolean): { port: number; host: string } | null {
   const port = servicePort(instance.Service, portName, wan);
   return port === null ? null : { port, host: serviceAddress(instance.Service, "any", wan) };

@@ -1,5 +1,5 @@
-// Questions that are not ours: passed to the configured recursors, one after another, by the transport that the client
-// used. Each leaves with an id of its own, and only an answer to that id and question is taken (RFC 5452 §9.1).
+// Forwards questions outside our domains to each configured recursor in turn, over the client's transport. Every
+// attempt uses a new random id, and a reply must match both the id and the question (RFC 5452 §9.1).
 
 import { OperationalError } from "../types/error.ts";
 import type { Random } from "../util/random.ts";
@@ -18,9 +18,9 @@ export interface RecursorContext {
 }
 
 /**
- * Passes a client's packet on.
- * @param questionEnd where its question section ends.
- * @returns the first answer with NOERROR or NXDOMAIN, under the client's id; null when no recursor gave one.
+ * Forwards a client's packet.
+ * @param questionEnd end offset of the question section.
+ * @returns the first NOERROR or NXDOMAIN reply, with the client's id restored, or null if there was none.
  */
 export async function forward(
   context: RecursorContext,
@@ -41,7 +41,7 @@ export async function forward(
   return null;
 }
 
-/** Asks the recursors about a host name that an answer of ours leads to; nothing when none of them answers. */
+/** Resolves an external host name that one of our answers points to. Returns no records if all recursors fail. */
 export async function askRecursors(
   context: RecursorContext,
   name: string,
@@ -64,12 +64,12 @@ export async function askRecursors(
   return [];
 }
 
-/** The recursors as they are to be tried. */
+/** Returns the recursors in the order in which to try them. */
 function order({ config, random }: RecursorContext): readonly string[] {
   return config.recursorStrategy === "random" ? shuffled(config.recursors, random) : config.recursors;
 }
 
-/** The reply, or null when the recursor failed. @throws whatever is no OperationalError: a bug. */
+/** Returns the reply, or null on an OperationalError. Any other error is a bug and is rethrown. */
 async function replyOf(pending: Promise<Uint8Array>): Promise<Uint8Array | null> {
   try {
     return await pending;
@@ -86,7 +86,7 @@ function withId(packet: Uint8Array, id: number): Uint8Array {
   return copy;
 }
 
-/** True for an answer with the query's id and question, letter case aside: some recursors do not keep it. */
+/** True if the reply matches the query's id and question. Ignores case, which some recursors do not preserve. */
 function answersTo(reply: Uint8Array, query: Uint8Array, questionEnd: number): boolean {
   if (reply.length < questionEnd || (reply[2]! & 0x80) === 0) return false;
   if (reply[0] !== query[0] || reply[1] !== query[1] || reply[4] !== 0 || reply[5] !== 1) return false;

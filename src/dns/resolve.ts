@@ -1,5 +1,5 @@
-// From a question to its answer: each form of lookup, with the records, the code and the SOA that Consul gives
-// (https://developer.hashicorp.com/consul/docs/discover/dns, RFC 2308 for what is not there).
+// Resolves each lookup form to the records, response code and SOA that Consul returns
+// (https://developer.hashicorp.com/consul/docs/discover/dns, and RFC 2308 for negative answers).
 
 import { OperationalError } from "../types/error.ts";
 import type { Random } from "../util/random.ts";
@@ -30,11 +30,11 @@ import { familyOf, nodeAddress } from "./translation.ts";
 
 /** The service under which the servers themselves are registered. */
 const SERVERS = "consul";
-/** CNAMEs that lead on within the catalog are followed this far. */
+/** Maximum depth to which CNAMEs are followed within the catalog. */
 const CHASE_DEPTH = 3;
-/** Records added for one host name when the client did not tell its size by EDNS. */
+/** Maximum number of records added per host name for a client without EDNS. */
 const CHASED_RECORDS_MAX = 5;
-/** Host names of SRV targets that are looked up for one answer. The rest stand without addresses, which RFC 2782 allows. */
+/** Maximum number of SRV target names resolved per answer. The rest get no addresses, which RFC 2782 allows. */
 const CHASED_NAMES_MAX = 32;
 
 export interface ResolveContext {
@@ -46,19 +46,19 @@ export interface ResolveContext {
   random: Random;
 }
 
-/** Who asks, as far as answers depend on it. */
+/** The properties of a client that affect the answer. */
 export interface DnsClient {
-  /** The address that stands for the client in prepared queries; "" when unknown. */
+  /** The client address used by prepared queries; "" if unknown. */
   from: string;
   edns: boolean;
 }
 
-/** A failed look-up, told apart by what the client is told. */
+/** Maps a failed lookup to a response code. */
 function rcodeOf(error: OperationalError): number {
   return error.code === "no-path-to-datacenter" || error.code === "not-found" ? RCODE.NXDOMAIN : RCODE.SERVFAIL;
 }
 
-/** Answers a question in the agent's domains or under arpa. @throws whatever is no OperationalError: a bug. */
+/** Answers a question in the agent's domains or under arpa. OperationalErrors become rcodes, so only bugs throw. */
 export function* resolve(
   context: ResolveContext,
   parsed: ParsedQuestion,
@@ -70,12 +70,12 @@ export function* resolve(
   return yield* resolution.answer(parsed.lookup, name, type, CHASE_DEPTH);
 }
 
-/** One question on its way, with those that it leads to. */
+/** The state of resolving one question, including follow-up lookups. */
 class Resolution {
   readonly #context: ResolveContext;
   readonly #client: DnsClient;
   readonly #domain: string;
-  /** Collected from every result used; null once one of them must not be kept. */
+  /** The freshness checks of all results used so far; null once any result is not cacheable. */
   #fresh: (() => boolean)[] | null = [];
 
   constructor(context: ResolveContext, client: DnsClient, domain: string) {
@@ -127,13 +127,13 @@ class Resolution {
         return this.#authority();
       case "foreign":
       case "invalid":
-        // As cheap to say again as to keep, and there are too many such names to keep them.
+        // Do not cache these names: there are too many, and the answer is cheap to rebuild.
         this.#fresh = null;
         return done(emptyAnswer(RCODE.NXDOMAIN));
     }
   }
 
-  /** Takes note of what a result says of its life. */
+  /** Records the result's freshness check. */
   #noted<T extends Result>(result: T): T {
     if (result.isFresh === undefined) this.#fresh = null;
     else this.#fresh?.push(() => result.isFresh!());
@@ -163,11 +163,11 @@ class Resolution {
     }
     this.#noted(result);
     const ttl = result.ttlSeconds ?? serviceTtlSeconds(asked.config, result.service);
-    // The query has filtered by health itself, as it was told to.
+    // The prepared query has already applied its own health filter.
     return yield* this.#instanceAnswer(result.instances, result.datacenter, "", asked, ttl, !result.ordered, depth);
   }
 
-  /** The answer about instances: NXDOMAIN without any, no data (RFC 2308 §2.2) when none has the type asked for. */
+  /** Builds the answer: NXDOMAIN if there are no instances, NODATA (RFC 2308 §2.2) if none has the requested type. */
   *#instanceAnswer(
     instances: readonly DnsInstance[],
     datacenter: string,
@@ -189,7 +189,7 @@ class Resolution {
     return { ...answer, rows, shuffle, limit: srv ? 0 : asked.config.aRecordLimit };
   }
 
-  /** Address rows; where there are none but host names, one of these as a CNAME, with what it leads to. */
+  /** Builds address rows. If there are only host names, returns a CNAME to one of them plus its resolved records. */
   *#addressRows(
     instances: readonly DnsInstance[],
     wan: boolean,
@@ -210,7 +210,7 @@ class Resolution {
     }
     if (rows.length > 0 || names.size === 0) return rows;
     const all = [...names];
-    // A name chosen by chance must not be kept as the answer.
+    // A randomly chosen name must not be cached.
     if (shuffle && all.length > 1) this.#fresh = null;
     const target = shuffle ? all[this.#context.random.below(all.length)]! : all[0]!;
     const alias: NameRecord = { type: "CNAME", name: asked.name, ttl, target };
@@ -218,7 +218,7 @@ class Resolution {
     return [{ key: target, answers: [alias, ...this.#limited(chased, ttl)], additionals: [] }];
   }
 
-  /** SRV rows; null when a port was named and no instance has it. */
+  /** Builds SRV rows. Returns null if no instance has the named port. */
   *#srvRows(
     instances: readonly DnsInstance[],
     port: string,
@@ -243,15 +243,15 @@ class Resolution {
     }
     if (ports === 0) return null;
     if (named.length > 0) {
-      const help = yield* this.#chaseAll(new Set(named.map(({ name }) => name)), asked.type, depth);
+      const glue = yield* this.#chaseAll(new Set(named.map(({ name }) => name)), asked.type, depth);
       for (const { instance, srv, name } of named) {
-        rows.push(srvRow(instance, asked, ttl, srv, name, this.#limited(help.get(name) ?? [], ttl)));
+        rows.push(srvRow(instance, asked, ttl, srv, name, this.#limited(glue.get(name) ?? [], ttl)));
       }
     }
     return rows;
   }
 
-  /** What a host name leads to, with the TTL of the answer that leads there. */
+  /** Limits the records resolved for a host name, and gives them the TTL of the answer that points to them. */
   #limited(chased: readonly ResourceRecord[], ttl: number): ResourceRecord[] {
     const kept = this.#client.edns ? chased : chased.slice(0, CHASED_RECORDS_MAX);
     return kept.map((record) => ({ ...record, ttl }));
@@ -292,7 +292,7 @@ class Resolution {
     return address === null ? emptyAnswer() : this.#literal(address, asked);
   }
 
-  /** An address by itself: the answer when its family was asked for, beside the answer otherwise. */
+  /** Answers with one address. If the question is for another type, the address goes in the additional section. */
   #literal(address: Uint8Array, asked: Asked): DnsAnswer {
     const answer = emptyAnswer();
     const { name, config } = asked;
@@ -303,7 +303,7 @@ class Resolution {
     return answer;
   }
 
-  /** Whose address this is: a node's, else a service's. Always named under the main domain. */
+  /** Finds the node, or else the service, that has this address. The target is always under the main domain. */
   *#reverse(address: string | null, asked: Asked): Steps<DnsAnswer> {
     const answer = emptyAnswer();
     const target = address === null ? "" : yield* this.#reverseTarget(address);
@@ -335,7 +335,7 @@ class Resolution {
     return { ...emptyAnswer(), rows, authorities: records, additionals: glue };
   }
 
-  /** Up to three healthy servers by chance, with their addresses. An answer by chance is not kept. */
+  /** Picks up to three healthy servers, with their addresses. The choice is random, so it is not cached. */
   *#servers(): Steps<Nameservers> {
     const { datacenter, config, random } = this.#context;
     const lookup = { kind: "service" as const, service: SERVERS, tag: "", datacenter, peer: "" };
@@ -354,7 +354,7 @@ class Resolution {
     return soaRecord(this.#context.zones, this.#context.config, this.#domain);
   }
 
-  /** Follows several names at the same time. */
+  /** Resolves several host names concurrently. */
   *#chaseAll(names: ReadonlySet<string>, type: number, depth: number): Steps<Map<string, readonly ResourceRecord[]>> {
     const found = new Map<string, readonly ResourceRecord[]>();
     const waiting: Promise<void>[] = [];
@@ -367,10 +367,10 @@ class Resolution {
     return found;
   }
 
-  /** What a host name leads to: through the catalog if it is ours, by a recursor otherwise. Nothing when neither knows. */
+  /** Resolves a host name through the catalog if it is ours, or else a recursor. Returns no records if unknown. */
   *#chase(name: string, type: number, depth: number): Steps<readonly ResourceRecord[]> {
     const { zones, datacenter, config, random } = this.#context;
-    // The family that was asked for; ANY for SRV targets, so that they get what they have.
+    // Keep the requested address family. SRV targets use ANY, to get addresses of either family.
     const asked = type === TYPE.A || type === TYPE.AAAA ? type : TYPE.ANY;
     const { lookup, domain } = parseQuestion(name, asked, zones, datacenter, false);
     const wanted = (record: ResourceRecord): boolean =>
@@ -397,15 +397,15 @@ function isAddressType(type: number): boolean {
   return type === TYPE.A || type === TYPE.AAAA || type === TYPE.ANY;
 }
 
-/** A result that needed no waiting, as steps. */
+/** Wraps an immediate result as `Steps`. */
 // eslint-disable-next-line require-yield
 function* done<T>(value: T): Steps<T> {
   return value;
 }
 
 /**
- * The text of the address in a client subnet: its bytes, with zeros for those left out. "" when it tells nothing, which
- * is how a client asks that its address be not used (RFC 7871 §7.1.2).
+ * Formats the address of a client subnet, padded with zeros. Returns "" for a zero-length prefix, by which a client
+ * opts out of having its address used (RFC 7871 §7.1.2).
  */
 export function subnetAddress({ family, sourceBits, address }: ClientSubnet): string {
   if (sourceBits === 0) return "";

@@ -1,5 +1,5 @@
-// The DNS interface of an agent: a packet in, a packet out, or nothing. It answers at once when the source does, so that a
-// listener can send the reply in the same turn. Broken packets get FORMERR or silence, never an exception.
+// The agent's DNS interface: takes a packet and returns the reply, if any. It is synchronous when the source is, so a
+// listener can reply in the same event loop turn. Malformed packets get FORMERR or are dropped, and never throw.
 
 import type { Random } from "../util/random.ts";
 import { allocate } from "../util/byte-pool.ts";
@@ -21,36 +21,36 @@ import { WireWriter } from "./wire-writer.ts";
 
 export interface DnsServiceOptions {
   config: DnsConfig;
-  /** The agent's domain, such as "consul"; a dot at its end does not matter. */
+  /** The agent's domain, such as "consul". A trailing dot is ignored. */
   domain: string;
-  /** A second one, or "". */
+  /** An alternative domain, or "". */
   altDomain?: string;
   /** The agent's own datacenter. */
   datacenter: string;
   source: DnsSource;
-  /** For the order of answers, the choice of recursors and the ids of what is sent to them. */
+  /** Shuffles answers and recursors, and generates the ids of forwarded questions. */
   random: Random;
-  /** Milliseconds since the epoch: the serial of the SOA. */
+  /** Milliseconds since the epoch, used for the SOA serial. */
   wall(): number;
 }
 
-/** What happened since the start. */
+/** Totals since the service started. */
 export interface DnsCounters {
-  /** Packets that came. */
+  /** Packets received. */
   queries: number;
-  /** Answered by bytes that were at hand. */
+  /** Replies served from the cache. */
   cached: number;
-  /** Dropped without an answer: too short, or answers themselves. */
+  /** Packets dropped because they were too short or were responses. */
   dropped: number;
-  /** Told FORMERR, NOTIMP or BADVERS. */
+  /** Packets refused with FORMERR, NOTIMP or BADVERS. */
   refused: number;
-  /** Replies from which records were left out. */
+  /** Replies that were truncated. */
   truncated: number;
-  /** Passed to the recursors. */
+  /** Questions forwarded to the recursors. */
   forwarded: number;
 }
 
-/** What of the packet is still needed when the scan has gone on to another: answers may come later. */
+/** A copy of the scanned fields. The scanner may be reused before an asynchronous answer arrives. */
 interface Query {
   packet: Uint8Array;
   id: number;
@@ -61,9 +61,9 @@ interface Query {
   class: number;
   transport: Transport;
   edns: { udpBytes: number; subnet: ClientSubnet | null } | null;
-  /** How the cache tells apart what is encoded differently; -1 when the reply must not be kept. */
+  /** The cache key part from `formOf`; -1 if the reply is not cacheable. */
   form: number;
-  /** The configuration it came under: a reply made under an older one is not kept. */
+  /** The context when the packet arrived. The reply is not cached if the configuration has changed since. */
   context: ResolveContext;
 }
 
@@ -83,7 +83,7 @@ export class DnsService {
     this.#context = this.#contextOf(options.config);
   }
 
-  /** Takes a new configuration, as at a reload. */
+  /** Applies a new configuration, for example on reload. */
   configure(config: DnsConfig): void {
     this.#context = this.#contextOf(config);
     this.#cache.clear();
@@ -95,10 +95,10 @@ export class DnsService {
   }
 
   /**
-   * Answers a packet.
+   * Answers a packet. Throws or rejects only on a bug.
    * @param from the client's IP address, for prepared queries that sort by it.
-   * @returns the reply, which is the caller's; null when there is to be none; a promise only if the source gave one or the
-   * question goes to a recursor. Throws or rejects only for bugs.
+   * @returns the reply, which the caller owns, or null to send nothing. The result is a promise only if the source
+   * returned one or a recursor is needed.
    */
   handle(packet: Uint8Array, transport: Transport, from = ""): Awaitable<Uint8Array | null> {
     this.counters.queries += 1;
@@ -149,7 +149,7 @@ export class DnsService {
     const answer = drive(resolve(context, parsed, query.name, query.type, client));
     const reverse = parsed.lookup.type === "reverse";
     if (!(answer instanceof Promise)) return this.#finish(query, answer, reverse);
-    // The packet may lie in a buffer that the listener uses again.
+    // The listener may reuse the packet's buffer.
     query.packet = copyOf(query.packet);
     return answer.then((later) => this.#finish(query, later, reverse));
   }
@@ -171,7 +171,7 @@ export class DnsService {
     );
   }
 
-  /** Encodes a reply, keeps it if it may be kept, and makes it the client's. */
+  /** Encodes a reply, caches it if possible, and returns a copy for the client. */
   #reply(query: Query, answer: DnsAnswer, slot: number): Uint8Array {
     const encoded = this.#encode(query, answer, true);
     if (query.form !== -1 && query.context === this.#context && isFresh(answer)) {
@@ -180,7 +180,7 @@ export class DnsService {
     return this.#stamped(encoded, query.id, query.flags);
   }
 
-  /** A reply of no records. */
+  /** Builds a reply with no records. */
   #bare(query: Query, rcode: number): Uint8Array {
     return this.#stamped(this.#encode(query, emptyAnswer(rcode), false), query.id, query.flags);
   }
@@ -203,7 +203,7 @@ export class DnsService {
     return { bytes: this.#writer.finish(), serialAt: this.#writer.serialAt };
   }
 
-  /** A copy of an encoded reply with what is the client's: its id, its flags, and the time. */
+  /** Copies an encoded reply and fills in the client's id, the echoed flags and the SOA serial. */
   #stamped({ bytes, serialAt }: Encoded, id: number, flags: number): Uint8Array {
     const reply = allocate(bytes.length);
     reply.set(bytes);
@@ -224,7 +224,7 @@ export class DnsService {
     return this.#bare(this.#query(packet, transport, -1), rcode);
   }
 
-  /** A header alone, for what cannot be read or is not done here. */
+  /** Builds a header-only reply for a malformed or unsupported packet. */
   #refuse(verdict: "drop" | "format-error" | "not-implemented"): Uint8Array | null {
     if (verdict === "drop") {
       this.counters.dropped += 1;
@@ -243,7 +243,7 @@ export class DnsService {
   }
 }
 
-/** All that two packets with the same question may be answered differently for. */
+/** Packs the inputs other than the question that affect a reply: transport, EDNS and UDP size. */
 function formOf(scan: QueryScan, transport: Transport): number {
   const edns = scan.edns ? 0x2_0000 | scan.udpBytes : 0;
   return transport === "tcp" ? edns | 0x1_0000 : edns;

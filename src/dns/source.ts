@@ -1,41 +1,41 @@
-// What the DNS interface asks of the agent. Look-ups answer at once where the catalog is at hand, and by a promise where
-// another agent must be asked; what they find is never changed afterwards. They may throw (or reject with) an
-// OperationalError: `no-path-to-datacenter` and `not-found` become NXDOMAIN, everything else SERVFAIL.
+// The lookups that the DNS interface needs from the agent. They return synchronously if the catalog is local, and
+// return a promise if they must call another agent. Results are immutable. A lookup may throw or reject with an
+// OperationalError: `no-path-to-datacenter` and `not-found` become NXDOMAIN, and all other codes SERVFAIL.
 
 import type { HealthCheck, Node, NodeService } from "../types/records.ts";
 
-/** Now or later. */
+/** A value or a promise of one. */
 export type Awaitable<T> = T | Promise<T>;
 
 export type Transport = "udp" | "tcp";
 
-/** An instance of a service, as /v1/health/service has it. `PeerName` is set on what came from a peer. */
+/** A service instance, as returned by /v1/health/service. `PeerName` is set if it was imported from a peer. */
 export interface DnsInstance {
   Node: Node & { PeerName?: string };
   Service: NodeService;
-  /** The node's checks and the instance's. */
+  /** Both node checks and service checks. */
   Checks: readonly HealthCheck[];
 }
 
-/** What every result may have. */
+/** The base of all lookup results. */
 export interface Result {
   /**
-   * Says, cheaply and without ever throwing, that asking again now would find the same: answers are kept as long as it
-   * does. Absent when they must not be kept, such as when they depend on who asked.
+   * Returns true if repeating the lookup would give the same result. Answers stay cached until it returns false. Must
+   * be cheap and must not throw. Absent if the result is not cacheable, for example if it depends on the client.
    */
   isFresh?(): boolean;
 }
 
 export interface InstancesLookup {
   kind: "service" | "connect" | "ingress";
-  /** In lower case, to be found whatever its case. */
+  /** In lower case. Must be matched case-insensitively. */
   service: string;
-  /** "" without a filter; likewise without regard to case. */
+  /** Matched case-insensitively; "" means no filter. */
   tag: string;
-  /** "" beside a peer. */
+  /** "" if `peer` is set. */
   datacenter: string;
   peer: string;
-  /** True when only instances without a warning will be used. The caller filters in any case. */
+  /** A hint that only passing instances will be used. The caller filters the result anyway. */
   passingOnly: boolean;
 }
 
@@ -55,30 +55,30 @@ export interface VirtualAddressResult extends Result {
 export interface PreparedQueryResult extends Result {
   instances: readonly DnsInstance[];
   service: string;
-  /** Where the instances are. */
+  /** The datacenter of the instances. */
   datacenter: string;
-  /** The query's own TTL; null when it has none and the service's counts. */
+  /** The query's TTL, or null to use the service's. */
   ttlSeconds: number | null;
-  /** True when the order of the instances means something, such as nearness; otherwise they are shuffled. */
+  /** True if the instances are sorted, for example by distance. Otherwise the caller shuffles them. */
   ordered: boolean;
 }
 
 export interface DnsSource {
-  /** Instances of a service; none when there is no such service. */
+  /** Returns the instances of a service. The list is empty for an unknown service. */
   serviceInstances(lookup: InstancesLookup): Awaitable<InstancesResult>;
-  /** A node by name, without regard to case. One of `datacenter` and `peer` is "". */
+  /** Finds a node by name, case-insensitively. Either `datacenter` or `peer` is "". */
   node(name: string, where: { datacenter: string; peer: string }): Awaitable<NodeResult>;
   /** The first node of the local datacenter with this address. Compare by `canonicalAddress`. */
   nodeByAddress(address: string): Awaitable<NodeResult>;
-  /** The first service of the local datacenter with an instance that has this address of its own. */
+  /** The first service in the local datacenter that has an instance with this service address. */
   serviceByAddress(address: string): Awaitable<AddressedServiceResult>;
   /** The service's virtual address in the local datacenter, or as a peer exports it. */
   virtualAddress(service: string, peer: string): Awaitable<VirtualAddressResult>;
-  /** Runs a prepared query; null when there is none by this name or ID. `from` is the client's address, "" if unknown. */
+  /** Runs a prepared query, or returns null if it does not exist. `from` is the client's address, "" if unknown. */
   preparedQuery(nameOrId: string, where: { datacenter: string; from: string }): Awaitable<PreparedQueryResult | null>;
   /**
-   * Sends a packet to a recursor (`address:port`) and gives its answer: one to this packet's id, or a rejection at the
-   * timeout. Missing where the runtime has no sockets: then every recursor fails.
+   * Sends a packet to a recursor (`address:port`) and returns the reply with the same id. Rejects on timeout. Absent on
+   * runtimes without sockets, where every recursor counts as failed.
    */
   recurse?(packet: Uint8Array, transport: Transport, recursor: string, timeoutMs: number): Promise<Uint8Array>;
 }

@@ -1,17 +1,17 @@
-// One way of writing for look-ups that answer at once and for those that answer later: a generator that yields the promises
-// it must wait for. Driven by `drive`, it runs to its end in one go when there are none, which is the rule here.
+// Lets the same code handle synchronous and asynchronous lookups. The code is a generator that yields the promises it
+// must wait for. Usually there are none, and `drive` then runs it to completion synchronously.
 
 import type { Awaitable } from "./source.ts";
 
 /** Work that may have to wait. */
 export type Steps<T> = Generator<Promise<unknown>, T, unknown>;
 
-/** Waits for a value if need be: `const node = yield* wait(source.node(name))`. */
+/** Waits for a value only if it is a promise: `const node = yield* wait(source.node(name))`. */
 export function* wait<T>(value: Awaitable<T>): Steps<T> {
   return value instanceof Promise ? ((yield value) as T) : value;
 }
 
-/** Runs the steps; the result is a promise only if one of them yielded one. Throws or rejects as they do. */
+/** Runs the steps. Returns a promise only if a step yields one. Errors propagate to the caller. */
 export function drive<T>(steps: Steps<T>): Awaitable<T> {
   const first = steps.next();
   return first.done === true ? first.value : driveOn(steps, first.value);

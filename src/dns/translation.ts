@@ -1,10 +1,10 @@
-// Which address and port of a node or an instance an answer uses: tagged addresses by family, and WAN addresses for
-// another datacenter when `translate_wan_addrs` is on.
+// Selects the address and port of a node or instance for an answer. Uses tagged addresses by family, and WAN addresses
+// for other datacenters when `translate_wan_addrs` is on.
 
 import type { Node, NodeService } from "../types/records.ts";
 import { TYPE } from "./record.ts";
 
-/** Which families a question can use: A and AAAA only their own, all others both. */
+/** The address family that a question accepts. Types other than A and AAAA accept both. */
 export type Family = "ipv4" | "ipv6" | "any";
 
 export function familyOf(type: number): Family {
@@ -12,19 +12,19 @@ export function familyOf(type: number): Family {
   return type === TYPE.AAAA ? "ipv6" : "any";
 }
 
-/** A node's address for a question; may be a host name, "" when it has none. */
+/** Returns the node's address for a question. It may be a host name, or "" if the node has none. */
 export function nodeAddress(node: Node, family: Family, wan: boolean): string {
   const tagged = node.TaggedAddresses;
   return choose(family, wan, node.Address, (tag) => tagged?.[tag]);
 }
 
-/** An instance's own address; "" when it has none and its node's counts. */
+/** Returns the instance's address, or "" if the node's address should be used. */
 export function serviceAddress(service: NodeService, family: Family, wan: boolean): string {
   const tagged = service.TaggedAddresses;
   return choose(family, wan, service.Address, (tag) => tagged?.[tag]?.Address);
 }
 
-/** IPv6 first where both will do, then IPv4, then what has no family. */
+/** Prefers the IPv6 tag, then the IPv4 tag, as far as `family` allows. Falls back to the generic address. */
 function choose(family: Family, wan: boolean, plain: string, tagged: (tag: string) => string | undefined): string {
   const of = (tag: string): string | undefined => (wan ? tagged(`wan${tag}`) : undefined);
   if (family !== "ipv4") {
@@ -38,7 +38,7 @@ function choose(family: Family, wan: boolean, plain: string, tagged: (tag: strin
   return of("") ?? plain;
 }
 
-/** The port by name, or the instance's own for ""; null when it has no port by that name. */
+/** Returns the named port, or the default port for "". Returns null if there is no such port. */
 export function servicePort(service: NodeService, name: string, wan: boolean): number | null {
   const port = name === "" ? defaultPort(service) : service.Ports?.find((named) => named.Name === name)?.Port;
   if (port === undefined) return null;

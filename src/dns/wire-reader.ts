@@ -1,11 +1,11 @@
-// Reading the pieces of a DNS message (RFC 1035 §4): integers, names with compression, records. The reader never throws and
-// never loops: it stops at the first thing that is out of bounds and says so in `failed`.
+// Reads the parts of a DNS message (RFC 1035 §4): integers, compressed names and records. The reader never throws or
+// loops forever. It stops at the first out-of-bounds value and sets `failed`.
 
 import { copyOf } from "./copy.ts";
 import { escapedByte, LABEL_BYTES_MAX, NAME_BYTES_MAX } from "./name.ts";
 import { TYPE, type OptRecord, type ResourceRecord } from "./record.ts";
 
-/** Bytes of a message's header. */
+/** Size of the message header. */
 export const HEADER_BYTES = 12;
 const DNSSEC_OK = 0x8000;
 
@@ -47,8 +47,8 @@ export class WireReader {
   }
 
   /**
-   * A name in presentation form. A pointer must lead to before the labels it continues, so a loop of pointers fails, and
-   * so does a name of more than 255 bytes.
+   * Reads a name in presentation form. Each pointer must point before the current run of labels, which rules out loops.
+   * Fails if the name exceeds 255 bytes.
    */
   name(): string {
     const { bytes } = this;
@@ -56,7 +56,7 @@ export class WireReader {
     let at = this.at;
     let after = -1;
     let total = 1;
-    // Where the current run of labels began; the next pointer must lead before it.
+    // Start of the current run of labels. The next pointer must point before it.
     let start = at;
     for (;;) {
       if (at >= bytes.length) return this.#noName();
@@ -82,7 +82,7 @@ export class WireReader {
     }
   }
 
-  /** A record; null when it is malformed. */
+  /** Reads a record, or returns null if it is malformed. */
   record(): ResourceRecord | null {
     const name = this.name();
     const code = this.u16();

@@ -1,24 +1,24 @@
-// Writing the pieces of a DNS message (RFC 1035 §4): integers, names with compression, records.
+// Writes the parts of a DNS message (RFC 1035 §4): integers, compressed names and records.
 
 import { assert } from "../util/assert.ts";
 import { copyOf } from "./copy.ts";
 import { LABEL_BYTES_MAX, labelBytes, NAME_BYTES_MAX } from "./name.ts";
 import { CLASS_IN, TYPE, type OptRecord, type ResourceRecord } from "./record.ts";
 
-/** Pointers have 14 bits: a name further on cannot be pointed to. */
+/** The highest offset that a 14-bit compression pointer can address. */
 const POINTER_MAX = 0x3fff;
 const DNSSEC_OK = 0x8000;
 const DOT = 0x2e;
 const BACKSLASH = 0x5c;
 
-/** Writes messages into a buffer of its own, which it uses again for the next one and which grows when it must. */
+/** Writes messages into a reusable buffer that grows as needed. */
 export class WireWriter {
   bytes: Uint8Array<ArrayBuffer>;
   at = 0;
-  /** Where the serial of the last SOA record was written; 0 when none was. */
+  /** Offset of the last SOA record's serial; 0 if there is none. */
   serialAt = 0;
   #compress = true;
-  /** Where each name, and each end of one, was written. */
+  /** Offsets of the names and name suffixes written so far. */
   readonly #written = new Map<string, number>();
 
   constructor(capacityBytes = 4096) {
@@ -33,7 +33,7 @@ export class WireWriter {
     if (this.#written.size > 0) this.#written.clear();
   }
 
-  /** A copy of what was written. */
+  /** Returns a copy of the message. */
   finish(): Uint8Array<ArrayBuffer> {
     return copyOf(this.bytes, 0, this.at);
   }
@@ -64,8 +64,8 @@ export class WireWriter {
   }
 
   /**
-   * A name, which must be one that `isWireName` accepts. A `whole` one is written without pointers, as RFC 2782 wants of
-   * targets; later names may still point to it.
+   * Writes a name, which must satisfy `isWireName`. With `whole` it is not compressed, as RFC 2782 requires for SRV
+   * targets. Later names may still point to it.
    */
   name(name: string, whole = false): void {
     this.#need(NAME_BYTES_MAX);
@@ -94,25 +94,25 @@ export class WireWriter {
         bytes[this.at++] = code;
       }
       const length = this.at - lengthAt - 1;
-      assert(length > 0 && length <= LABEL_BYTES_MAX, "a label of 1 to 63 bytes");
+      assert(length > 0 && length <= LABEL_BYTES_MAX, "a label must have 1 to 63 bytes");
       bytes[lengthAt] = length;
       rest = rest.slice(next + 1);
     }
     bytes[this.at++] = 0;
   }
 
-  /** Writes the first label of `rest` when it has escapes, from `from` on; gives where it ends in `rest`. */
+  /** Writes the first label of `rest`, which has escapes, at offset `from`. Returns the label's end in `rest`. */
   #escapedLabel(rest: string, from: number): number {
     let end = 0;
     while (end < rest.length && rest.charCodeAt(end) !== DOT) end += rest.charCodeAt(end) === BACKSLASH ? 2 : 1;
     const label = labelBytes(rest.slice(0, end));
-    assert(label.length <= LABEL_BYTES_MAX, "a label of 1 to 63 bytes");
+    assert(label.length <= LABEL_BYTES_MAX, "a label must have 1 to 63 bytes");
     this.bytes.set(label, from);
     this.at = from + label.length;
     return end;
   }
 
-  /** A record, whose names and texts must fit. */
+  /** Writes a record. Its names and texts must be within the wire limits. */
   record(record: ResourceRecord): void {
     if (record.type === "OPT") {
       this.#opt(record);

@@ -1,4 +1,4 @@
-// The records of the zone itself: its start of authority and its name servers, which are the datacenter's servers.
+// The zone's SOA and NS records. The name servers are the datacenter's servers.
 
 import { parseAddress } from "./address.ts";
 import type { DnsConfig } from "./config.ts";
@@ -11,14 +11,14 @@ import { nodeAddress } from "./translation.ts";
 
 const NAMESERVERS_MAX = 3;
 
-/** The start of authority for names under `domain`. Its serial is the time, written when the answer goes out. */
+/** Builds the SOA record for `domain`. Its serial is set to the current time when the reply is sent. */
 export function soaRecord(zones: Zones, { soa }: DnsConfig, domain: string): SoaRecord {
   const isAlt = zones.altDomain !== "" && domain.toLowerCase() === zones.altDomain;
   const name = isAlt ? zones.altDomain : zones.domain;
   return {
     type: "SOA",
     name,
-    // Not above the minimum, or the negative answer would live longer than it may (RFC 2308 §5).
+    // Must not exceed the minimum, or negative answers would be cached for too long (RFC 2308 §5).
     ttl: soa.minimumTtlSeconds,
     mname: dotted("ns", name),
     rname: dotted("hostmaster", name),
@@ -30,13 +30,13 @@ export function soaRecord(zones: Zones, { soa }: DnsConfig, domain: string): Soa
   };
 }
 
-/** NS records, and the addresses of those they name. */
+/** NS records and the addresses of their targets. */
 export interface Nameservers {
   records: readonly NameRecord[];
   glue: readonly ResourceRecord[];
 }
 
-/** The first three servers whose nodes have host names. */
+/** Builds records for the first three servers whose node names are valid host names. */
 export function nameserverRecords(
   servers: readonly DnsInstance[],
   domain: string,
