@@ -1,4 +1,4 @@
-// What the package's `./client/admin` gives: the client of `./client` with the areas that operators need, and semaphores.
+// The `./client/admin` entry point: the client of `./client`, plus the operator APIs and semaphores.
 export type { AgentAdminArea } from "./agent-admin.ts";
 export type { Client } from "./client.ts";
 export { createClient } from "./client.ts";

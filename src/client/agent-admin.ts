@@ -1,14 +1,14 @@
-// The agent that answers, as its operator sees it: https://developer.hashicorp.com/consul/api-docs/agent
+// Agent administration: https://developer.hashicorp.com/consul/api-docs/agent
 import { parseJson } from "./json.ts";
 import type { Read, ReadOptions, RequestOptions, Transport } from "./transport.ts";
 import { segment } from "./transport.ts";
 import type { AgentMember, AgentServiceHealth, UserMap } from "./types.ts";
 
-/** What only an operator asks of an agent. */
+/** The agent methods that only operators need. */
 export interface AgentAdminArea {
-  /** Health of one local service; null when there is none. */
+  /** Returns the health of one local service, or null if it does not exist. */
   serviceHealth(id: string, options?: ReadOptions): Promise<AgentServiceHealth | null>;
-  /** Health of all local services of a name; empty when there is none. */
+  /** Returns the health of all local services with this name. The list may be empty. */
   serviceHealthByName(name: string, options?: ReadOptions): Promise<AgentServiceHealth[]>;
   host(options?: ReadOptions): Promise<Read<UserMap<unknown>>>;
   version(options?: ReadOptions): Promise<Read<UserMap>>;
@@ -21,11 +21,11 @@ export interface AgentAdminArea {
   reload(options?: RequestOptions): Promise<void>;
   /** `kind` is default, agent, agent_recovery, replication, config_file_service_registration or dns. */
   setToken(kind: string, token: string, options?: RequestOptions): Promise<void>;
-  /** Log lines as they are written, until the signal is aborted. */
+  /** Streams log lines until the signal is aborted. */
   monitor(options?: RequestOptions & { logLevel?: string; logJson?: boolean }): Promise<ReadableStream<Uint8Array>>;
 }
 
-/** The area's methods on a transport. */
+/** Creates the agent administration methods. */
 export function agentAdminArea(transport: Transport): AgentAdminArea {
   const put = (
     path: string,
@@ -33,7 +33,7 @@ export function agentAdminArea(transport: Transport): AgentAdminArea {
     query?: Record<string, string | boolean | undefined>,
   ): Promise<void> => transport.write("PUT", `agent/${path}`, options, query);
   const health = async <T>(path: string, options: ReadOptions | undefined, missing: T): Promise<T> => {
-    // The status is the health: 429 is a warning, 503 critical.
+    // The HTTP status reports the health: 429 is warning and 503 is critical.
     const outcomes = [404, 429, 503];
     const response = await transport.send({ method: "GET", path: `agent/health/service/${path}`, options, outcomes });
     const text = await response.text();

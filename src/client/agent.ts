@@ -1,4 +1,4 @@
-// The services and checks of the agent that answers: https://developer.hashicorp.com/consul/api-docs/agent
+// The local agent's services and checks: https://developer.hashicorp.com/consul/api-docs/agent
 import type { Read, ReadOptions, RequestOptions, Transport } from "./transport.ts";
 import { segment } from "./transport.ts";
 import type {
@@ -11,14 +11,14 @@ import type {
   UserMap,
 } from "./types.ts";
 
-/** What a service beside an agent asks of it. */
+/** The agent methods that a service needs. */
 export interface AgentArea {
   self(options?: ReadOptions): Promise<Read<AgentSelf>>;
-  /** By service id. */
+  /** Returns the services, keyed by id. */
   services(options?: ReadOptions): Promise<Read<UserMap<AgentService>>>;
-  /** Null when there is no such service. Blocks by `hash`, the `contentHash` of the answer before. */
+  /** Null if the service does not exist. To block, pass the previous answer's `contentHash` as `hash`. */
   service(id: string, options?: ReadOptions & { hash?: string }): Promise<Read<AgentService | null>>;
-  /** By check id. */
+  /** Returns the checks, keyed by id. */
   checks(options?: ReadOptions): Promise<Read<UserMap<HealthCheck>>>;
   registerService(
     service: ServiceRegistration,
@@ -28,11 +28,11 @@ export interface AgentArea {
   serviceMaintenance(id: string, enable: boolean, reason?: string, options?: RequestOptions): Promise<void>;
   registerCheck(check: CheckRegistration, options?: RequestOptions): Promise<void>;
   deregisterCheck(id: string, options?: RequestOptions): Promise<void>;
-  /** Sets a TTL check's status and starts its time anew. */
+  /** Sets a TTL check's status and resets its TTL. */
   updateCheck(id: string, status: CheckStatus, output?: string, options?: RequestOptions): Promise<void>;
 }
 
-/** The area's methods on a transport. */
+/** Creates the agent methods. */
 export function agentArea(transport: Transport): AgentArea {
   const put = (
     path: string,

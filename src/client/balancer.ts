@@ -1,25 +1,25 @@
-// Which instance gets the next request: the better of two drawn at random (Mitzenmacher, "The Power of Two Choices in
-// Randomized Load Balancing"), by latency and requests under way; those close by first, the others when these are overrun
-// or out; those that fail again and again are left out for a while, but never more than half of all.
+// Picks the instance for the next request: the better of two random ones, by latency and requests in flight
+// (Mitzenmacher, "The Power of Two Choices in Randomized Load Balancing"). Nearby instances are preferred unless they
+// are overloaded or ejected. Instances that keep failing are ejected for a while, but never more than half of them.
 import type { Clock } from "./clock.ts";
 import type { Instance } from "./instance.ts";
 
-/** This many failures in a row put an instance out. */
+/** An instance is ejected after this many consecutive failures. */
 const FAILURES_MAX = 3;
-/** For so long; each time in a row twice as long, up to the last. */
+/** Length of the first ejection. It doubles with each consecutive ejection, up to the maximum. */
 const EJECTION_MS = 10_000;
 const EJECTION_MAX_MS = 300_000;
-/** A latency measured so long ago counts for a third of what it was: who was slow once is tried again. */
+/** A measured latency decays to about a third in this time, so that a slow instance is tried again eventually. */
 const MEMORY_MS = 10_000;
 
-/** What is known of one instance. */
+/** Load statistics for one instance. */
 interface Load {
   instance: Instance;
   inFlight: number;
-  /** Milliseconds, recent ones weighing most; 0: none was measured. */
+  /** Moving average, weighted towards recent requests; 0 before the first measurement. */
   latencyMs: number;
   measuredAt: number;
-  /** In a row. */
+  /** Consecutive failures. */
   failures: number;
   ejections: number;
   ejectedUntil: number;
@@ -34,15 +34,15 @@ const untouched: Omit<Load, "instance"> = {
   ejectedUntil: -Infinity,
 };
 
-/** Who comes first. */
+/** Controls which instances are preferred. */
 export interface BalancerOptions {
-  /** Instances of this zone come first: `Service.Locality.Zone`, the service's or the node's metadata under `zoneMeta`. */
+  /** The preferred zone. Matched against `Service.Locality.Zone`, or the service or node metadata key `zoneMeta`. */
   zone?: string;
-  /** As many requests under way at the better of two near ones, and the far ones are considered too: 32. */
+  /** Distant instances are considered once the chosen nearby one has this many requests in flight. Default: 32. */
   spillInFlight?: number;
 }
 
-/** Chooses among instances, and learns from what becomes of each request. */
+/** Chooses among instances, based on the outcomes of earlier requests. */
 export class Balancer {
   readonly #clock: Clock;
   readonly #options: BalancerOptions;
@@ -50,9 +50,9 @@ export class Balancer {
   #instances: readonly Instance[] = [];
   #near: Load[] = [];
   #far: Load[] = [];
-  /** Nobody is put out from then on, as far as is known. */
+  /** The time at which the last current ejection ends. */
   #allBackAt = -Infinity;
-  /** Of all, for those that were never measured. */
+  /** Mean latency over all instances, used for those not measured yet. */
   #meanMs = 1;
 
   constructor(clock: Clock, options: BalancerOptions) {
@@ -60,7 +60,7 @@ export class Balancer {
     this.#options = options;
   }
 
-  /** Takes over the list, and what is known of those that stay. @param nearest how many of the first are near */
+  /** Replaces the list but keeps the statistics of remaining instances. The first `nearest` count as nearby. */
   update(instances: readonly Instance[], nearest: number): void {
     if (instances === this.#instances) return;
     const { zone } = this.#options;
@@ -78,7 +78,7 @@ export class Balancer {
     this.#loads = loads;
   }
 
-  /** Null when there is no instance. Those in `tried` and those put out are taken only when there is no other. */
+  /** Picks an instance, or null if there are none. Ejected and `tried` instances are a last resort. */
   pick(tried?: ReadonlySet<string>): Instance | null {
     const { spillInFlight = 32 } = this.#options;
     const now = this.#clock.now();
@@ -86,7 +86,7 @@ export class Balancer {
     const isOpen = (load: Load): boolean => load.ejectedUntil <= now && isUntried(load);
     for (const isUsable of [isOpen, isUntried, () => true]) {
       const near = this.#better(this.#near, isUsable, now);
-      // Overrun, or most of them out: then the others help.
+      // Use distant instances too if the nearby ones are overloaded, or at least half of them are ejected.
       const isShort = near === null || near.inFlight >= spillInFlight || this.#isDepleted(now);
       const far = isShort ? this.#better(this.#far, isUsable, now) : null;
       const best = this.#lighter(near, far, now);
@@ -95,7 +95,7 @@ export class Balancer {
     return null;
   }
 
-  /** Counts a request as under way; the result is to be called once, with how the instance did, or null when nobody can say. */
+  /** Counts a request as in flight. Call the returned function once with the outcome, or null if it is unknown. */
   begin({ key }: Instance): (isHealthy: boolean | null) => void {
     const load = this.#loads.get(key);
     if (load === undefined) return () => {};
@@ -109,7 +109,7 @@ export class Balancer {
     };
   }
 
-  /** Keys of those that are put out at present. */
+  /** Keys of the currently ejected instances. */
   get ejected(): string[] {
     return this.#out([...this.#loads.values()]).map(({ instance }) => instance.key);
   }
@@ -127,7 +127,7 @@ export class Balancer {
     load.failures += 1;
     if (load.failures < FAILURES_MAX || load.ejectedUntil > now) return;
     if (this.ejected.length + 1 > this.#loads.size / 2) {
-      // It stays, but failing at once must not make it the fastest.
+      // The instance cannot be ejected. Penalise it, so that fast failures do not make it look fastest.
       load.latencyMs = EJECTION_MS;
       load.measuredAt = now;
       return;
@@ -135,7 +135,7 @@ export class Balancer {
     load.ejectedUntil = now + Math.min(EJECTION_MS * 2 ** load.ejections, EJECTION_MAX_MS);
     load.ejections += 1;
     this.#allBackAt = Math.max(this.#allBackAt, load.ejectedUntil);
-    // Back again, it is out with its first failure.
+    // After the instance returns, a single failure ejects it again.
     load.failures = FAILURES_MAX - 1;
   }
 
@@ -158,7 +158,7 @@ export class Balancer {
     return one === null || (other !== null && this.#score(other, now) < this.#score(one, now)) ? other : one;
   }
 
-  /** Any one that is usable, from a random place on. */
+  /** Returns the first usable instance, scanning from a random position. */
   #draw(loads: readonly Load[], isUsable: (load: Load) => boolean, except: Load | null): Load | null {
     const start = Math.floor(this.#clock.random() * loads.length);
     for (let step = 0; step < loads.length; step += 1) {
@@ -168,7 +168,7 @@ export class Balancer {
     return null;
   }
 
-  /** The time a request would wait, as far as can be guessed. One that was never measured is measured soon, by one request. */
+  /** Estimates how long a request would wait. An idle, unmeasured instance scores 0, so one request probes it soon. */
   #score({ latencyMs, measuredAt, inFlight, instance }: Load, now: number): number {
     if (latencyMs === 0) return (this.#meanMs * inFlight) / instance.weight;
     return (latencyMs * Math.exp((measuredAt - now) / MEMORY_MS) * (inFlight + 1)) / instance.weight;

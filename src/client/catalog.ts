@@ -11,24 +11,24 @@ import type {
   UserMap,
 } from "./types.ts";
 
-/** Nodes and services as they are registered. */
+/** Methods for registered nodes and services. */
 export interface CatalogArea {
-  /** Nearest first. */
+  /** Lists the datacenters, nearest first. */
   datacenters(options?: ReadOptions): Promise<Read<string[]>>;
   nodes(options?: ReadOptions): Promise<Read<Node[]>>;
-  /** Names, each with the tags that any of its instances has. */
+  /** Maps each service name to the combined tags of its instances. */
   services(options?: ReadOptions): Promise<Read<UserMap<string[]>>>;
-  /** Instances, with all of `tag` when given. */
+  /** Lists a service's instances. If `tag` is given, they must have all of those tags. */
   service(name: string, options?: ReadOptions & { tag?: string | readonly string[] }): Promise<Read<CatalogService[]>>;
   /** Null when there is no such node. */
   node(node: string, options?: ReadOptions): Promise<Read<CatalogNode | null>>;
   nodeServices(node: string, options?: ReadOptions): Promise<Read<CatalogNodeServices | null>>;
   register(registration: CatalogRegistration, options?: RequestOptions): Promise<boolean>;
-  /** A node with all it has, or one service, or one check. */
+  /** Removes one service, one check, or a node with all its services and checks. */
   deregister(deregistration: CatalogDeregistration, options?: RequestOptions): Promise<boolean>;
 }
 
-/** The area's methods on a transport. */
+/** Creates the catalog methods. */
 export function catalogArea(transport: Transport): CatalogArea {
   return {
     datacenters: (options) => transport.read("catalog/datacenters", options),

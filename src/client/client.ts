@@ -1,4 +1,4 @@
-// The client with all that an operator asks too, which is what the command line uses: the areas of `edge.ts` and those below.
+// The full client, used by the command line. It adds the operator APIs to the client in `edge.ts`.
 import type { AgentArea } from "./agent.ts";
 import type { AgentAdminArea } from "./agent-admin.ts";
 import { agentAdminArea } from "./agent-admin.ts";
@@ -29,7 +29,7 @@ export interface Client extends EdgeClient {
   readonly coordinate: CoordinateArea;
 }
 
-/** Makes a client; nothing is sent yet, and nothing runs. */
+/** Creates a client. This sends no requests and starts no background work. */
 export function createClient(options: ClientOptions = {}): Client {
   const client = createEdgeClient(options);
   const { transport } = client;

@@ -1,10 +1,10 @@
-// Time and chance, which come from outside so that tests and other schedulers own them. Nothing here runs when the module
-// is loaded: Workers allow neither timers nor random numbers outside a request.
+// Time and randomness, injected so that tests and other schedulers can control them. Nothing here runs at module load,
+// because Workers allow neither timers nor random numbers outside a request.
 
 /** Resolves after `ms`, or at once when the signal is aborted; never rejects. */
 export type Sleep = (ms: number, signal?: AbortSignal) => Promise<void>;
 
-/** What the client needs of time. */
+/** The client's source of time and randomness. */
 export interface Clock {
   /** Monotonic milliseconds. */
   now(): number;
@@ -27,7 +27,7 @@ const defaultSleep: Sleep = (ms, signal) =>
     signal?.addEventListener("abort", done);
   });
 
-/** The runtime's own. */
+/** The runtime's real clock. */
 export const systemClock: Clock = {
   now: () => performance.now(),
   wall: () => new Date().getTime(),
@@ -35,20 +35,20 @@ export const systemClock: Clock = {
   random: () => (crypto.getRandomValues(new Uint32Array(1))[0] as number) / 2 ** 32,
 };
 
-/** The pause after so many failures in a row: half a second, then twice the one before, 30 s at most, and half of it chance. */
+/** The delay after consecutive failures. Starts at 0.5 s and doubles up to 30 s. Jitter takes off up to half. */
 export function backoffMs(failures: number, random: () => number = systemClock.random): number {
   return Math.min(250 * 2 ** failures, 30_000) * (0.5 + 0.5 * random());
 }
 
-/** Something did not happen in its time. */
+/** An operation timed out. */
 export class TimeoutError extends Error {
   override readonly name: string = "TimeoutError";
 }
 
 /**
- * Runs `task` with a signal that is aborted after `ms`, or when `outer` is. It ends then, whether the task heeds the signal
- * or not: a connection that says nothing more must not hold anyone for ever.
- * @throws TimeoutError, the reason of `outer`, or what the task throws
+ * Runs `task` with a signal that aborts after `ms` or when `outer` aborts. Rejects at that point even if the task
+ * ignores the signal, so that a silent connection cannot block the caller forever.
+ * @throws TimeoutError, the reason of `outer`, or the task's error
  */
 export async function within<T>(
   clock: Pick<Clock, "sleep">,
@@ -77,10 +77,10 @@ export async function within<T>(
   }
 }
 
-/** Aborted as soon as one of those that there are is. */
+/** Returns a signal that aborts when any of the given signals does. */
 export function either(...signals: (AbortSignal | null | undefined)[]): AbortSignal {
   return AbortSignal.any(signals.filter((signal) => signal != null));
 }
 
-/** The key of an object that `await using` looks for, also where the runtime has none yet. */
+/** The symbol for `await using`, with a fallback for runtimes that lack it. */
 export const asyncDispose: typeof Symbol.asyncDispose = Symbol.asyncDispose ?? Symbol.for("Symbol.asyncDispose");

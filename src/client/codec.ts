@@ -1,6 +1,6 @@
-// What a key's bytes mean.
+// Codecs for KV values.
 
-/** Values of one type as bytes; `decode` throws what it cannot read. */
+/** Converts values to and from bytes. `decode` throws on invalid input. */
 export interface Codec<T> {
   encode(value: T): string | Uint8Array;
   decode(bytes: Uint8Array): T;
@@ -9,14 +9,14 @@ export interface Codec<T> {
 /** UTF-8. */
 export const text: Codec<string> = {
   encode: (value) => value,
-  // A byte order mark is part of what somebody stored.
+  // Preserve a byte order mark, since it is part of the stored value.
   decode: (value) => new TextDecoder("utf-8", { ignoreBOM: true }).decode(value),
 };
 
-/** As they are. */
+/** Raw bytes. */
 export const bytes: Codec<Uint8Array> = { encode: (value) => value, decode: (value) => value };
 
-/** JSON. @param check makes sure that it is a `T`, and throws otherwise; without it, whoever wrote the key is trusted. */
+/** JSON. @param check validates the value and throws if it is not a `T`. By default nothing is validated. */
 export function json<T>(check: (value: unknown) => T = (value) => value as T): Codec<T> {
   return {
     encode: (value) => JSON.stringify(value),

@@ -3,9 +3,9 @@ import type { ConfigEntry, Uint64 } from "../types/records.ts";
 import type { Read, ReadOptions, RequestOptions, Transport } from "./transport.ts";
 import { segment } from "./transport.ts";
 
-/** A write that may depend on what is there. */
+/** Options for a check-and-set write. */
 export interface CasOptions extends RequestOptions {
-  /** Only if the stored ModifyIndex is this; 0: only if there is none yet. */
+  /** Write only if the entry has this ModifyIndex. With 0, write only if it does not exist. */
   cas?: Uint64;
 }
 
@@ -14,13 +14,13 @@ export interface ConfigArea {
   /** Null when there is no such entry. */
   get(kind: string, name: string, options?: ReadOptions): Promise<Read<ConfigEntry | null>>;
   list(kind: string, options?: ReadOptions): Promise<Read<ConfigEntry[]>>;
-  /** False only with `cas`. */
+  /** Returns false if the `cas` check fails. */
   set(entry: { Kind: string; [field: string]: unknown }, options?: CasOptions): Promise<boolean>;
-  /** False only with `cas`. */
+  /** Returns false if the `cas` check fails. */
   delete(kind: string, name: string, options?: CasOptions): Promise<boolean>;
 }
 
-/** The area's methods on a transport. */
+/** Creates the configuration entry methods. */
 export function configArea(transport: Transport): ConfigArea {
   const path = (kind: string, name: string): string => `config/${segment(kind)}/${segment(name)}`;
   return {

@@ -5,11 +5,11 @@ import { segment } from "./transport.ts";
 import type { DatacenterCoordinates } from "./types.ts";
 
 export interface CoordinateArea {
-  /** Of the servers of every datacenter, in WAN coordinates. */
+  /** Returns the WAN coordinates of the servers in every datacenter. */
   datacenters(options?: ReadOptions): Promise<Read<DatacenterCoordinates[]>>;
-  /** Of the datacenter's nodes, in LAN coordinates. */
+  /** Returns the LAN coordinates of the datacenter's nodes. */
   nodes(options?: ReadOptions): Promise<Read<NodeCoordinate[]>>;
-  /** Empty when the node has none. */
+  /** Returns one node's coordinates. The list may be empty. */
   node(node: string, options?: ReadOptions): Promise<Read<NodeCoordinate[]>>;
 }
 

@@ -1,5 +1,5 @@
-// A service found and called: its healthy instances from a replica in memory, and `fetch`, which picks one, measures it,
-// leaves out who fails, and tries again elsewhere what may be sent twice.
+// Service discovery. An in-memory replica holds a service's healthy instances. `fetch` picks one, measures its latency,
+// ejects failing instances, and retries on another instance when that is safe.
 import type { BalancerOptions } from "./balancer.ts";
 import { Balancer } from "./balancer.ts";
 import type { Clock } from "./clock.ts";
@@ -10,28 +10,28 @@ import { Replica } from "./replica.ts";
 import type { ClientFetch, ReadOptions } from "./transport.ts";
 import type { ServiceEntry } from "./types.ts";
 
-/** Which instances, how they are kept in memory, how they are called. */
+/** Options for selecting, caching and calling instances. */
 export interface DiscoverOptions
   extends
     ReplicaOptions,
     BalancerOptions,
     InstanceOptions,
     Pick<ReadOptions, "datacenter" | "token" | "consistency" | "filter" | "near" | "nodeMeta"> {
-  /** Only those with all of these tags. */
+  /** Selects only instances that have all of these tags. */
   tag?: string | readonly string[];
-  /** False: also those whose checks warn or fail. */
+  /** Set to false to include instances with warning or critical checks. */
   passing?: boolean;
-  /** For requests to the instances; the global one when not given. */
+  /** Used for requests to the instances. Defaults to the global `fetch`. */
   fetch?: ClientFetch;
 }
 
-/** What `fetch` takes besides the usual. */
+/** The standard `fetch` options, plus retries and a timeout. */
 export interface ServiceRequest extends RequestInit {
-  /** How often at most the request is sent again: 2. */
+  /** Maximum number of retries. Default: 2. */
   retries?: number;
-  /** The request may be sent twice, whatever its method. Its body must not be a stream. */
+  /** Marks the request as safe to send twice, regardless of its method. Its body must not be a stream. */
   idempotent?: boolean;
-  /** How long an instance may take to begin its answer: 30 s. */
+  /** How long to wait for the response headers. Default: 30 s. */
   timeoutMs?: number;
   waitUntil?(promise: Promise<unknown>): void;
 }
@@ -42,17 +42,17 @@ export class NoInstanceError extends Error {
 }
 
 const IDEMPOTENT = /^(?:GET|HEAD|OPTIONS|PUT|DELETE)$/i;
-/** Statuses of those between, or of an instance that is not up to it. */
+/** Statuses that indicate a proxy error or an unavailable instance. */
 const UNAVAILABLE = /^50[234]$/;
-/** How runtimes say that no connection was made: then nothing was sent. */
+/** Matches each runtime's errors for a failed connection attempt, which means that nothing was sent. */
 const NOT_SENT =
   /conn(ection ?)?refused|ENOTFOUND|EAI_AGAIN|(HOST|NET)UNREACH|CONNECT_TIMEOUT|dns error|unable to connect/i;
-/** Each request adds a fifth to what may be retried, at most ten in a row. */
+/** The retry budget. Each request earns a fifth of a retry, and at most ten retries accumulate. */
 const BUDGET_MAX = 10;
 const BUDGET_SHARE = 0.2;
 const PAUSE_MS = 50;
 
-/** One service, found and called: what `discover` gives. */
+/** Finds and calls the instances of one service. Returned by `discover`. */
 export class Discovery extends Replica<ServiceEntry[], readonly Instance[]> {
   readonly name: string;
   readonly #balancer: Balancer;
@@ -68,10 +68,10 @@ export class Discovery extends Replica<ServiceEntry[], readonly Instance[]> {
     this.#options = options;
   }
 
-  /** The instance that the next request should go to, from memory; null when none is known. */
+  /** Picks the instance for the next request from memory. Returns null if none is known. */
   pick(tried?: ReadonlySet<string>): Instance | null {
     const { value } = this.lookup();
-    // With `near`, the nearest half is near; without a zone or a place, all are.
+    // With `near`, the closest half counts as nearby. With neither `near` nor `zone`, all instances do.
     this.#balancer.update(
       value,
       this.#options.near === undefined ? value.length : Math.max(2, Math.ceil(value.length / 2)),
@@ -79,22 +79,22 @@ export class Discovery extends Replica<ServiceEntry[], readonly Instance[]> {
     return this.#balancer.pick(tried);
   }
 
-  /** Keys of the instances that are left out for a while because they failed. */
+  /** Keys of the instances that are temporarily ejected after failures. */
   get ejected(): string[] {
     return this.#balancer.ejected;
   }
 
   /**
-   * Sends the request to one of the instances. It is sent again, to another one, when it cannot have been received, or when
-   * it is idempotent and failed or was answered with 502, 503 or 504.
-   * @throws NoInstanceError, why no instance is known, or what the last attempt threw
+   * Sends the request to one instance. Retries on another if the request cannot have been received, or if it is
+   * idempotent and either failed or got a 502, 503 or 504.
+   * @throws NoInstanceError, the error from loading the instances, or the last attempt's error
    */
   async fetch(path: string, request: ServiceRequest = {}): Promise<Response> {
     const { retries = 2, idempotent, timeoutMs = 30_000, waitUntil, ...init } = request;
-    // Where nobody is known to be there, a newer answer is worth waiting for.
+    // If no instance is known, wait for the refresh instead of running it in the background.
     const isKnown = this.lookup().value.length > 0;
     await this.ready({ signal: init.signal ?? undefined, waitUntil: isKnown ? waitUntil : undefined });
-    // Streams, Node's among them, and generators are read once.
+    // Streams (including Node's) and generators can be read only once.
     const isReplayable = !(Symbol.asyncIterator in Object(init.body));
     const isSafe = isReplayable && (idempotent ?? IDEMPOTENT.test(init.method ?? "GET"));
     this.#budget = Math.min(BUDGET_MAX, this.#budget + BUDGET_SHARE);
@@ -111,7 +111,7 @@ export class Discovery extends Replica<ServiceEntry[], readonly Instance[]> {
         if (!mayRetry || !isSafe || !UNAVAILABLE.test(String(response.status))) return response;
         await response.body?.cancel();
       } catch (error) {
-        if (init.signal?.aborted || !mayRetry || !(isSafe || (isReplayable && NOT_SENT.test(words(error)))))
+        if (init.signal?.aborted || !mayRetry || !(isSafe || (isReplayable && NOT_SENT.test(errorText(error)))))
           throw error;
       }
       this.#budget -= 1;
@@ -121,7 +121,7 @@ export class Discovery extends Replica<ServiceEntry[], readonly Instance[]> {
   async #attempt(instance: Instance, path: string, init: RequestInit, timeoutMs: number): Promise<Response> {
     const { fetch = globalThis.fetch } = this.#options;
     const done = this.#balancer.begin(instance);
-    // The caller's signal also ends the body, which comes when the time limit is over.
+    // Pass the caller's signal too, so that it can still abort the body after `within` has returned.
     const call = (late: AbortSignal): Promise<Response> =>
       fetch(`${instance.url}${path.startsWith("/") ? "" : "/"}${path}`, {
         ...init,
@@ -138,9 +138,9 @@ export class Discovery extends Replica<ServiceEntry[], readonly Instance[]> {
   }
 }
 
-/** All that an error says, its causes too. */
-function words(error: unknown): string {
+/** Joins the messages and codes of an error and its causes. */
+function errorText(error: unknown): string {
   const { code, cause, errors = [] } = error as { code?: string; cause?: unknown; errors?: unknown[] };
   const inner = cause ? [cause, ...errors] : errors;
-  return [error, code, ...inner.map(words)].join(" ");
+  return [error, code, ...inner.map(errorText)].join(" ");
 }

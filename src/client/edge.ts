@@ -1,5 +1,5 @@
-// The client that applications use, small enough for the edge: nothing but `fetch`, so that it runs wherever JavaScript does.
-// It speaks to Consul and to Proconsul alike. Every uint64 (flags, indexes) is exact: a number up to 2^53, a bigint above.
+// The application client, small enough for edge runtimes. It needs only `fetch`, and works with both Consul and
+// Proconsul. Every uint64 (flags, indexes) is exact: a number up to 2^53, and a bigint above that.
 import type { Instance } from "./instance.ts";
 import { instanceOf } from "./instance.ts";
 import type { AgentArea } from "./agent.ts";
@@ -34,35 +34,35 @@ import { txnCall } from "./txn.ts";
 import type { ServiceEntry } from "./types.ts";
 import type { WatchSource } from "./watch.ts";
 
-/** Where the client sends its requests, and what it may use besides. */
+/** Options for `createClient`. */
 export interface ClientOptions extends TransportOptions {
-  /** The second level behind what `discover` and `kv.follow` keep in memory. */
+  /** A second-level cache for the data that `discover` and `kv.follow` hold in memory. */
   storage?: ClientStorage;
-  /** Keeps work alive after a response, where nothing else does; a look-up may also be given the one of its request. */
+  /** Keeps work alive after a response, on runtimes that need it. It can also be passed to each lookup. */
   waitUntil?(promise: Promise<unknown>): void;
-  /** How changes come: by a stream where the server has one, else by long polls, when not given. */
+  /** How to receive changes. Defaults to a stream if the server supports it, and long polling otherwise. */
   watchSource?: WatchSource;
-  /** Time and chance; the runtime's own when not given. */
+  /** Overrides the runtime's time and randomness. */
   clock?: Partial<Clock>;
 }
 
 /**
- * One member per area of the API. A read gives a `Read`, its value beside what the headers say, or the bare value where
- * the endpoint has no such headers. All methods reject with `ClientError`, or with the signal's reason when aborted.
+ * One member per area of the API. Reads return a `Read`, which holds the value and header metadata, or the bare value
+ * if the endpoint has no such headers. All methods reject with `ClientError`, or with the signal's reason if aborted.
  */
 export interface Client extends AsyncDisposable {
-  /** The service's healthy instances, kept in memory from now on. The same question gives the same object. */
+  /** Tracks a service's healthy instances in memory. The same arguments return the same object. */
   discover(service: string, options?: DiscoverOptions): Discovery;
-  /** Waits for the lock at `key`, however long it takes. @throws LockConflict, ClientError */
+  /** Waits indefinitely for the lock at `key`. @throws LockConflict, ClientError */
   lock(key: string, options?: PatientLockOptions): Promise<Lock>;
   /**
-   * Waits for the lock at `key`; null when `tryForMs` passed or the signal was aborted before.
+   * Waits for the lock at `key`. Returns null if `tryForMs` elapses or the signal aborts first.
    * @throws LockConflict, ClientError
    */
   lock(key: string, options?: LockOptions): Promise<Lock | null>;
   /** Registers this program as an instance of a service, and keeps it passing. @throws ClientError */
   register(service: RegisteredService, options?: RegisterOptions): Promise<Registration>;
-  /** Ends what runs in the background: watches, registrations. Locks are their holders' to release. */
+  /** Stops background watches and registrations. Locks must be released separately. */
   close(): Promise<void>;
   readonly kv: KvArea;
   readonly catalog: CatalogArea;
@@ -72,11 +72,11 @@ export interface Client extends AsyncDisposable {
   readonly txn: Txn;
   readonly query: QueryArea;
   readonly status: StatusArea;
-  /** For endpoints that no area has. */
+  /** Gives access to endpoints that have no method of their own. */
   readonly transport: Transport;
 }
 
-/** Makes a client; nothing is sent yet, and nothing runs. */
+/** Creates a client. This sends no requests and starts no background work. */
 export function createClient(options: ClientOptions = {}): Client {
   const transport = new Transport(options);
   const clock: Clock = { ...systemClock, ...options.clock };

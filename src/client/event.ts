@@ -14,7 +14,7 @@ export interface EventFilters {
 
 export interface EventArea {
   fire(name: string, payload?: Body, options?: RequestOptions & EventFilters): Promise<UserEvent>;
-  /** Events this agent has seen, oldest first. Its index does not grow: it only differs. */
+  /** Lists the events this agent has seen, oldest first. The index changes with the list but is not monotonic. */
   list(options?: ReadOptions & { name?: string }): Promise<Read<UserEvent[]>>;
 }
 

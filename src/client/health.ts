@@ -1,4 +1,4 @@
-// Checks, and services by their health: https://developer.hashicorp.com/consul/api-docs/health
+// Health of checks and services: https://developer.hashicorp.com/consul/api-docs/health
 import type { Read, ReadOptions, Transport } from "./transport.ts";
 import { segment } from "./transport.ts";
 import type { CheckStatus, HealthCheck, ServiceEntry } from "./types.ts";
@@ -8,7 +8,7 @@ export interface HealthArea {
   node(node: string, options?: ReadOptions): Promise<Read<HealthCheck[]>>;
   /** Checks of a service's instances. */
   checks(service: string, options?: ReadOptions): Promise<Read<HealthCheck[]>>;
-  /** Instances with their nodes and checks; `passing`: only those whose checks all pass. */
+  /** Lists instances with their nodes and checks. With `passing`, only instances whose checks all pass. */
   service(
     service: string,
     options?: ReadOptions & { passing?: boolean; tag?: string | readonly string[] },

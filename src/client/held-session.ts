@@ -1,4 +1,4 @@
-// A session that is kept alive while its owner needs it: renewed at half its TTL, as Consul's own clients do.
+// Keeps a session alive by renewing it at half its TTL, as Consul's own clients do.
 import type { Clock } from "./clock.ts";
 import { within } from "./clock.ts";
 import type { SessionArea } from "./session.ts";
@@ -7,7 +7,7 @@ import type { SessionRequest } from "./types.ts";
 
 const RETRY_MS = 1_000;
 
-/** Times come from outside, so that tests and other schedulers own them. */
+/** Time is injected so that tests and other schedulers can control it. */
 export type Timing = Pick<Clock, "sleep" | "now">;
 
 /** A session that is renewed in the background. */
@@ -15,21 +15,18 @@ export interface HeldSession {
   readonly id: string;
   /** Aborted when the session is gone or ended, or was not renewed for a whole TTL. */
   readonly lost: AbortSignal;
-  /** Stops renewing and destroys the session; an agent that cannot be reached is no error, the TTL will end it. */
+  /** Stops renewing and destroys the session. Errors are ignored, because the TTL ends the session anyway. */
   readonly end: () => Promise<void>;
 }
 
-/**
- * Creates a session with a TTL and keeps it.
- * @throws ClientError when it cannot be created.
- */
+/** Creates a session with a TTL and keeps renewing it. @throws ClientError if it cannot be created. */
 export async function holdSession(
   sessions: SessionArea,
   request: SessionRequest,
   ttlMs: number,
   timing: Timing,
 ): Promise<HeldSession> {
-  // The agent's time runs from when it took the request, which is no earlier than when that was sent.
+  // Count from the send time. The agent cannot start the TTL any earlier.
   let endsAt = timing.now() + ttlMs;
   const id = await sessions.create({ ...request, TTL: `${ttlMs / 1000}s` });
   const over = new AbortController();
@@ -41,13 +38,13 @@ export async function holdSession(
       const sentAt = timing.now();
       if (over.signal.aborted || sentAt >= endsAt) return;
       try {
-        // An agent that says nothing must not make us believe that we still hold what another may hold by now.
+        // Time out when the TTL expires. After that, another client may hold our locks.
         const renew = (signal: AbortSignal): Promise<unknown> => sessions.renew(id, { signal });
         if ((await within(timing, endsAt - sentAt, over.signal, renew)) === null) return;
         endsAt = sentAt + ttlMs;
         waitMs = ttlMs / 2;
       } catch (error) {
-        // A refusal is final; anything else may pass.
+        // A 403 is final. Other errors may be transient.
         if (error instanceof ClientError && error.status === 403) return;
         waitMs = Math.min(RETRY_MS, ttlMs / 2);
       }

@@ -1,4 +1,4 @@
-// What the package's `./client` gives. Areas that only operators need are in `./client/admin`.
+// The `./client` entry point. The operator APIs are in `./client/admin`.
 export type { AgentArea } from "./agent.ts";
 export type { CatalogArea } from "./catalog.ts";
 export type { Client, ClientOptions } from "./edge.ts";

@@ -1,9 +1,9 @@
-// One instance of a service, as a caller needs it: where it is and what is said of it.
+// Converts a health entry into the address and metadata needed to call a service instance.
 import type { ServiceEntry, UserMap } from "./types.ts";
 
-/** Where one instance is, and what is said of it. */
+/** The address and metadata of one instance. */
 export interface Instance {
-  /** Node and service id: what no other instance has. */
+  /** A unique key, made of the node name and the service id. */
   readonly key: string;
   readonly id: string;
   readonly node: string;
@@ -13,25 +13,25 @@ export interface Instance {
   readonly url: string;
   readonly tags: readonly string[];
   readonly meta: Readonly<UserMap>;
-  /** "" when it says none. */
+  /** "" if the instance has no zone. */
   readonly zone: string;
-  /** How much of the load it should get, against the others: Consul's weight for its health. */
+  /** The instance's relative share of the load: its Consul weight for its current health. */
   readonly weight: number;
-  /** All that the API says. */
+  /** The full entry from the API. */
   readonly entry: ServiceEntry;
 }
 
-/** How an address is made of an entry. */
+/** Options for deriving an instance's address from its entry. */
 export interface InstanceOptions {
-  /** "http" when neither this nor the service's metadata `scheme` says otherwise; "https" for port 443. */
+  /** Defaults to the service's `scheme` metadata, or else "https" for port 443 and "http" for other ports. */
   scheme?: "http" | "https";
-  /** Use this of the tagged addresses where an instance has it, such as "wan". */
+  /** The tagged address to prefer, such as "wan". */
   addressTag?: string;
-  /** The metadata that name the zone: "zone". */
+  /** The metadata key that holds the zone. Default: "zone". */
   zoneMeta?: string;
 }
 
-/** What the API's entry means. */
+/** Converts a health entry to an `Instance`. */
 export function instanceOf(entry: ServiceEntry, options: InstanceOptions): Instance {
   const { Node, Service, Checks } = entry;
   const { addressTag = "", zoneMeta = "zone" } = options;

@@ -1,12 +1,12 @@
-// JSON with exact uint64s (a bigint past 2^53) and bytes as base64, in a tenth of the size of util/json.ts, which also owes
-// Go's words for what is wrong with a text: a client only reads what an agent has written, and must weigh little.
+// JSON with exact uint64s (bigints above 2^53) and bytes as base64. This is a tenth the size of util/json.ts, which
+// must also reproduce Go's syntax errors. The client parses only agent output and has to stay small.
 import { systemClock } from "./clock.ts";
 
 /** @throws SyntaxError */
 export function parseJson(text: string): unknown {
   if (!/\d{16}/.test(text)) return JSON.parse(text);
-  // Node 20 and older browsers do not tell how a number was written. So long integers are read as strings with a mark, which
-  // is made by chance, so that no text of a user begins with it.
+  // Node 20 and older browsers do not expose a number's source text, so long integers are parsed as prefixed strings.
+  // The prefix is random, to avoid collisions with user strings.
   const mark = `${systemClock.random()}`;
   const marked = text.replace(/"[^"\\]*(\\.[^"\\]*)*"|[-+.\deE]+/g, (token) =>
     /^-?\d+$/.test(token) && !Number.isSafeInteger(+token) ? `"${mark}${token}"` : token,
@@ -18,10 +18,10 @@ export function parseJson(text: string): unknown {
 
 /** Bigints are written as bare numbers, bytes as base64 strings; undefined fields are left out. */
 export function stringifyJson(value: unknown): string {
-  // Made for the first bigint: most texts have none, and need no second look.
+  // Generated at the first bigint. Most values have none and skip the second pass.
   let mark = "";
   const text = JSON.stringify(value, function write(this: Record<string, unknown>, name: string, given: unknown) {
-    // Node's bytes would write themselves as an object: what counts is the field itself.
+    // Read the original field, because Buffer's `toJSON` has already turned `given` into a plain object.
     const field = this[name];
     return field instanceof Uint8Array
       ? encodeBase64(field)

@@ -1,4 +1,4 @@
-// One key as a variable of a type: read, written, changed by compare-and-set, watched.
+// Typed access to one key: get, set, check-and-set update and watch.
 import type { Uint64 } from "../types/records.ts";
 import type { Codec } from "./codec.ts";
 import type { DeleteOptions, KvArea, PutOptions } from "./kv.ts";
@@ -6,38 +6,38 @@ import type { ReadOptions, RequestOptions } from "./transport.ts";
 import type { KeyValue } from "./types.ts";
 import type { WatchOptions } from "./watch.ts";
 
-/** A key's value and what stands beside it. `value` is null, and `modifyIndex` 0, when there is no such key. */
+/** A key's value and metadata. If the key does not exist, `value` is null and `modifyIndex` is 0. */
 export interface KvValue<T> {
   value: T | null;
-  /** For `cas`. */
+  /** Pass this as `cas` for a conditional write. */
   modifyIndex: Uint64;
   flags: Uint64;
   /** The session that holds the key. */
   session: string | null;
 }
 
-/** A key whose values are of one type. */
+/** A key with a typed value. */
 export interface KvEntry<T> {
   readonly key: string;
-  /** @throws what the codec throws, when the value is none of its */
+  /** @throws the codec's error if the value cannot be decoded */
   get(options?: ReadOptions): Promise<KvValue<T>>;
-  /** False: `cas`, `acquire` or `release` was refused. */
+  /** Returns false if `cas`, `acquire` or `release` was refused. */
   set(value: T, options?: PutOptions): Promise<boolean>;
-  /** False only with `cas`. */
+  /** Returns false if the `cas` check fails. */
   delete(options?: DeleteOptions): Promise<boolean>;
   /**
-   * Reads, lets `change` make the next value, and writes it if nobody else has written meanwhile; otherwise does it again, 16
-   * times at most. Null deletes the key, or leaves it absent. Gives what is stored then.
-   * @throws Error when others were faster each time
+   * Reads the value, applies `change`, and writes the result with check-and-set. Makes up to 16 attempts. If `change`
+   * returns null, the key is deleted or stays absent. Returns the stored value.
+   * @throws Error if every attempt conflicts with another write
    */
   update(change: (value: T | null) => T | null | Promise<T | null>, options?: RequestOptions): Promise<T | null>;
-  /** The value now, and each that differs from the one before. Failed reads are repeated; an unreadable value is thrown. */
+  /** Yields the current value and then each change. Retries failed reads, and throws if decoding fails. */
   watch(options?: WatchOptions): AsyncGenerator<KvValue<T>, void, undefined>;
 }
 
 const ATTEMPTS = 16;
 
-/** The key as a variable, on the area's own methods. */
+/** Builds a `KvEntry` on top of the KV methods. */
 export function kvEntry<T>(
   kv: KvArea,
   key: string,
@@ -60,14 +60,14 @@ export function kvEntry<T>(
       for (let attempt = 0; attempt < ATTEMPTS; attempt += 1) {
         const { value, modifyIndex, flags } = await get(options);
         const next = await change(value);
-        // A cas of 0 does not delete: it means "not there" only for writes.
+        // Nothing to delete. A cas of 0 means "must not exist" only for puts.
         if (next === null && modifyIndex === 0) return null;
         const cas = { ...options, cas: modifyIndex };
         const isDone =
           next === null ? await kv.delete(key, cas) : await kv.put(key, codec.encode(next), { flags, ...cas });
         if (isDone) return next;
       }
-      throw new Error(`${key}: others were faster ${ATTEMPTS} times`);
+      throw new Error(`${key}: update conflicted ${ATTEMPTS} times`);
     },
     async *watch(options) {
       for await (const entry of watched(options)) yield decode(entry);

@@ -1,4 +1,4 @@
-// Keys and values: https://developer.hashicorp.com/consul/api-docs/kv. Values are bytes; a key that is not there is null.
+// The KV store: https://developer.hashicorp.com/consul/api-docs/kv. Values are bytes, and a missing key is null.
 import type { Indexed, Uint64 } from "../types/records.ts";
 import { decodeBase64 } from "./json.ts";
 import type { Codec } from "./codec.ts";
@@ -11,58 +11,58 @@ import type { Body, Read, ReadOptions, RequestOptions, Transport } from "./trans
 import { segments } from "./transport.ts";
 import type { KeyValue } from "./types.ts";
 
-/** At most one of `cas`, `acquire` and `release`. */
+/** Set at most one of `cas`, `acquire` and `release`. */
 export interface PutOptions extends RequestOptions {
   flags?: Uint64;
-  /** Only if the key's ModifyIndex is this; 0: only if the key is not there. */
+  /** Write only if the key has this ModifyIndex. With 0, write only if it does not exist. */
   cas?: Uint64;
-  /** The session that takes the key's lock, or gives it back. */
+  /** The session that acquires or releases the key's lock. */
   acquire?: string;
   release?: string;
 }
-/** A deletion that may depend on what is there. */
+/** Options for a check-and-set delete. */
 export interface DeleteOptions extends RequestOptions {
-  /** Only if the key's ModifyIndex is this. */
+  /** Delete only if the key has this ModifyIndex. */
   cas?: Uint64;
 }
 
-/** Keys and values, as bytes or by a codec. */
+/** KV methods, for raw bytes or for typed values through a codec. */
 export interface KvArea {
   get(key: string, options?: ReadOptions): Promise<Read<KeyValue | null>>;
-  /** Every entry whose key begins with `prefix`, by key. */
+  /** Lists the entries under `prefix`, sorted by key. */
   list(prefix: string, options?: ReadOptions): Promise<Read<KeyValue[]>>;
-  /** Only the keys; with a `separator`, up to and including its first place after the prefix. */
+  /** Lists key names. With `separator`, each name is cut after the first separator that follows the prefix. */
   keys(prefix: string, options?: ReadOptions & { separator?: string }): Promise<Read<string[]>>;
-  /** False: `cas`, `acquire` or `release` was refused, and nothing has changed. */
+  /** Returns false and changes nothing if `cas`, `acquire` or `release` was refused. */
   put(key: string, value: Body, options?: PutOptions): Promise<boolean>;
-  /** False only with `cas`. */
+  /** Returns false if the `cas` check fails. */
   delete(key: string, options?: DeleteOptions): Promise<boolean>;
   /** Deletes every key that begins with `prefix`. */
   deleteTree(prefix: string, options?: RequestOptions): Promise<boolean>;
-  /** The key as a variable of a type. */
+  /** Returns a typed handle for one key. */
   entry<T>(key: string, codec: Codec<T>): KvEntry<T>;
-  /** The key's value kept in memory; null while there is no such key. What the codec cannot read leaves the value before. */
+  /** Tracks a key's value in memory (null if absent). If decoding fails, the previous value stays. */
   follow<T>(key: string, codec: Codec<T>, options?: FollowOptions): KvReplica<T | null>;
-  /** Every value whose key begins with `prefix`, kept in memory, by what follows the prefix. */
+  /** Tracks all values under `prefix` in memory. The map's keys omit the prefix. */
   followTree<T>(prefix: string, codec: Codec<T>, options?: FollowOptions): KvReplica<ReadonlyMap<string, T>>;
 }
 
-/** The replica's own, and how to read; "stale" when `consistency` is not given. */
+/** Replica and read options. `consistency` defaults to "stale". */
 export type FollowOptions = ReplicaOptions & Pick<ReadOptions, "datacenter" | "token" | "consistency">;
-/** Keys in memory: `lookup`, `ready`, `changes`, `close`. */
+/** An in-memory replica of keys. See `lookup`, `ready`, `changes` and `close`. */
 export type KvReplica<T> = Replica<WireKeyValue[], T>;
 
-/** An entry as JSON carries it. */
+/** An entry in its JSON form. */
 export interface WireKeyValue extends Indexed, Omit<KeyValue, "Value"> {
   Value?: string | null;
 }
 
-/** The entry with its value's bytes. */
+/** Decodes an entry's base64 value. */
 export function decodeEntry(entry: WireKeyValue): KeyValue {
   return { ...entry, Value: decodeBase64(entry.Value ?? "") };
 }
 
-/** The area's methods on a transport. */
+/** Creates the KV methods. */
 export function kvArea(transport: Transport, replicas: Replicas): KvArea {
   const path = (key: string): string => `kv/${segments(key)}`;
   const list = async (prefix: string, recurse: boolean, options?: ReadOptions): Promise<Read<KeyValue[]>> => {
@@ -120,7 +120,7 @@ export function kvArea(transport: Transport, replicas: Replicas): KvArea {
             try {
               values.set(name, codec.decode(Value));
             } catch (error) {
-              // One that cannot be read does not hold up the others.
+              // One undecodable value must not block updates to the others.
               report(new Error(`${Key}: ${String(error)}`, { cause: error }));
               if (before.has(name)) values.set(name, before.get(name) as T);
             }

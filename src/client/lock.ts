@@ -1,4 +1,4 @@
-// Locks on keys and sessions, the recipe of Consul's own clients, so that both may contend for one key:
+// Locks built on keys and sessions. They use the same recipe as Consul's clients, so both can contend for one key:
 // https://developer.hashicorp.com/consul/tutorials/developer-configuration/application-leader-elections
 import type { Uint64 } from "../types/records.ts";
 import type { Client } from "./edge.ts";
@@ -12,65 +12,65 @@ import type { KeyValue, TxnOperation } from "./types.ts";
 /** The flags that mark a key as a lock; the same in every client. */
 export const lockFlags = 0x2ddccbc058a50c18n;
 
-/** A blocking read of the key, and the pause after a refusal without a holder, which is a lock delay. */
+/** The wait of a blocking read, and the retry delay when a free key is refused because of a lock delay. */
 const POLL_WAIT_MS = 15_000;
 const LOCK_DELAY_RETRY_MS = 5_000;
-/** Below the time limits that common `fetch`es have. */
+/** Shorter than the timeouts of common `fetch` implementations. */
 const MONITOR_WAIT = "2m";
 const MONITOR_RETRY_MS = 2_000;
 const SESSION_TTL_MS = 15_000;
 
-/** How long to try, and how to hold. */
+/** Options for acquiring and holding a lock. */
 export interface LockOptions extends Partial<Timing> {
   sessionName?: string;
   sessionTtlMs?: number;
-  /** What the key holds while locked; a semaphore's contender key, likewise. */
+  /** The value stored in the lock key, or in a semaphore's contender key. */
   value?: string | Uint8Array;
-  /** Give up after this; endless when not given. */
+  /** How long to try before giving up. Default: forever. */
   tryForMs?: number;
-  /** While held: this many failed reads in a row are borne, so long apart. */
+  /** How many consecutive read failures to tolerate while the lock is held, and the delay between retries. */
   monitorRetries?: number;
   monitorRetryMs?: number;
-  /** Ends the attempt, and later the watching of the lock. */
+  /** Cancels the attempt. Once the lock is held, it stops the monitoring. */
   signal?: AbortSignal;
 }
 
-/** A lock is waited for without end: there is one at last. */
+/** Options with no timeout or signal, so the result is never null. */
 export type PatientLockOptions = LockOptions & { tryForMs?: undefined; signal?: undefined };
 
 /** A lock that is held, until `lost` is aborted. */
 export interface Lock extends AsyncDisposable {
   readonly session: string;
   /**
-   * Greater than that of all who held it before: the key's ModifyIndex when it was taken. Whatever the lock protects should
-   * refuse a smaller number than it has seen, for a holder that was asleep does not know yet that it holds no more.
+   * A fencing token: the key's ModifyIndex at acquisition, which is greater than any earlier holder's. The protected
+   * resource should refuse tokens below the highest it has seen, because a paused holder may not know it lost the lock.
    */
   readonly fence: Uint64;
-  /** For `txn`, before writes to other keys: all of it is refused unless the session still holds the key. */
+  /** Put this first in a `txn`. The whole transaction then fails unless the session still holds the key. */
   readonly guard: TxnOperation;
   /** Aborted when the lock is no longer ours. */
   readonly lost: AbortSignal;
-  /** Gives the lock back and ends the session. */
+  /** Releases the lock and destroys the session. */
   release(): Promise<void>;
-  /** After release: deletes the key, unless someone else holds or changes it; true when it is gone. */
+  /** Deletes the key after release, unless another client holds or changes it. Returns true if the key is gone. */
   cleanUp(): Promise<boolean>;
 }
 
-/** A key that something else than this recipe uses. */
+/** The key is already in use for another purpose. */
 export class LockConflict extends Error {
   override readonly name: string = "LockConflict";
 }
 
 type TimedOptions = LockOptions & Timing;
 
-/** What makes a semaphore differ from a lock. */
+/** The steps that differ between a lock and a semaphore. */
 export interface Recipe {
-  /** What the session holds. */
+  /** Returns the key that the session holds. */
   key(session: string): string;
-  /** Before the first try. */
+  /** Runs before the first attempt. */
   enter(session: string): Promise<void>;
   read(wait: ReadWait): Promise<Read<KeyValue[]>>;
-  /** "ours": held; "taken": wait until the entries change; "refused": nobody holds it, yet it was not given. */
+  /** "ours": acquired. "taken": wait for a change. "refused": free, but not granted. "again": retry now. */
   attempt(entries: KeyValue[], session: string): Promise<"ours" | "taken" | "refused" | "again">;
   holds(entries: KeyValue[], session: string): boolean;
   release(session: string): Promise<void>;
@@ -83,19 +83,19 @@ interface ReadWait {
   signal?: AbortSignal;
 }
 
-/** Takes the lock at `key`, however long that takes. @throws LockConflict, ClientError */
+/** Waits indefinitely for the lock at `key`. @throws LockConflict, ClientError */
 export function acquireLock(client: Client, key: string, options?: PatientLockOptions): Promise<Lock>;
 /**
- * Takes the lock at `key`; null when `tryForMs` passed or the signal was aborted before.
+ * Waits for the lock at `key`. Returns null if `tryForMs` elapses or the signal aborts first.
  * @throws LockConflict, ClientError
  */
 export function acquireLock(client: Client, key: string, options?: LockOptions): Promise<Lock | null>;
-/** Both of these. */
+/** Implements both overloads. */
 export function acquireLock(client: Client, key: string, options: LockOptions = {}): Promise<Lock | null> {
   const { kv } = client;
   const value = options.value ?? "";
   const checked = (entry: KeyValue): KeyValue => {
-    // As numbers: where JSON rounds them, both are rounded alike.
+    // Compare as numbers, so that flags rounded by a JSON parser still match.
     if (Number(entry.Flags) !== Number(lockFlags)) throw new LockConflict("Existing key does not match lock use");
     return entry;
   };
@@ -110,7 +110,7 @@ export function acquireLock(client: Client, key: string, options: LockOptions = 
       if (entry !== undefined && checked(entry).Session === session) return "ours";
       if (entry?.Session) return "taken";
       if (await kv.put(key, value, { acquire: session, flags: lockFlags })) return "ours";
-      // Either someone was faster, or a lock delay is on.
+      // Either another client won the race, or a lock delay is in effect.
       return (await kv.get(key, { consistency: "consistent" })).value?.Session ? "again" : "refused";
     },
     holds: ([entry], session) => entry?.Session === session,
@@ -125,7 +125,7 @@ export function acquireLock(client: Client, key: string, options: LockOptions = 
   });
 }
 
-/** Takes what the recipe says, and holds it. @throws what the recipe throws */
+/** Acquires and holds a lock using `recipe`. @throws the recipe's errors */
 export async function acquire(client: Client, given: LockOptions, name: string, recipe: Recipe): Promise<Lock | null> {
   const options: TimedOptions = { ...systemClock, ...given };
   const { sessionName = name, sessionTtlMs = SESSION_TTL_MS } = options;
@@ -134,7 +134,7 @@ export async function acquire(client: Client, given: LockOptions, name: string, 
     await recipe.enter(session.id);
     while (await contend(recipe, session, options)) {
       const read = await patientRead(recipe, options, options.signal);
-      // Otherwise it was taken away again already.
+      // If the lock has already been lost, contend again.
       if (recipe.holds(read.value, session.id)) return hold(recipe, session, read, options, sessionTtlMs);
     }
   } catch (error) {
@@ -146,7 +146,7 @@ export async function acquire(client: Client, given: LockOptions, name: string, 
   return null;
 }
 
-/** What is there, once it is newer than `index`; while the lock is held some failures are borne. @throws ClientError */
+/** Runs a blocking read after `index`, tolerating `monitorRetries` transient failures. @throws ClientError */
 async function patientRead(
   recipe: Recipe,
   { sleep, monitorRetries = 0, monitorRetryMs = MONITOR_RETRY_MS }: TimedOptions,
@@ -157,7 +157,7 @@ async function patientRead(
     try {
       return await recipe.read({ index, wait: MONITOR_WAIT, consistency: "consistent", signal });
     } catch (error) {
-      // Nobody answered, or a server that may answer later.
+      // Network errors and server errors may be transient.
       const isTransient = error instanceof ClientError && (error.status === 0 || error.status >= 500);
       if (!isTransient || failures >= monitorRetries) throw error;
       await sleep(monitorRetryMs, signal);
@@ -166,7 +166,7 @@ async function patientRead(
   }
 }
 
-/** True once held; false when the time is up. @throws when the signal is aborted or the session lost, too */
+/** Returns true once the lock is held, or false on timeout. Throws if the signal aborts or the session is lost. */
 async function contend(recipe: Recipe, session: HeldSession, options: TimedOptions): Promise<boolean> {
   const signal = either(session.lost, options.signal);
   const end = options.now() + (options.tryForMs ?? Infinity);
@@ -204,18 +204,18 @@ function hold(
   let releasing: Promise<void> | null = null;
   const release = (): Promise<void> => {
     over.abort();
-    // After the session's time there is nothing left to give back.
+    // Wait no longer than the session's TTL.
     return (releasing ??= within(options, ttlMs, null, () => recipe.release(session.id)).finally(session.end));
   };
   return {
     session: session.id,
-    // Of a semaphore's keys, the one that says who holds it was written last.
+    // For a semaphore, the key that lists the holders is the one written last.
     fence: taken.value.reduce((most: Uint64, { ModifyIndex }) => (ModifyIndex > most ? ModifyIndex : most), 0),
     guard: { KV: { Verb: "check-session", Key, Session: session.id } },
     lost,
     release,
     cleanUp: () => recipe.cleanUp(),
-    // Nobody waits for what this throws; the session's TTL ends what could not be given back.
+    // Ignore errors on disposal. If the release fails, the session's TTL frees the lock.
     [asyncDispose]: () => release().catch(() => {}),
   };
 }

@@ -16,37 +16,37 @@ import type {
 } from "./types.ts";
 
 export interface KeyringOptions extends RequestOptions {
-  /** 0 to 5: members that pass the answer on, for large pools. */
+  /** How many members (0 to 5) relay each reply. Useful in large pools. */
   relayFactor?: number;
 }
 
 export interface OperatorArea {
   raftConfiguration(options?: ReadOptions): Promise<Read<RaftConfiguration>>;
-  /** By the server's id, or by its address with port. */
+  /** Removes a server by its id or its `address:port`. */
   raftRemovePeer(peer: { id: string } | { address: string }, options?: RequestOptions): Promise<void>;
-  /** To the server with this id, or to the one the leader picks. */
+  /** Transfers leadership to the server with this id. Without an id, the leader chooses. */
   raftTransferLeader(id?: string, options?: RequestOptions): Promise<boolean>;
-  /** What going on without the servers that are gone would mean: asked of any survivor. Proconsul only. */
+  /** Previews a recovery without the lost servers. Any surviving server can answer. Proconsul only. */
   raftRecoveryPlan(options?: RequestOptions): Promise<RaftRecoveryPlan>;
-  /** Does it, if the server that is to lead and the end of its log still are as the plan said. Proconsul only. */
+  /** Runs the recovery, provided that the new leader and its last index still match the plan. Proconsul only. */
   raftRecover(plan: Pick<RaftRecoveryPlan, "Lead" | "LastIndex">, options?: RequestOptions): Promise<RaftRecoveryPlan>;
   autopilotConfiguration(options?: ReadOptions): Promise<Read<AutopilotConfiguration>>;
-  /** False only with `cas`. */
+  /** Returns false if the `cas` check fails. */
   setAutopilotConfiguration(configuration: Partial<AutopilotConfiguration>, options?: CasOptions): Promise<boolean>;
-  /** An unhealthy cluster is an answer too, not an error. */
+  /** Returns normally even if the cluster is unhealthy. */
   autopilotHealth(options?: ReadOptions): Promise<UserMap<unknown> & { Healthy: boolean }>;
   autopilotState(options?: ReadOptions): Promise<Read<AutopilotState>>;
   keyringList(options?: KeyringOptions & { localOnly?: boolean }): Promise<KeyringResponse[]>;
   keyringInstall(key: string, options?: KeyringOptions): Promise<void>;
   keyringUse(key: string, options?: KeyringOptions): Promise<void>;
   keyringRemove(key: string, options?: KeyringOptions): Promise<void>;
-  /** What this datacenter takes over from others, and how that stands. Proconsul only. */
+  /** Returns the status of replication into this datacenter. Proconsul only. */
   replication(options?: RequestOptions): Promise<ReplicationStatus>;
-  /** Who every datacenter takes for the primary. Proconsul only. */
+  /** Returns each datacenter's view of which one is the primary. Proconsul only. */
   primary(options?: RequestOptions): Promise<PrimaryStatus>;
-  /** What moving the primary would mean. Proconsul only. */
+  /** Previews a move of the primary. Proconsul only. */
   primaryPlan(to: string, options?: RequestOptions): Promise<PrimaryMovePlan>;
-  /** Moves the primary, if nothing speaks against it, or by force. Proconsul only. */
+  /** Moves the primary. `force` overrides the plan's refusals. Proconsul only. */
   movePrimary(to: string, options?: RequestOptions & { force?: boolean }): Promise<PrimaryMove>;
   usage(options?: ReadOptions & { global?: boolean }): Promise<Read<{ Usage: UserMap<UserMap<unknown>> }>>;
 }

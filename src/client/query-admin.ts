@@ -1,27 +1,27 @@
-// Prepared queries as their owner defines them: https://developer.hashicorp.com/consul/api-docs/query
+// Manages prepared queries: https://developer.hashicorp.com/consul/api-docs/query
 import type { PreparedQuery } from "../types/records.ts";
 import type { Read, ReadOptions, RequestOptions, Transport } from "./transport.ts";
 import { segment } from "./transport.ts";
 
-/** What may be left out is left out. */
+/** A prepared query definition. Only the service name is required. */
 export type QueryDefinition = { Service: { Service: string } & Partial<PreparedQuery["Service"]> } & Partial<
   Omit<PreparedQuery, "Service" | "ID" | "CreateIndex" | "ModifyIndex">
 >;
 
-/** What only the owner of a prepared query asks. */
+/** Methods for managing prepared queries. */
 export interface QueryAdminArea {
   list(options?: ReadOptions): Promise<Read<PreparedQuery[]>>;
-  /** Gives the new query's id. */
+  /** Returns the new query's id. */
   create(query: QueryDefinition, options?: RequestOptions): Promise<string>;
   /** Null when there is no such query. */
   read(id: string, options?: ReadOptions): Promise<Read<PreparedQuery | null>>;
   update(id: string, query: QueryDefinition, options?: RequestOptions): Promise<void>;
   delete(id: string, options?: RequestOptions): Promise<void>;
-  /** The query a template makes of this name. */
+  /** Returns the query that a template renders for this name. */
   explain(idOrName: string, options?: ReadOptions): Promise<Read<{ Query: PreparedQuery } | null>>;
 }
 
-/** The area's methods on a transport. */
+/** Creates the methods for managing prepared queries. */
 export function queryAdminArea(transport: Transport): QueryAdminArea {
   const path = (id: string): string => `query/${segment(id)}`;
   return {

@@ -1,9 +1,9 @@
-// Prepared queries as callers run them: https://developer.hashicorp.com/consul/api-docs/query#execute-prepared-query
+// Executes prepared queries: https://developer.hashicorp.com/consul/api-docs/query#execute-prepared-query
 import type { Read, ReadOptions, Transport } from "./transport.ts";
 import { segment } from "./transport.ts";
 import type { QueryResult } from "./types.ts";
 
-/** Prepared queries, to be run. */
+/** Methods for executing prepared queries. */
 export interface QueryArea {
   /** Null when no query has this id or name and no template matches it. */
   execute(
@@ -12,7 +12,7 @@ export interface QueryArea {
   ): Promise<Read<QueryResult | null>>;
 }
 
-/** The area's methods on a transport. */
+/** Creates the methods for executing prepared queries. */
 export function queryArea(transport: Transport): QueryArea {
   return {
     execute: (id, options) =>

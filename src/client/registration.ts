@@ -1,5 +1,5 @@
-// A service that registers itself: for programs beside no agent, or none that checks them. It is healthy as long as it says
-// so: by a TTL check of the agent that the client speaks to, or, under a node of its own, straight in the catalog.
+// Self-registration, for programs that have no local agent to check them. The service reports its health in heartbeats,
+// either to a TTL check on the client's agent or directly to the catalog under its own node.
 import type { Client } from "./edge.ts";
 import type { Clock } from "./clock.ts";
 import { asyncDispose, within } from "./clock.ts";
@@ -9,49 +9,49 @@ import type { CheckStatus, ServiceRegistration } from "./types.ts";
 const TTL_MS = 15_000;
 const RETRY_MS = 1_000;
 
-/** What is registered, in Consul's words. */
+/** The service to register, with Consul's field names. */
 export interface RegisteredService extends Pick<
   ServiceRegistration,
   "Tags" | "Meta" | "TaggedAddresses" | "Weights" | "EnableTagOverride"
 > {
   Name: string;
-  /** Its name when not given: two instances at one agent need ids of their own. */
+  /** Defaults to `Name`. Instances on the same agent need distinct ids. */
   ID?: string;
-  /** Where callers reach it; the agent's, or the node's, when not given. */
+  /** The address at which callers reach the service. Defaults to the agent's or node's address. */
   Address?: string;
   Port?: number;
 }
 
-/** How it is kept there. */
+/** Options for keeping the service registered. */
 export interface RegisterOptions {
-  /** Unless a beat comes within this, the instance is critical: 15 s. A beat is sent thrice in that time. */
+  /** The instance turns critical after this long without a heartbeat. Three are sent per TTL. Default: 15 s. */
   ttlMs?: number;
-  /** How long it may be critical before it is forgotten: ten TTLs, at least a minute, which is also the least for Consul. */
+  /** How long it may stay critical before deregistration. Default: ten TTLs, at least 1 minute (Consul's minimum). */
   forgetMs?: number;
-  /** Asked before each beat; "passing" when not given. What it throws is critical. */
+  /** Returns the status for each heartbeat. If it throws, the status is critical. Default: always passing. */
   check?(): CheckStatus | Promise<CheckStatus>;
   /**
-   * Registers under this node, straight in the catalog, instead of at the agent: for clients behind a balancer, to whom no one
-   * agent is "theirs". The catalog has no TTL: beats keep the entry there, `close` takes it out, and a process that dies
-   * leaves it as it last was, unless something checks external nodes, for which the node is marked.
+   * Registers directly in the catalog under this node. Use it behind a load balancer, where the client has no fixed
+   * agent. The catalog has no TTL: heartbeats rewrite the entry and `close` removes it. If the process dies, the entry
+   * keeps its last status. The node is marked as external, so that an external monitor can check it.
    */
   node?: { Node: string; Address: string; Meta?: Record<string, string> };
-  /** False: no beats in the background; whoever registers calls `beat`, as from a Worker's scheduled event. */
+  /** Set to false to turn off background heartbeats and call `beat` yourself, as in a Worker's scheduled event. */
   background?: boolean;
   /** Ends the registration, as `close` does. */
   signal?: AbortSignal;
-  /** Told of each beat that failed. */
+  /** Called for each failed heartbeat. */
   onError?(error: unknown): void;
 }
 
-/** A service that is registered, and kept so. */
+/** An active service registration. */
 export interface Registration extends AsyncDisposable {
   readonly id: string;
-  /** Why the last beat failed; null when it did not. */
+  /** The last heartbeat's error, or null if it succeeded. */
   readonly error: unknown;
-  /** Says now how the service is; registers again when the agent has forgotten it. @throws ClientError */
+  /** Sends a heartbeat now, and re-registers if the agent has lost the service. @throws ClientError */
   beat(): Promise<void>;
-  /** Ends the beats and takes the service out of the catalog; an agent that cannot be reached is no error. */
+  /** Stops the heartbeats and deregisters the service. Does not fail if the agent is unreachable. */
   close(): Promise<void>;
 }
 
@@ -160,7 +160,7 @@ function inCatalog(
   return {
     async beat(Status, Output, signal) {
       const Check = { Node, CheckID: `service:${id}`, Name: `Service '${Name}' check`, ServiceID: id, Status, Output };
-      // Writing what is there already changes nothing, and puts back what was lost.
+      // Registering is idempotent, and restores the entry if it was lost.
       await catalog.register({ Node, Address, NodeMeta, Service, Check }, { signal });
     },
     async leave(signal) {

@@ -1,7 +1,8 @@
-// An answer of the API kept in memory: looked up in microseconds, refreshed behind the reader's back, and kept on every
-// error without end, with its age in plain sight. In a process that lives on, a watch feeds it. Where nothing runs between
-// requests (Workers and their like) a look-up revalidates it: served at once while fresh, served and refreshed while young,
-// waited for when old, and served all the same when the refresh fails.
+// An in-memory copy of an API answer. Lookups take microseconds and report the value's age. On errors, the last value
+// is served indefinitely. In a long-running process, a watch keeps it current.
+//
+// On runtimes where nothing runs between requests, such as Workers, lookups revalidate it. A fresh value is served as
+// is, and a young one is served during a refresh. An old one waits for the refresh, but is served if that fails.
 import type { Uint64 } from "../types/records.ts";
 import type { Clock } from "./clock.ts";
 import { backoffMs, within } from "./clock.ts";
@@ -11,54 +12,54 @@ import { kept } from "./storage.ts";
 import type { Read } from "./transport.ts";
 import type { Watched, WatchSource, WatchTarget } from "./watch.ts";
 
-/** Of a watch: how long a query waits, less or more a tenth, and what it may take beyond that and Consul's own sixteenth. */
+/** The wait of a watch query (±10% jitter), and the grace period on top of that and Consul's 1/16 jitter. */
 const WAIT_MS = 60_000;
 const WAIT_GRACE_MS = 10_000;
-/** A value that changes all the time is not asked for more often than this. */
+/** Minimum time between queries, for values that change constantly. */
 const INTERVAL_MS = 100;
-/** An answer that is confirmed, not changed, is written again after this, so that its age is known. */
+/** How often an unchanged answer is rewritten to storage, to keep its timestamp current. */
 const KEEP_MS = 60_000;
 
 /** How a replica is kept up to date. */
 export interface ReplicaOptions {
-  /** Whether a watch runs in the background; when not given, wherever the runtime lets one live. */
+  /** Whether to run a background watch. Defaults to true if the runtime allows background work. */
   background?: boolean;
-  /** Without a background: how old a value is served without a look at the server (5 s), ... */
+  /** Without a watch: values up to this age are served without a refresh. Default: 5 s. */
   freshMs?: number;
-  /** ... and how old it is served while the server is asked (60 s); an older one waits for the answer. */
+  /** Without a watch: values up to this age are served during a refresh. Older ones wait for it. Default: 60 s. */
   youngMs?: number;
-  /** How long a look-up waits for a server at most: 5 s. */
+  /** How long a lookup waits for a server. Default: 5 s. */
   timeoutMs?: number;
 }
 
-/** How to wait, for a look-up that may. */
+/** Options for a lookup that may trigger a refresh. */
 export interface LookupOptions {
   signal?: AbortSignal;
   /** Keeps a refresh alive after the response: `ctx.waitUntil` of a Worker's request. */
   waitUntil?(promise: Promise<unknown>): void;
 }
 
-/** What is known, and how well. */
+/** A value and its freshness. */
 export interface Lookup<T> {
   readonly value: T;
-  /** Since a server last confirmed the value; Infinity when none has yet. */
+  /** Time since a server last confirmed the value; Infinity if none has. */
   readonly ageMs: number;
-  /** The value may be out of date: the last attempt failed, or none has succeeded for longer than should be. */
+  /** True if the value may be out of date, because the last refresh failed or a refresh is overdue. */
   readonly stale: boolean;
-  /** Why the last attempt failed, or the value could not be read; null when all is well. */
+  /** The error from the last refresh or from decoding, or null. */
   readonly error: unknown;
   readonly index: Uint64;
-  /** Where the value is from; "none": there is none yet, and `value` is the empty one. */
+  /** Where the value came from. "none" means that nothing is loaded yet and `value` is empty. */
   readonly source: "none" | "storage" | "server";
 }
 
-/** What a replica is made of besides its options. */
+/** The dependencies of a replica. */
 export interface ReplicaParts<W, T> {
   target: WatchTarget<W>;
-  /** What cannot be read in part is reported; what cannot be read at all is thrown. `before` is the value until now. */
+  /** Decodes an answer. Passes partial failures to `report`, and throws on total failure. `before` is the old value. */
   decode(wire: W, before: T, report: (error: unknown) => void): T;
   empty: T;
-  /** Names the answer in the storage, together with the secret. */
+  /** Together with `secret`, identifies the answer in storage. */
   question: string;
   secret: string;
   clock: Clock;
@@ -68,7 +69,7 @@ export interface ReplicaParts<W, T> {
   closed(): void;
 }
 
-/** An answer in memory. */
+/** An in-memory copy of an answer. */
 export class Replica<W, T> implements AsyncDisposable {
   readonly #parts: ReplicaParts<W, T>;
   readonly #background: boolean;
@@ -84,12 +85,12 @@ export class Replica<W, T> implements AsyncDisposable {
   #wire: W | undefined;
   #index: Uint64 = 0;
   #source: Lookup<T>["source"] = "none";
-  /** Of the clock's `now`: the value was right then. */
+  /** When the value was last known to be current, by `clock.now`. */
   #confirmedAt = -Infinity;
   #error: unknown = null;
   #decodeError: unknown = null;
   #failures = 0;
-  /** Without a background: when the attempt under way began, and when the next may. */
+  /** Without a watch: when the current refresh began, and when the next may begin. */
   #askedAt = -Infinity;
   #retryAt = -Infinity;
   #keptAt = -Infinity;
@@ -98,7 +99,7 @@ export class Replica<W, T> implements AsyncDisposable {
   constructor(parts: ReplicaParts<W, T>, options: ReplicaOptions = {}) {
     this.#parts = parts;
     this.#value = parts.empty;
-    this.#background = options.background ?? lives();
+    this.#background = options.background ?? allowsBackgroundWork();
     this.#freshMs = options.freshMs ?? 5_000;
     this.#youngMs = options.youngMs ?? 60_000;
     this.#timeoutMs = options.timeoutMs ?? 5_000;
@@ -118,7 +119,7 @@ export class Replica<W, T> implements AsyncDisposable {
     return Math.max(0, this.#parts.clock.now() - this.#confirmedAt);
   }
 
-  /** From memory, at once; never fails. Without a background it also starts a refresh that is due, given a `waitUntil`. */
+  /** Returns the value from memory and never throws. With `waitUntil` and no watch, starts a refresh if one is due. */
   lookup(options?: LookupOptions): Lookup<T> {
     if (!this.#background) {
       const waitUntil = options?.waitUntil ?? this.#parts.waitUntil;
@@ -137,9 +138,9 @@ export class Replica<W, T> implements AsyncDisposable {
   }
 
   /**
-   * The same once there is a value, or, without a background, one that is young enough. What is known is served however old
-   * it is when no server can be asked.
-   * @throws why there is no value: the server's error, a TimeoutError, or the signal's reason
+   * Like `lookup`, but waits for a first value or, without a watch, for a recent enough one. If no server is reachable,
+   * returns the cached value regardless of its age.
+   * @throws the server's error, a TimeoutError or the signal's reason, if there is no value
    */
   async ready(options: LookupOptions = {}): Promise<Lookup<T>> {
     if (this.#background) {
@@ -147,7 +148,7 @@ export class Replica<W, T> implements AsyncDisposable {
       return this.lookup();
     }
     if (this.#source === "none") await this.#recall();
-    // A failure is waited out also where nothing is known.
+    // Respect the backoff even if there is no value yet.
     if (this.#source === "none" && this.#parts.clock.now() < this.#retryAt) throw this.#error;
     const mayWait = (options.waitUntil ?? this.#parts.waitUntil) === undefined || this.#ageMs > this.#youngMs;
     if (this.#source === "none" || (mayWait && this.#isDue())) await this.#refresh(options.signal);
@@ -155,7 +156,7 @@ export class Replica<W, T> implements AsyncDisposable {
     return this.lookup(options);
   }
 
-  /** What is known now, then anew whenever the value changes, until the signal is aborted or the replica closed. */
+  /** Yields the current value and then each change, until the signal aborts or the replica is closed. */
   async *changes(options: { signal?: AbortSignal } = {}): AsyncGenerator<Lookup<T>, void, undefined> {
     const { signal } = options;
     let shown: W | undefined;
@@ -171,7 +172,7 @@ export class Replica<W, T> implements AsyncDisposable {
     }
   }
 
-  /** Ends the watch. What is known stays to be looked up. */
+  /** Stops the watch. The last value stays available. */
   async close(): Promise<void> {
     if (this.#isClosed) return;
     this.#isClosed = true;
@@ -215,14 +216,14 @@ export class Replica<W, T> implements AsyncDisposable {
     this.#askedAt = start;
     try {
       const answer = await within(clock, this.#timeoutMs, signal, (inner) => target.read({ signal: inner }));
-      // What another request is writing may have been cut off with it.
+      // Do not wait for another request's storage write. It may have been cancelled along with that request.
       this.#keeping = null;
       this.#confirmed(answer);
       if (stringifyJson(this.#wire) !== stringifyJson(answer.value)) this.#take(answer.value, answer.index);
       await this.#keeping;
     } catch (error) {
       if (signal?.aborted) {
-        // The caller gave up, not the server: whoever is next may ask.
+        // The caller aborted. The server did not fail, so no backoff applies.
         if (this.#source === "none") throw error;
       } else {
         this.#failed(error);
@@ -233,7 +234,7 @@ export class Replica<W, T> implements AsyncDisposable {
     }
   }
 
-  /** Nobody else is asking, or whoever was has been cut off with their request; and no failure is waited out. */
+  /** True if a refresh is needed and no backoff applies. A refresh older than the timeout counts as cancelled. */
   #isDue(): boolean {
     const now = this.#parts.clock.now();
     return (
@@ -241,7 +242,7 @@ export class Replica<W, T> implements AsyncDisposable {
     );
   }
 
-  /** Reads the second level; a server's answer that came first stands. */
+  /** Loads the value from storage, unless a server answers first. */
   async #recall(): Promise<void> {
     const { clock } = this.#parts;
     const answer = await this.#kept?.read();
@@ -256,7 +257,7 @@ export class Replica<W, T> implements AsyncDisposable {
     this.#failures = 0;
     this.#error = null;
     this.#retryAt = -Infinity;
-    // A server that answers without its leader knows no more than that one last told it.
+    // A follower's answer is only as recent as its last contact with the leader.
     this.#confirmedAt = clock.now() - answer.lastContactMs;
     this.#source = "server";
     this.#index = answer.index;
@@ -276,7 +277,7 @@ export class Replica<W, T> implements AsyncDisposable {
     try {
       this.#value = this.#parts.decode(wire, this.#value, report);
     } catch (error) {
-      // What could be read last stands.
+      // Keep the last value that could be decoded.
       report(error);
     }
     this.#index = index;
@@ -284,10 +285,10 @@ export class Replica<W, T> implements AsyncDisposable {
     this.#changed();
   }
 
-  /** Writes what is known; while that is under way, the latest follows when it is done. */
+  /** Saves the answer to storage. If a write is in progress, the latest answer is written after it. */
   #keep(): void {
     const { clock } = this.#parts;
-    // What could not be read does not take the place of what could.
+    // Never overwrite a good answer with one that cannot be decoded.
     if (this.#decodeError !== null) return;
     this.#keptAt = -Infinity;
     this.#keeping ??= (async () => {
@@ -321,11 +322,11 @@ export class Replica<W, T> implements AsyncDisposable {
   }
 }
 
-/** Longer than this, no query of a watch may last. */
+/** The longest that one watch query can take. */
 const WAIT_MAX_MS = WAIT_MS * 1.1 * 1.0625 + WAIT_GRACE_MS;
 
-/** Whether the runtime lets work go on between requests; at the edge it does not. */
-function lives(): boolean {
+/** True if the runtime allows work between requests. Edge runtimes do not. */
+function allowsBackgroundWork(): boolean {
   const { navigator, EdgeRuntime } = globalThis as { navigator?: { userAgent?: string }; EdgeRuntime?: unknown };
   return navigator?.userAgent !== "Cloudflare-Workers" && EdgeRuntime === undefined;
 }

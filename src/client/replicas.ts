@@ -1,11 +1,11 @@
-// All that a client keeps in memory: how replicas are made of reads, and how they end with the client.
+// Creates a client's replicas, and closes them when the client closes.
 import type { Clock } from "./clock.ts";
 import type { Replica, ReplicaOptions, ReplicaParts } from "./replica.ts";
 import type { ClientStorage } from "./storage.ts";
 import type { Query, Read, ReadOptions, Transport } from "./transport.ts";
 import type { WatchOptions, WatchSource, WatchTarget } from "./watch.ts";
 
-/** What every replica of a client has. */
+/** Options shared by all replicas of a client. */
 export interface ReplicasOptions {
   clock: Clock;
   source: WatchSource;
@@ -24,7 +24,7 @@ export class Replicas {
     this.#options = options;
   }
 
-  /** A replica of a GET; `parts` says what its JSON means, and what a 404 is. */
+  /** Opens a replica of a GET. `parts` defines how to decode the JSON and which value a 404 maps to. */
   open<W, T, R extends Replica<W, T>>(
     path: string,
     query: Query,
@@ -50,7 +50,7 @@ export class Replicas {
     return replica;
   }
 
-  /** The answers of a GET, as they change; nothing of it is kept. */
+  /** Yields the answers of a GET as they change, without caching them. */
   watch<W>(path: string, query: Query, missing: W, options: WatchOptions = {}): AsyncIterable<Read<W>> {
     return this.#options.source(this.#target(path, query, {}, missing), options);
   }
@@ -60,7 +60,7 @@ export class Replicas {
       path,
       read: (given) => this.#transport.read<W>(path, { ...reads, ...given }, query, missing),
     };
-    // A stream has no order.
+    // Streams cannot sort by distance.
     if (reads.near === undefined)
       target.stream = (since, signal) =>
         this.#transport.send({

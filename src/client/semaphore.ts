@@ -1,4 +1,4 @@
-// Semaphores on keys and sessions, the recipe of Consul's own clients, so that both may contend for one prefix:
+// Semaphores built on keys and sessions. They use the same recipe as Consul's clients, so both can share a prefix:
 // https://developer.hashicorp.com/consul/tutorials/developer-configuration/distributed-semaphore
 import type { Client } from "./edge.ts";
 import { text } from "./codec.ts";
@@ -10,7 +10,7 @@ import type { KeyValue } from "./types.ts";
 /** The flags that mark a key as part of a semaphore; the same in every client. */
 export const semaphoreFlags = 0xe0f69a2baa414de0n;
 
-/** Takes one of `limit` slots at `prefix`, however long that takes. @throws LockConflict, ClientError */
+/** Waits indefinitely for one of `limit` slots at `prefix`. @throws LockConflict, ClientError */
 export function acquireSemaphore(
   client: Client,
   prefix: string,
@@ -18,8 +18,8 @@ export function acquireSemaphore(
   options?: PatientLockOptions,
 ): Promise<Lock>;
 /**
- * Takes one of `limit` slots at `prefix`; null when `tryForMs` passed or the signal was aborted before.
- * @throws LockConflict also when others hold it with another limit; ClientError
+ * Waits for one of `limit` slots at `prefix`. Returns null if `tryForMs` elapses or the signal aborts first.
+ * @throws LockConflict (also if the semaphore has a different limit), ClientError
  */
 export function acquireSemaphore(
   client: Client,
@@ -27,7 +27,7 @@ export function acquireSemaphore(
   limit: number,
   options?: LockOptions,
 ): Promise<Lock | null>;
-/** Both of these. */
+/** Implements both overloads. */
 export function acquireSemaphore(
   client: Client,
   prefix: string,
@@ -45,7 +45,7 @@ export function acquireSemaphore(
     if (entry === undefined || entry.Value.length === 0)
       return { index: entry?.ModifyIndex ?? 0, limit, holders: new Set() };
     const stored = parseJson(text.decode(entry.Value)) as { Limit: number; Holders?: Record<string, boolean> | null };
-    // A holder whose contender key is gone, or no longer held by its session, has died.
+    // A holder is dead if its session no longer holds a contender key.
     const alive = new Set(entries.map(({ Session }) => Session));
     const holders = new Set(Object.keys(stored.Holders ?? {}).filter((session) => alive.has(session)));
     return { index: entry.ModifyIndex, limit: stored.Limit, holders };

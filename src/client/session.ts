@@ -5,10 +5,10 @@ import type { Session, SessionRequest } from "./types.ts";
 import { parseJson } from "./json.ts";
 
 export interface SessionArea {
-  /** Gives the new session's id. */
+  /** Returns the new session's id. */
   create(session?: SessionRequest, options?: RequestOptions): Promise<string>;
   destroy(id: string, options?: RequestOptions): Promise<boolean>;
-  /** Starts the TTL anew; null when the session is no more. */
+  /** Resets the TTL. Returns null if the session no longer exists. */
   renew(id: string, options?: RequestOptions): Promise<Session | null>;
   /** Null when there is no such session. */
   info(id: string, options?: ReadOptions): Promise<Read<Session | null>>;

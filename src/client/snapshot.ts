@@ -3,7 +3,7 @@ import type { Read, ReadOptions, RequestOptions, Transport } from "./transport.t
 import { readMeta } from "./transport.ts";
 
 export interface SnapshotArea {
-  /** The archive (gzip of tar) as it is sent; its SHA256SUMS are the reader's to check. */
+  /** Streams the archive, a gzipped tar file. The caller must verify its SHA256SUMS. */
   save(options?: ReadOptions): Promise<Read<ReadableStream<Uint8Array>>>;
   /** Replaces everything the cluster holds. */
   restore(archive: Uint8Array | ReadableStream<Uint8Array>, options?: RequestOptions): Promise<void>;

@@ -1,4 +1,4 @@
-// Who leads: https://developer.hashicorp.com/consul/api-docs/status
+// The Raft leader and peers: https://developer.hashicorp.com/consul/api-docs/status
 import type { ReadOptions, Transport } from "./transport.ts";
 
 export interface StatusArea {

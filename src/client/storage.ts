@@ -1,34 +1,34 @@
-// The second level behind a replica's memory: what was last known, kept where a new process, page or isolate finds it. Bytes
-// under names that every store takes as they are; a store that fails costs nothing but the second level.
+// A replica's second-level cache, from which a new process, page or isolate loads the last known answer. It stores
+// bytes under names that need no escaping in any backend. Storage failures are ignored.
 import type { Uint64 } from "../types/records.ts";
 import { parseJson, stringifyJson } from "./json.ts";
 
-/** Made by `fromUnstorage`, `fromIdb`, or by hand. Names have letters, digits and hyphens only. */
+/** Create one with `fromUnstorage` or `fromIdb`, or write your own. Names use only letters, digits and hyphens. */
 export interface ClientStorage {
-  /** Null or undefined when there is none. */
+  /** Returns null or undefined if the name is not found. */
   get(name: string): Promise<Uint8Array | null | undefined>;
   set(name: string, value: Uint8Array): Promise<void>;
 }
 
-/** An answer as it is kept. */
+/** A stored answer. */
 export interface KeptAnswer {
-  /** Epoch milliseconds of when a server last confirmed it. */
+  /** When a server last confirmed the answer, in milliseconds since the epoch. */
   at: number;
   index: Uint64;
   /** The answer's JSON. */
   wire: unknown;
 }
 
-/** The place of one answer. */
+/** The storage slot for one answer. */
 export interface Kept {
-  /** Null: nothing that can be read is kept, or another question's answer. */
+  /** Returns null if the slot is empty or unreadable, or holds the answer to another question. */
   read(): Promise<KeptAnswer | null>;
   write(answer: KeptAnswer): Promise<unknown>;
 }
 
 /**
- * Where the answer to `question` is kept; who may see it (`secret`) is part of its name, unreadably. `attempt` gives null for what
- * fails or takes too long.
+ * Returns the storage slot for `question`. The token (`secret`) is hashed into the slot's name. `attempt` runs a
+ * storage operation and returns null if it fails or times out.
  */
 export function kept(
   storage: ClientStorage,
@@ -49,7 +49,7 @@ export function kept(
   };
 }
 
-/** 64 bits of FNV-1a, for names: no cryptography, and too short to find a token by. */
+/** 64-bit FNV-1a, for names. It is not cryptographic, but is too short to recover a token from. */
 function hash(text: string): string {
   let hash = 0xcbf29ce484222325n;
   for (const byte of new TextEncoder().encode(text)) hash = BigInt.asUintN(64, (hash ^ BigInt(byte)) * 0x100000001b3n);

@@ -1,5 +1,5 @@
-// A watch by the stream of exact changes that Proconsul has (docs/watching.md), as server-sent events; by long polls where a server has none, such
-// as a Consul. It goes on from the last id after any loss.
+// Watches through Proconsul's change stream (docs/watching.md), using server-sent events. After a disconnect it resumes
+// from the last id. Falls back to long polling on servers without streams, such as Consul.
 import type { Uint64 } from "../types/records.ts";
 import { backoffMs, systemClock, TimeoutError, within } from "./clock.ts";
 import { parseJson, stringifyJson } from "./json.ts";
@@ -8,11 +8,11 @@ import { readMeta } from "./transport.ts";
 import type { WatchOptions, WatchSource, WatchTarget } from "./watch.ts";
 import { longPolls } from "./watch.ts";
 
-/** A stream says something every 25 s or a little later; one that has been silent for so long is given up. */
+/** The server sends a message about every 25 s. A stream that is silent for this long is dropped. */
 const SILENT_MS = 60_000;
-/** One whose first word does not come in this time is held back by a proxy. */
+/** If the first message takes longer than this, assume that a proxy is buffering the stream. */
 const FIRST_MS = 10_000;
-/** A server that refuses the stream so often with a 5xx is asked by long polls. */
+/** Fall back to long polling after this many consecutive 5xx or 429 replies. */
 const REFUSALS_MAX = 3;
 
 /** One message of a stream. */
@@ -23,12 +23,12 @@ interface Message {
   Part?: number;
   More?: boolean;
   Changes?: { Op: "put" | "delete"; Key: string; Value?: unknown }[];
-  /** Milliseconds since a server that does not lead heard of the leader. */
+  /** Milliseconds since the follower last heard from the leader. */
   LastContact?: number;
   Reason?: string;
 }
 
-/** By a stream where the server has one, else by blocking queries. */
+/** Uses a stream if the server supports it, and blocking queries otherwise. */
 export const streamsOrPolls: WatchSource = async function* streamed<T>(target: WatchTarget<T>, options: WatchOptions) {
   const { signal, sleep = systemClock.sleep, retryMs = backoffMs } = options;
   const inTime = <R>(task: (inner: AbortSignal) => Promise<R>): Promise<R> =>
@@ -82,19 +82,19 @@ export const streamsOrPolls: WatchSource = async function* streamed<T>(target: W
       options.onError?.(error, pauseMs);
       await sleep(pauseMs, signal);
     } finally {
-      // Ends the connection; one that has broken has ended.
+      // Close the connection. An error means that it is already closed.
       reader?.cancel().catch(() => {});
     }
   }
   yield* longPolls(target, options);
 };
 
-/** The messages; a comment, by which a stream says that it lives, is an empty one. */
+/** Parses the stream into messages. A keep-alive comment yields an empty message. */
 async function* messagesOf(
   read: () => Promise<ReadableStreamReadResult<Uint8Array>>,
 ): AsyncGenerator<Partial<Message>, void, undefined> {
   const decoder = new TextDecoder();
-  // What came of a message whose end is not there yet. It is joined once, at its end: a large one comes in many pieces.
+  // Chunks of an incomplete message. A large message has many, so they are joined only once.
   let pieces: string[] = [];
   let last = "";
   for (;;) {

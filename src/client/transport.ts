@@ -1,79 +1,79 @@
-// Requests and answers of Consul's HTTP API: parameters that every request takes, headers that every answer carries
-// (https://developer.hashicorp.com/consul/api-docs/features/blocking), errors. The areas beside this file are built on it.
+// The HTTP layer under all client methods: the common parameters, response headers and errors of Consul's API
+// (https://developer.hashicorp.com/consul/api-docs/features/blocking).
 import type { Uint64 } from "../types/records.ts";
 import { parseJson, stringifyJson } from "./json.ts";
 
 /** The part of `fetch` the client uses. */
 export type ClientFetch = (url: string, init: RequestInit) => Promise<Response>;
 
-/** Where requests go, and what goes with each. */
+/** The agent's address, and defaults for every request. */
 export interface TransportOptions {
-  /** "http://127.0.0.1:8500" when not given. Without a scheme, http. */
+  /** Default: "http://127.0.0.1:8500". The scheme defaults to http. */
   address?: string;
   /** Sent as X-Consul-Token. */
   token?: string;
-  /** For every request that names none; the agent's own when not given. */
+  /** The default datacenter for requests. If unset, the agent uses its own. */
   datacenter?: string;
   /** Sent with every request. */
   headers?: Record<string, string>;
-  /** The global one when not given; or what has a `fetch`, such as a Worker's service binding. */
+  /** A `fetch` function, or an object with one, such as a Worker's service binding. Defaults to the global `fetch`. */
   fetch?: ClientFetch | { fetch: ClientFetch };
 }
 
-/** What any request takes. */
+/** Options for any request. */
 export interface RequestOptions {
   datacenter?: string;
   token?: string;
   signal?: AbortSignal;
 }
 
-/** What a read takes. Not every endpoint heeds all of it: the API's pages say which does. */
+/** Options for reads. The API docs list which ones each endpoint supports. */
 export interface ReadOptions extends RequestOptions {
-  /** "default" asks the leader, "consistent" makes it prove that it leads, "stale" asks any server. */
+  /** "default" reads from the leader, "consistent" also verifies its leadership, and "stale" allows any server. */
   consistency?: "default" | "consistent" | "stale";
   /** With "stale": how old an answer may be, such as "10s". */
   maxStale?: string;
   /** Lets the agent answer from its cache. */
   cached?: boolean;
-  /** Waits until the index is greater than this: the `index` of the answer before. */
+  /** Blocks until the index exceeds this value. Pass the `index` of the previous answer. */
   index?: Uint64;
-  /** How long to wait for that, such as "30s"; Consul's own default is "5m". */
+  /** How long to block, such as "30s". Consul's default is "5m". */
   wait?: string;
-  /** An expression that the answer's entries must fulfil. */
+  /** A filter expression that entries must match. */
   filter?: string;
-  /** Nearest first, as seen from this node; "_agent" for the agent's own. */
+  /** Sorts by distance from this node. "_agent" means the agent's node. */
   near?: string;
-  /** Only nodes with all these metadata. */
+  /** Selects only nodes that have all of these metadata pairs. */
   nodeMeta?: Record<string, string>;
 }
 
-/** What the headers of an answer say. */
+/** Metadata from the response headers. */
 export interface ReadMeta {
-  /** For the next blocking query; 0 when the endpoint has none. It can go backwards after a restore: then start from 0. */
+  /** The index for the next blocking query; 0 if unsupported. If it goes backwards after a restore, restart from 0. */
   index: Uint64;
   knownLeader: boolean;
   /** Milliseconds since the answering server heard from its leader. */
   lastContactMs: number;
-  /** For hash-based blocking: `hash` of the next request. */
+  /** For hash-based blocking, pass this as `hash` in the next request. */
   contentHash: string | null;
-  /** Whether the agent's cache answered; null when it was not asked. */
+  /** Whether the answer came from the agent's cache; null if the cache was not used. */
   cacheHit: boolean | null;
   cacheAgeSeconds: number;
-  /** True when the token may not see all there is. */
+  /** True if ACLs removed some of the results. */
   filteredByAcls: boolean;
 }
 
-/** An answer: its value and what its headers say. */
+/** A value with the metadata from its response headers. */
 export interface Read<T> extends ReadMeta {
   value: T;
 }
 
-/** The agent did not do what was asked, or could not be reached. */
+/** The agent returned an error or could not be reached. */
 export class ClientError extends Error {
   override readonly name: string = "ClientError";
-  /** 0: there was no answer, and `cause` says why. */
+  /** The HTTP status, or 0 if there was no response (see `cause`). */
   readonly status: number;
-  /** Consul's own text. */
+  /** The response body. */
   readonly body: string;
   constructor(
     status: number,
@@ -91,18 +91,18 @@ export type Query = Record<string, string | Uint64 | boolean | readonly string[]
 export type Method = "GET" | "PUT" | "POST" | "DELETE";
 export type Body = string | Uint8Array | ReadableStream<Uint8Array>;
 
-/** A request; `path` is what follows "/v1/", already encoded. */
+/** A request. `path` is relative to "/v1/" and already encoded. */
 export interface ClientRequest {
   method: Method;
   path: string;
   query?: Query;
   options?: ReadOptions;
   body?: Body;
-  /** Statuses besides 2xx that are an outcome and no error. */
+  /** Non-2xx statuses to return instead of throwing. */
   outcomes?: readonly number[];
 }
 
-/** The client's only way out: each method is one request. */
+/** Sends all of the client's API requests, one per method call. */
 export class Transport {
   readonly #base: string;
   readonly #defaults: TransportOptions;
@@ -113,7 +113,7 @@ export class Transport {
     this.#defaults = options;
   }
 
-  /** Where a request with these options goes, and as whom. */
+  /** Returns the base URL, datacenter and token for a request with these options. */
   identity({ datacenter = this.#defaults.datacenter, token = this.#defaults.token }: RequestOptions): {
     base: string;
     datacenter?: string;
@@ -122,7 +122,7 @@ export class Transport {
     return { base: this.#base, datacenter, token };
   }
 
-  /** @throws ClientError when the agent cannot be reached or answers with an error; the signal's reason when aborted. */
+  /** @throws ClientError if the agent is unreachable or returns an error, or the signal's reason if aborted. */
   async send(request: ClientRequest): Promise<Response> {
     const { method, path, options = {}, body } = request;
     const { base, datacenter, token } = this.identity(options);
@@ -131,7 +131,7 @@ export class Transport {
     if (token) headers.set("X-Consul-Token", token);
     const init: RequestInit & { duplex?: "half" } = { method, headers, body: body as BodyInit, signal: options.signal };
     if (body instanceof ReadableStream) init.duplex = "half";
-    // Browsers and Workers refuse theirs as a method of anything but the global object.
+    // Browsers and Workers throw if the global `fetch` is called as a method of another object.
     const { fetch = globalThis } = this.#defaults;
     let response: Response;
     try {
@@ -146,7 +146,7 @@ export class Transport {
     throw new ClientError(response.status, (await response.text()).trim());
   }
 
-  /** GET: the JSON of the answer, or `missing` for a 404 when that is given. */
+  /** Sends a GET and parses the JSON. If `missing` is given, it is the value for a 404. */
   async read<T>(path: string, options?: ReadOptions, query?: Query, missing?: T): Promise<Read<T>> {
     const outcomes = missing === undefined ? [] : [404];
     const response = await this.send({ method: "GET", path, query, options, outcomes });
@@ -154,7 +154,7 @@ export class Transport {
     return { value: response.status === 404 ? (missing as T) : (parseJson(text) as T), ...readMeta(response.headers) };
   }
 
-  /** A request that changes something: the JSON of the answer, undefined when there is none. `body` is sent as JSON. */
+  /** Sends a write with `body` as JSON. Returns the parsed reply, or undefined if it is empty. */
   async write<T = void>(
     method: Method,
     path: string,
@@ -182,22 +182,22 @@ function queryString(query: Query = {}, options: ReadOptions): string {
     "node-meta": Object.entries(nodeMeta).map(([name, value]) => `${name}:${value}`),
   };
   const parameters = new URLSearchParams();
-  // One after the other: `index` may be a request's own word too.
+  // Do not merge the two objects: an endpoint may have its own `index` parameter.
   for (const [name, value] of [query, common].flatMap(Object.entries<Query[string]>))
     for (const item of [value ?? false].flat())
       if (item !== false) parameters.append(name, item === true ? "" : `${item}`);
   return parameters.size > 0 ? `?${parameters}` : "";
 }
 
-/** One segment of a path: a name, an id. */
+/** Encodes a name or id as one path segment. */
 export function segment(name: string): string {
   if (name === "." || name === "..") throw new ClientError(0, "", `"${name}" cannot be part of a path`);
   return encodeURIComponent(name);
 }
 
 /**
- * A path whose slashes stay: a key. Empty for the empty key. Agents redirect from a key that begins with a slash or has two in a row
- * to the one without: that one is asked for at once, as a stream could not be sent again.
+ * Encodes a key as a path, keeping its slashes. The empty key gives "". Leading and repeated slashes are removed,
+ * because the agent would redirect to the clean path and a streamed body cannot be resent.
  */
 export function segments(key: string): string {
   return key
@@ -212,7 +212,7 @@ function uint64(text: string | null): Uint64 {
   return text !== null && /^\d+$/.test(text) ? (parseJson(text) as Uint64) : 0;
 }
 
-/** What the headers of an answer say. */
+/** Parses the metadata in the response headers. */
 export function readMeta(headers: Headers): ReadMeta {
   const cache = headers.get("X-Cache");
   return {
@@ -226,7 +226,7 @@ export function readMeta(headers: Headers): ReadMeta {
   };
 }
 
-/** Runtimes put what happened into the error, its cause, or, for a name with several addresses, the first of its errors. */
+/** Finds the most specific message: in the cause, its first error (for multi-address hosts), or the error itself. */
 function reason(error: unknown): string {
   const { cause, message } = error as Error & { cause?: { message?: string; errors?: { message?: string }[] } };
   return cause?.message || cause?.errors?.[0]?.message || message || String(error);

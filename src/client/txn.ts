@@ -1,4 +1,4 @@
-// Transactions, all or nothing: https://developer.hashicorp.com/consul/api-docs/txn
+// Atomic transactions: https://developer.hashicorp.com/consul/api-docs/txn
 import { parseJson, stringifyJson } from "./json.ts";
 import type { WireKeyValue } from "./kv.ts";
 import { decodeEntry } from "./kv.ts";
@@ -10,7 +10,7 @@ interface WireOutcome {
   Errors?: TxnError[] | null;
 }
 
-/** Runs up to 128 operations as one. `consistency` counts only when all of them read. */
+/** Runs up to 128 operations atomically. `consistency` applies only if all of them are reads. */
 export type Txn = (operations: readonly TxnOperation[], options?: ReadOptions) => Promise<TxnOutcome>;
 
 export function txnCall(transport: Transport): Txn {
@@ -23,7 +23,7 @@ export function txnCall(transport: Transport): Txn {
   };
 }
 
-/** Bytes are written as base64, which is what the API wants. */
+/** Converts string values to bytes, so that they are sent as base64 as the API requires. */
 function encodeOperation(operation: TxnOperation): unknown {
   const { KV } = operation;
   return typeof KV?.Value === "string" ? { KV: { ...KV, Value: new TextEncoder().encode(KV.Value) } } : operation;

@@ -1,5 +1,5 @@
-// Records as the API sends and takes them, with Consul's own names. Where they are what the store holds, they come from
-// `types/records`; maps and lists that Consul may leave out or send as null say so.
+// The API's request and response types, with Consul's field names. Types shared with the store come from
+// `types/records`. Maps and lists are optional or nullable where Consul may omit them or send null.
 import type {
   AutopilotConfig,
   CheckStatus,
@@ -30,7 +30,7 @@ export type {
   Weights,
 } from "../types/records.ts";
 
-/** https://developer.hashicorp.com/consul/api-docs/kv#sample-response, the value decoded. */
+/** A KV entry with its value decoded: https://developer.hashicorp.com/consul/api-docs/kv#sample-response */
 export interface KeyValue extends Indexed {
   Key: string;
   Value: Uint8Array<ArrayBuffer>;
@@ -89,7 +89,7 @@ export interface CatalogNodeServices {
   Node: Node;
   Services: AgentService[];
 }
-/** One of `/v1/health/service/:name`. */
+/** One entry from `/v1/health/service/:name`. */
 export interface ServiceEntry {
   Node: Node;
   Service: AgentService;
@@ -146,7 +146,7 @@ export interface ServiceRegistration {
   [field: string]: unknown;
 }
 
-/** How an agent checks: exactly one of the kinds HTTP, TCP, UDP, GRPC, H2PING, Args, TTL, Alias. Durations as "10s". */
+/** A check. Set exactly one of HTTP, TCP, UDP, GRPC, H2PING, Args, TTL or Alias. Durations look like "10s". */
 export interface CheckDefinition {
   Name?: string;
   CheckID?: string;
@@ -216,7 +216,7 @@ export interface AgentMember {
   DelegateCur: number;
 }
 
-/** What the agent knows of a service's health; `status` is 200, 429 for warning, 503 for critical. */
+/** The agent's view of a service's health. The HTTP status is 200, 429 for warning, or 503 for critical. */
 export interface AgentServiceHealth {
   AggregatedStatus: string;
   Service: AgentService;
@@ -235,7 +235,7 @@ export interface SessionRequest {
   ServiceChecks?: { ID: string; Namespace?: string }[];
 }
 
-/** One of a transaction's operations: exactly one of the members. https://developer.hashicorp.com/consul/api-docs/txn */
+/** A transaction operation. Set exactly one field. https://developer.hashicorp.com/consul/api-docs/txn */
 export interface TxnOperation {
   KV?: { Verb: string; Key: string; Value?: string | Uint8Array; Flags?: Uint64; Index?: Uint64; Session?: string };
   Node?: { Verb: string; Node: UserMap<unknown> };
@@ -252,7 +252,7 @@ export interface TxnError {
   OpIndex: number;
   What: string;
 }
-/** `ok` false: nothing was changed, and `errors` says which operations stood against it. */
+/** If `ok` is false, nothing was changed and `errors` lists the operations that failed. */
 export interface TxnOutcome {
   ok: boolean;
   results: TxnResult[];
@@ -292,7 +292,7 @@ export interface RaftConfiguration {
   Index: number;
 }
 
-/** A server in the plan of a recovery; what it says of itself is 0 or "" while it does not answer. */
+/** A server in a recovery plan. Its self-reported fields are 0 or "" if it is unreachable. */
 export interface RaftRecoveryServer {
   ID: string;
   Node: string;
@@ -303,41 +303,41 @@ export interface RaftRecoveryServer {
   Term: number;
   LastTerm: number;
   LastIndex: number;
-  /** The highest index that it knows to be committed, whether it holds it or not. */
+  /** The highest index that the server knows is committed, even if it lacks that entry. */
   CommitIndex: number;
   Fate: "leads" | "follows" | "left out";
 }
 
-/** What going on without the servers that are gone would mean. */
+/** A preview of recovering the group without its lost servers. */
 export interface RaftRecoveryPlan {
   Servers: RaftRecoveryServer[];
   Quorum: number;
-  /** Voters that answer and hold a log. */
+  /** Number of reachable voters that have a log. */
   VotersAlive: number;
-  /** The id of who is to lead, and the end of its log. */
+  /** The id of the new leader, and the last index in its log. */
   Lead: string;
   LastIndex: number;
-  /** Entries that may never have been acknowledged; they are kept. */
+  /** Number of entries that may never have been acknowledged. Recovery keeps them. */
   Uncommitted: number;
-  /** Entries known to be committed that no survivor holds. */
+  /** Number of entries that are known to be committed but are on no surviving server. */
   KnownLost: number;
-  /** Those that are gone could have acknowledged writes among themselves. */
+  /** True if the lost servers could have committed writes on their own. */
   MayLoseWrites: boolean;
-  /** Why it is not to be done; "" when it may be. */
+  /** The reason that recovery is refused, or "" if it is allowed. */
   Refusal: string;
 }
 
-/** How one thing is taken over from another datacenter. Times are RFC 3339, year 1 for never. */
+/** The status of one replication link from another datacenter. Times are RFC 3339, and year 1 means never. */
 export interface ReplicationLinkStatus {
   ReplicationType: "config-entries" | "primary" | "kv";
   SourceDatacenter: string;
-  /** Of keys, as are the counts further on. */
+  /** Only for KV links, like the optional counters below. */
   Prefix?: string;
   ToPrefix?: string;
   Mode?: "one-way" | "two-way";
   Running: boolean;
   State: "comparing" | "following" | "failing";
-  /** How long something may be missing; null when it never had everything. */
+  /** How far the link may be behind; null if it has never caught up. */
   LagMs: number | null;
   ReplicatedIndex: number;
   Batches: number;
@@ -351,18 +351,18 @@ export interface ReplicationLinkStatus {
   NextAttempt: string;
 }
 
-/** What a datacenter takes over from others. */
+/** The status of replication into a datacenter. */
 export interface ReplicationStatus {
   Datacenter: string;
   PrimaryDatacenter: string;
-  /** Counts the moves of the primary; 0 is what files say. */
+  /** Counts moves of the primary. At 0, the primary comes from the configuration files. */
   PrimaryEpoch: number;
   ConfiguredPrimary: string;
   KnownDatacenters: string[];
   Links: ReplicationLinkStatus[];
 }
 
-/** What one datacenter says about the primary, if it can be asked. */
+/** One datacenter's view of the primary, if that datacenter is reachable. */
 export interface SeenDatacenter {
   Datacenter: string;
   Reachable: boolean;
@@ -372,34 +372,34 @@ export interface SeenDatacenter {
   ConfiguredPrimary: string;
 }
 
-/** Who is the primary, as far as is known where it was asked. */
+/** The primary, as seen by the datacenter that answered. */
 export interface PrimaryStatus {
   PrimaryDatacenter: string;
   PrimaryEpoch: number;
   Datacenters: SeenDatacenter[];
 }
 
-/** What moving the primary would mean. */
+/** A preview of moving the primary. */
 export interface PrimaryMovePlan {
   From: string;
   To: string;
   PrimaryEpoch: number;
-  /** Configuration entries that differ; null when that is not known. */
+  /** Number of configuration entries that differ; null if unknown. */
   Behind: number | null;
   Datacenters: SeenDatacenter[];
-  /** Why not, where force would do it all the same. */
+  /** Reasons to refuse the move. `force` overrides them. */
   Refusals: string[];
-  /** Why not at all; "" when it may be. */
+  /** The reason that even a forced move is impossible, or "". */
   Impossible: string;
 }
 
-/** A move that was begun: the plan that it followed, and what it came to. */
+/** The plan and outcome of a move that has started. */
 export interface PrimaryMove extends PrimaryMovePlan {
-  /** When not, the target does so once it hears of it, and until then nobody is the primary. */
+  /** If false, the target takes over when it learns of the move. Until then there is no primary. */
   TakenOver: boolean;
 }
 
-/** Durations as "200ms", which is how this endpoint sends them, or as nanoseconds. */
+/** Durations are strings such as "200ms", as the endpoint returns them, or numbers of nanoseconds. */
 export interface AutopilotConfiguration extends Omit<
   AutopilotConfig,
   "LastContactThreshold" | "ServerStabilizationTime"
@@ -420,7 +420,7 @@ export interface AutopilotServer {
   LastTerm: number;
   LastIndex: number;
   Healthy: boolean;
-  /** Why not, where nothing else says it; Proconsul's own. */
+  /** Why the server is unhealthy, if the other fields do not show it. Proconsul only. */
   Reason?: string;
   StableSince: string;
   Status: string;

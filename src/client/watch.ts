@@ -1,31 +1,30 @@
-// A read that is repeated whenever its answer changes, by blocking queries, with the rules a client owes: start anew when
-// the index goes backwards, never ask with 0 twice, do not report what has not changed, wait longer after each failure, and
-// do not spin when an answer comes at once that should have been held.
+// Watches a read with blocking queries, following the rules for clients: reset the index if it goes backwards, never
+// send index 0 twice, skip unchanged answers, back off after failures, and do not spin if a query fails to block.
 import type { Uint64 } from "../types/records.ts";
 import type { Sleep } from "./clock.ts";
 import { systemClock } from "./clock.ts";
 import { stringifyJson } from "./json.ts";
 import type { Read, ReadOptions } from "./transport.ts";
 
-/** Retry after 5 s, 20 s, 45 s, … and at most this. */
+/** Retries wait 5 s, 20 s, 45 s and so on, up to this limit. */
 const RETRY_MAX_MS = 180_000;
 const RETRY_MS = 5_000;
-/** A query with an index that is answered with the same index sooner than this was not held. */
+/** A query that returns an unchanged index faster than this did not block. */
 const HELD_MS = 500;
 
-/** How to wait, and whom to tell. */
+/** Timing and callbacks for a watch. */
 export interface WatchOptions {
   /** Ends the watch. */
   signal?: AbortSignal;
-  /** How long each query waits; "2m" when not given, below the time limits of common `fetch`es. */
+  /** How long each query blocks. Default: "2m", which is below the timeouts of common `fetch` implementations. */
   wait?: string;
   /** Called before each retry. */
   onError?(error: unknown, retryMs: number): void;
-  /** Called with every answer, also with one that is as before. */
+  /** Called with every answer, even if it is unchanged. */
   onAnswer?(answer: Read<unknown>): void;
-  /** The pause after so many failures in a row; that of Consul's own watches when not given. */
+  /** Returns the delay after consecutive failures. Defaults to the backoff of Consul's watches. */
   retryMs?(failures: number): number;
-  /** The least time from one query to the next; none when not given. */
+  /** Minimum time between queries. Default: 0. */
   intervalMs?: number;
   sleep?: Sleep;
   /** Monotonic milliseconds. */
@@ -35,7 +34,7 @@ export interface WatchOptions {
 /** A read that takes `index` or `hash`. */
 export type Watched<T> = (options: ReadOptions & { hash?: string }) => Promise<Read<T>>;
 
-/** Yields the first answer and then each that differs from the one before, until the signal is aborted. */
+/** Yields the first answer and then each change, until the signal is aborted. */
 export async function* watch<T>(
   read: Watched<T>,
   options: WatchOptions = {},
@@ -74,33 +73,31 @@ export async function* watch<T>(
       yield answer;
     }
     const tookMs = now() - start;
-    // An endpoint that cannot block, or does not, is asked at intervals.
+    // If the endpoint does not block, poll it at intervals.
     const isHeld = hash !== undefined || (answer.index !== 0 && (answer.index !== asked || tookMs >= HELD_MS));
     const pauseMs = isHeld ? intervalMs - tookMs : RETRY_MS;
     if (pauseMs > 0) await sleep(pauseMs, signal);
   }
 }
 
-/** An index that went backwards starts the query anew, without one. */
+/** Returns the index for the next query, or undefined to start over if the index went backwards. */
 function nextIndex(before: Uint64 | undefined, index: Uint64): Uint64 | undefined {
   if (before !== undefined && index < before) return undefined;
   return index > 0 ? index : 1;
 }
 
-/** What is watched, for sources that send more than one request. */
+/** The resource to watch, with the requests that a `WatchSource` can make for it. */
 export interface WatchTarget<T> {
-  /** What follows "/v1/", encoded. */
+  /** The encoded path, relative to "/v1/". */
   path: string;
-  /** One blocking query of it. */
+  /** Runs one blocking query. */
   read: Watched<T>;
-  /** Asks for the stream of its changes, from an id on; the signal ends it. Not there for what no server streams. */
+  /** Opens the change stream at id `since`, until the signal aborts. Absent if the resource cannot be streamed. */
   stream?(since: string, signal: AbortSignal): Promise<Response>;
 }
 
-/**
- * How changes come. It reports by `onAnswer` and `onError`, and yields like `watch`.
- */
+/** A source of changes. It calls `onAnswer` and `onError`, and yields like `watch`. */
 export type WatchSource = <T>(target: WatchTarget<T>, options: WatchOptions) => AsyncIterable<Read<T>>;
 
-/** By blocking queries, which every server has. */
+/** Uses blocking queries, which every server supports. */
 export const longPolls: WatchSource = ({ read }, options) => watch(read, options);

@@ -66,7 +66,7 @@ test("update reads, changes and writes, again when somebody was faster, and keep
       store.put("n", "1");
       return 2;
     }),
-    /others were faster 16 times/,
+    /update conflicted 16 times/,
   );
 });
 
