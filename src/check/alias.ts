@@ -1,31 +1,31 @@
-// The state of an alias check: the worst of another service's checks and of its node's.
+// An alias check takes the worst status among the checks of another service and its node.
 // https://developer.hashicorp.com/consul/docs/register/health-check/vm (alias)
 import type { CheckStatus, HealthCheck } from "../types/records.ts";
 
-/** What an alias check points at: `node` "" is the agent's own node, `serviceId` "" is the node itself. */
+/** The target of an alias check. An empty `node` is the local node. An empty `serviceId` targets the node itself. */
 export interface AliasTarget {
   node: string;
   serviceId: string;
 }
 
-/** What an alias check looks at in another check. */
+/** The fields that an alias check reads from other checks. */
 export type AliasedCheck = Pick<HealthCheck, "CheckID" | "Name" | "Status" | "Output" | "ServiceID">;
 
-/** A state and the sentence that goes with it. */
+/** A check's status and output. */
 export interface CheckOutcome {
   status: CheckStatus;
   output: string;
 }
 
-/** True when the state of `target` depends on this check: it is the service's own or the node's. */
+/** True if the check belongs to the target service or its node. */
 export function concernsAlias(target: AliasTarget, check: { ServiceID: string }): boolean {
   return check.ServiceID === "" || check.ServiceID === target.serviceId;
 }
 
 /**
- * The state that `checks` (of the target's node, in any number) give to an alias check. The alias itself is passed over:
- * a node's alias would otherwise hold itself critical for ever.
- * @param serviceExists whether the service is there; asked only when it has no check of its own.
+ * Computes an alias check's status from the `checks` on the target's node. Skips the alias itself, because a node alias
+ * would otherwise keep itself critical forever.
+ * @param serviceExists used only if the service has no checks of its own.
  */
 export function aliasOutcome(
   aliasId: string,

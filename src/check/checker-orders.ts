@@ -1,36 +1,36 @@
-// What an agent and those who run checks in its stead say to each other: plain data. Both ends may be of different versions for
-// some minutes after a deployment, so what is not understood is passed over.
+// Plain-data messages between an agent and the checkers that run checks on its behalf. The two sides may run different
+// versions for a few minutes after a deployment, so they ignore anything that they do not recognise.
 import type { CheckStatus } from "../types/records.ts";
 import type { CheckSpec } from "./spec.ts";
 
-/** How many checks one checker is given. */
+/** Maximum number of checks per checker. */
 export const CHECKER_TASKS_MAX = 200;
 
-/** A check to run. A higher revision takes the place of a lower one. */
+/** A check to run. A higher revision replaces a lower one. */
 export interface CheckerTask {
   id: string;
   revision: number;
   spec: CheckSpec;
 }
 
-/** Agent to checker: what to do from now on. With nothing in it, it asks how things are. */
+/** Agent to checker: changes to the task list. An empty order only requests the current state. */
 export interface CheckerOrder {
   set: CheckerTask[];
-  /** Ends what has this revision or a lower one. */
+  /** Removes each task if its revision is no higher than the one given. */
   remove: { id: string; revision: number }[];
 }
 
-/** Checker to agent: every task it has, after the order. */
+/** Checker to agent: the full task list after applying the order. */
 export interface CheckerAnswer {
   tasks: {
     id: string;
     revision: number;
-    /** How long ago its last run ended; null before the first. */
+    /** Time since the last run ended; null before the first run. */
     agoMs: number | null;
   }[];
 }
 
-/** Checker to agent: a check shows another state than before, or its first. */
+/** Checker to agent: a check's first result, or a change of status. */
 export interface CheckerReport {
   id: string;
   revision: number;
@@ -38,8 +38,8 @@ export interface CheckerReport {
   output: string;
 }
 
-/** What the agent says to reports that it has written down. */
+/** Agent to checker: confirms that the reports were recorded. */
 export interface CheckerReceipt {
-  /** Checks that nobody wants any more. */
+  /** Checks that the checker should stop running. */
   gone: string[];
 }

@@ -1,19 +1,19 @@
-// The health checking protocol of gRPC (https://grpc.io/docs/guides/health-checking/), as far as one question and its answer
-// need it: a message is a byte for compression, four of length, and protobuf.
+// A minimal client for the gRPC health checking protocol (https://grpc.io/docs/guides/health-checking/). A message
+// consists of a compression flag byte, a 4-byte length and a protobuf body.
 import { concat, utf8 } from "../util/bytes.ts";
 import type { CheckOutcome } from "./alias.ts";
 
-/** What is called. */
+/** The path of the gRPC method. */
 export const HEALTH_METHOD = "/grpc.health.v1.Health/Check";
 
 const HEAD_BYTES = 5;
-/** The one field of both messages: a text in the request, a number in the answer. */
+/** Protobuf tags. Each message has one field: a string in the request, and a number in the response. */
 const SERVICE_FIELD = 0x0a;
 const STATUS_FIELD = 0x08;
 const SERVING = 1;
 const STATUSES = ["UNKNOWN", "SERVING", "NOT_SERVING", "SERVICE_UNKNOWN"];
 
-/** The question how `service` is; "" is the server as a whole. */
+/** Encodes a health request for `service`. An empty name checks the whole server. */
 export function healthRequest(service: string): Uint8Array {
   const name = utf8(service);
   const field = name.length === 0 ? [] : [SERVICE_FIELD, ...varint(name.length)];
@@ -28,9 +28,9 @@ function varint(value: number): number[] {
 }
 
 /**
- * What an answer means: passing when it says SERVING, critical otherwise.
- * @param headers the answer's headers and trailers.
- * @param target what was asked, as the check names it.
+ * Interprets a response: SERVING is passing, and anything else is critical.
+ * @param headers the response's headers and trailers.
+ * @param target the target as written in the check definition.
  */
 export function healthOutcome(
   target: string,
@@ -41,7 +41,7 @@ export function healthOutcome(
   const { ":status": http = "", "grpc-status": code, "grpc-message": message = "" } = headers;
   if (code === undefined) return failed(`no gRPC server: HTTP status ${http}`);
   if (code !== "0") return failed(`error ${code}${message === "" ? "" : `: ${message}`}`);
-  // Zero is not written (protobuf).
+  // Protobuf omits fields whose value is zero.
   const status = body[HEAD_BYTES] === STATUS_FIELD ? (body[HEAD_BYTES + 1] ?? 0) : 0;
   if (status !== SERVING) return failed(STATUSES[status] ?? `status ${status}`);
   return { status: "passing", output: `gRPC check ${target}: success` };

@@ -1,4 +1,4 @@
-// What the answer of a checked thing means: an HTTP response, a TCP connection, a program's end, in state and words.
+// Converts the result of an HTTP request, TCP connection or script into a check status and output.
 // https://developer.hashicorp.com/consul/docs/register/health-check/vm
 import type { CheckStatus } from "../types/records.ts";
 import { formatDuration, nsPerMs } from "../util/duration.ts";
@@ -11,7 +11,7 @@ function httpStatus(statusCode: number): CheckStatus {
   return statusCode === 429 ? "warning" : "critical";
 }
 
-/** Reason phrases of RFC 9110 that a health endpoint may use, for answers that came without one (HTTP/2 has none). */
+/** Common RFC 9110 reason phrases, for responses that have none (as in HTTP/2). */
 const reasons = new Map<number, string>([
   [200, "OK"],
   [201, "Created"],
@@ -41,7 +41,7 @@ const reasons = new Map<number, string>([
   [504, "Gateway Timeout"],
 ]);
 
-/** `body` is what was kept of it. */
+/** The outcome of an HTTP response. `body` is the captured part of its body. */
 export function httpOutcome(
   method: string,
   url: string,
@@ -54,7 +54,7 @@ export function httpOutcome(
   return { status: httpStatus(statusCode), output: `HTTP ${method} ${url}: ${status} Output: ${body}` };
 }
 
-/** A request that got no answer; `why` is what the network said. */
+/** The outcome of a request that got no response. `why` is the network error. */
 export function httpFailure(method: string, url: string, why: string): CheckOutcome {
   const verb = method.slice(0, 1).toUpperCase() + method.slice(1).toLowerCase();
   return { status: "critical", output: `${verb} ${JSON.stringify(url)}: ${why}` };
@@ -64,25 +64,25 @@ export function tcpSuccess(address: string, isTls: boolean): CheckOutcome {
   return { status: "passing", output: `${isTls ? "TCP+TLS" : "TCP"} connect ${address}: Success` };
 }
 
-/** A connection that did not come about; `why` is what the network said. */
+/** The outcome of a failed connection. `why` is the network error. */
 export function tcpFailure(why: string): CheckOutcome {
   return { status: "critical", output: why };
 }
 
-/** Exit code 0 is passing, 1 is warning, any other (null: it was killed) is critical. `tail` is the end of its output. */
+/** Exit code 0 is passing, 1 is warning, and any other or null (killed) is critical. `tail` is the last output. */
 export function scriptOutcome(exitCode: number | null, tail: Uint8Array, total: number): CheckOutcome {
   const status = exitCode === 0 ? "passing" : exitCode === 1 ? "warning" : "critical";
   return { status, output: capturedOutput(tail, total) };
 }
 
-/** A program that was killed because it took longer than `timeoutMs`. */
+/** The outcome of a script that was killed for exceeding `timeoutMs`. */
 export function scriptTimeout(timeoutMs: number, tail: Uint8Array, total: number): CheckOutcome {
   const output = capturedOutput(tail, total);
   const sentence = `Timed out (${formatDuration(timeoutMs * nsPerMs)}) running check`;
   return { status: "critical", output: output === "" ? sentence : `${sentence}\n\n${output}` };
 }
 
-/** Host and port of "host:port"; an IPv6 host stands in brackets. A string says what is wrong with the address. */
+/** Splits "host:port", where an IPv6 host is in brackets. Returns an error message if the address is invalid. */
 export function splitAddress(address: string): { host: string; port: number } | string {
   const colon = address.lastIndexOf(":");
   const bracket = address.lastIndexOf("]");

@@ -1,22 +1,22 @@
-// The output of checks: what is kept of it, and the sentences around it that Consul's users and their tools know. Lengths
-// are of UTF-8 bytes; a character that is cut in two shows as U+FFFD.
+// Truncates and formats check output, using the Consul wording that users and tools expect. Lengths are in UTF-8 bytes.
+// A character split by truncation appears as U+FFFD.
 import { text, utf8 } from "../util/bytes.ts";
 
-/** What an application pushed to its TTL check: the head is kept. */
+/** Truncates the output that an application sent to its TTL check, keeping the start. */
 export function pushedOutput(output: string, maxBytes: number): string {
-  // No character has fewer bytes than code units, so a short text need not be encoded to be measured.
+  // A UTF-16 code unit takes at most 3 bytes, so a short text fits without being measured.
   if (output.length * 3 <= maxBytes) return output;
   const bytes = utf8(output);
   if (bytes.length <= maxBytes) return output;
   return `${text(bytes.subarray(0, maxBytes))} ... (captured ${maxBytes} of ${bytes.length} bytes)`;
 }
 
-/** What a TTL check shows once it has expired; `lastOutput` is what was pushed last. */
+/** The output of an expired TTL check. `lastOutput` is the output of its last update. */
 export function expiredOutput(lastOutput: string): string {
   return lastOutput === "" ? "TTL expired" : `TTL expired (last output before timeout follows): ${lastOutput}`;
 }
 
-/** What a program wrote: `tail` is the end of it (the platform keeps no more), `total` counts all bytes. */
+/** Formats a script's output. `tail` is the final part that the platform captured, and `total` the full size. */
 export function capturedOutput(tail: Uint8Array, total: number): string {
   const kept = text(tail);
   return total > tail.length ? `Captured ${tail.length} of ${total} bytes\n...\n${kept}` : kept;

@@ -1,40 +1,40 @@
-// The machine of a checker: runs checks in the agent's stead, in rounds. All checks of one interval are due at the same multiples of
-// it, by the wall clock, so that a checker works in short bursts and sleeps between them, and so that it
-// needs no record of when each ran: what a sleep lost is found again in the time of the alarm that ended it. A late alarm
-// runs what is due once, and one that comes twice runs nothing twice. Thresholds count as the scheduler's do (check/status.ts).
+// The state machine of a checker, which runs checks in rounds on the agent's behalf. Checks with the same interval are
+// due at the same wall-clock multiples of it. The checker can therefore sleep between short bursts of work. It stores
+// no run times, since it can derive them from the alarm that wakes it. A late or duplicate alarm runs each due check
+// only once. Thresholds work as in the scheduler (check/status.ts).
 import type { CheckStatus } from "../types/records.ts";
 import { unreachable } from "../util/assert.ts";
 import type { CheckerTask } from "./checker-orders.ts";
 import type { CheckSpec } from "./spec.ts";
 import { ResultCounter, type ResultCounts } from "./status.ts";
 
-/** What must outlive a sleep of one check. */
+/** The per-check state that must survive the checker's sleep. */
 export interface KeptResult extends ResultCounts {
   status: CheckStatus;
   output: string;
 }
 
-/** What the machine is told. */
+/** Inputs to the machine. */
 export type RoundsInput =
-  /** A check to run from now on, at once. One that outlived a sleep brings what was kept, and when it was to run next. */
+  /** Adds a check, due immediately. A check restored after sleep comes with its saved result and next run time. */
   | { type: "set"; task: CheckerTask; kept?: KeptResult | null; nextAt?: number }
   | { type: "remove"; id: string }
-  /** A run has ended. With `bypass` the state counts at once. Results of runs that were cancelled are dropped. */
+  /** A run has ended. `bypass` skips the thresholds. Results of cancelled runs are dropped. */
   | { type: "result"; id: string; run: number; status: CheckStatus; output: string; bypass: boolean }
   | { type: "timeout" };
 
-/** What the machine asks for. */
+/** Effects for the host to carry out. */
 export type RoundsEffect =
   | { type: "run"; id: string; run: number; spec: CheckSpec }
   | { type: "cancel"; id: string; run: number }
-  /** Remember this; the agent is to be told when `isNews`: another state, or the first of this revision. */
+  /** Persist this result. If `isNews` (a status change, or this revision's first result), report it to the agent. */
   | { type: "keep"; id: string; kept: KeptResult; isNews: boolean };
 
-/** What it is made with. */
+/** Options for `CheckRounds`. */
 export interface RoundsOptions {
   /** How many checks may run at a time. */
   runsMax: number;
-  /** By how much this checker's rounds are later than whole multiples: not all checkers ask at once. */
+  /** Offset of this checker's rounds from the interval's multiples, so that checkers do not all run at once. */
   phaseMs: number;
 }
 
@@ -44,12 +44,12 @@ interface Entry {
   readonly spec: CheckSpec;
   readonly counter: ResultCounter;
   kept: KeptResult | null;
-  /** The run under way; 0 when there is none. */
+  /** The id of the current run, or 0. */
   run: number;
   isWaiting: boolean;
-  /** When it is due; no later than this. */
+  /** When the next run is due. */
   dueAt: number;
-  /** When its last run ended, or may be taken to have ended. */
+  /** When the last run ended. After a sleep this is an estimate. */
   endedAt: number | null;
 }
 
@@ -57,7 +57,7 @@ interface Entry {
 export class CheckRounds {
   readonly #options: RoundsOptions;
   readonly #entries = new Map<string, Entry>();
-  /** Due, in the order in which they will run. */
+  /** The queue of due checks. */
   #waiting: Entry[] = [];
   #underWay = 0;
   #runs = 0;
@@ -66,7 +66,7 @@ export class CheckRounds {
     this.#options = options;
   }
 
-  /** When a round begins next, in the clock of `step`; null when there are no checks. Those that run or wait have their turn. */
+  /** When the next idle check is due, on the clock of `step`; null if none. Ignores running and queued checks. */
   get deadline(): number | null {
     let deadline: number | null = null;
     for (const { run, isWaiting, dueAt } of this.#entries.values())
@@ -74,17 +74,17 @@ export class CheckRounds {
     return deadline;
   }
 
-  /** True while checks run or wait for their turn. */
+  /** True while any check is running or queued. */
   get isBusy(): boolean {
     return this.#underWay > 0 || this.#waiting.length > 0;
   }
 
-  /** The revision of a check that it has; null for one that it has not. */
+  /** Returns a check's revision, or null if the check is unknown. */
   revisionOf(id: string): number | null {
     return this.#entries.get(id)?.revision ?? null;
   }
 
-  /** What a check shows; null before its first result. */
+  /** Returns a check's current result, or null if it has none yet. */
   resultOf(id: string): KeptResult | null {
     return this.#entries.get(id)?.kept ?? null;
   }
@@ -139,7 +139,7 @@ export class CheckRounds {
       endedAt: null,
     };
     if (kept !== null && nextAt !== undefined) {
-      // It ran in the last round before the one that was waited for.
+      // Assume that the check ran in the last round before `nextAt`.
       entry.dueAt = this.#next(entry, nextAt - 1);
       entry.endedAt = entry.dueAt - spec.intervalMs;
     }
@@ -163,7 +163,7 @@ export class CheckRounds {
     entry.run = 0;
     entry.endedAt = now;
     this.#underWay -= 1;
-    // A round that came and went meanwhile is left out: runs of one check never overlap.
+    // Skip any round missed during this run. Runs of one check never overlap.
     if (entry.dueAt <= now) entry.dueAt = this.#next(entry, now);
     const before = entry.kept;
     const status = (input.bypass ? input.status : entry.counter.count(input.status)) ?? before?.status ?? "critical";
@@ -187,7 +187,7 @@ export class CheckRounds {
     }
   }
 
-  /** The first round of a check's interval after `at`. */
+  /** Returns the time of the check's first round after `at`. */
   #next({ spec }: Entry, at: number): number {
     const { phaseMs } = this.#options;
     return (Math.floor((at - phaseMs) / spec.intervalMs) + 1) * spec.intervalMs + phaseMs;

@@ -1,9 +1,10 @@
-// The machine that says when each check runs and what its results mean (architecture: `step(now, input) → effects`).
-// Rules, from https://developer.hashicorp.com/consul/docs/register/health-check/vm: the first run comes at a random
-// offset within the interval, the next one an interval after the last has ended, so runs of one check never overlap; a
-// TTL check that is not renewed turns critical; a change of output alone goes to the catalog only after
-// `check_update_interval`, halved to one and a half times it at random; a service whose check stays critical for
-// `deregister_critical_service_after` is removed at the next look, which comes every 30 seconds.
+// The state machine that schedules checks and interprets their results: `step(now, input) → effects`. It follows
+// https://developer.hashicorp.com/consul/docs/register/health-check/vm:
+// - The first run is at a random offset within the interval. Each later run starts one interval after the previous one
+//   ends, so runs never overlap.
+// - A TTL check turns critical unless it is renewed.
+// - An output-only change is synced to the catalog after a random 0.5 to 1.5 times `check_update_interval`.
+// - A service that stays critical for `deregister_critical_service_after` is removed at the next 30-second sweep.
 import type { CheckStatus } from "../types/records.ts";
 import { unreachable } from "../util/assert.ts";
 import { Heap, type HeapEntry } from "../util/heap.ts";
@@ -13,10 +14,10 @@ import { expiredOutput, pushedOutput } from "./output.ts";
 import { type CheckSpec, isSameSpec } from "./spec.ts";
 import { ResultCounter } from "./status.ts";
 
-/** How often critical checks are looked at for `deregister_critical_service_after`. */
+/** Time between sweeps for `deregister_critical_service_after`. */
 const reapIntervalMs = 30_000;
 
-/** When a check runs next, or its TTL ends, and since when it is critical. */
+/** When a check next runs or its TTL expires, and when it turned critical. */
 export interface CheckTimes {
   dueAt: number | null;
   criticalSince: number | null;
@@ -24,9 +25,9 @@ export interface CheckTimes {
 
 export type CheckInput =
   /**
-   * A check to run from now on, in place of one with the same id. `spec` is bounded; `status` and `output` are what is
-   * shown until its first result. A check added again unchanged keeps its timetable, but a TTL starts anew; one that is
-   * added after a sleep has the one of `times`. One that others run (`isElsewhere`) is only shown, as `told` says.
+   * Adds or replaces a check. `spec` must come from `boundedSpec`. `status` and `output` apply until the first result.
+   * Re-adding an unchanged check keeps its schedule but resets a TTL. `times` restores the schedule after a sleep. With
+   * `isElsewhere`, the check does not run here and gets its status from `told` inputs.
    */
   | {
       type: "add";
@@ -39,40 +40,40 @@ export type CheckInput =
       isElsewhere?: boolean;
     }
   | { type: "remove"; id: string }
-  /** Who runs a check in this agent's stead says how it is; thresholds have been counted. */
+  /** A result from a checker that runs the check for this agent. Thresholds have already been applied. */
   | { type: "told"; id: string; status: CheckStatus; output: string }
   /**
-   * A run has ended. `run` is the effect's; results of runs that were cancelled are dropped. With `bypass` the state
-   * counts at once: the program was killed or did not start.
+   * A run has ended. `run` is the id from the effect, and results of cancelled runs are dropped. `bypass` skips the
+   * thresholds, for a script that was killed or failed to start.
    */
   | { type: "result"; id: string; run: number; status: CheckStatus; output: string; bypass: boolean }
-  /** The application says how it is. */
+  /** The application reports its status. */
   | { type: "ttl-update"; id: string; status: CheckStatus; output: string }
-  /** The checks that an alias looks at, afresh: at its start and after each change. */
+  /** The current checks of an alias's target. Sent at the start and after each change. */
   | { type: "alias-target"; id: string; checks: readonly AliasedCheck[]; serviceExists: boolean }
-  /** The aliased node could not be asked: what the network said. */
+  /** The query for the aliased node failed. `why` is the network error. */
   | { type: "alias-failed"; id: string; why: string }
   | { type: "timeout" };
 
 export type CheckEffect =
   /** Do this once and feed back `result`; for an alias, watch its target and feed back `alias-target` until `cancel`. */
   | { type: "run"; id: string; run: number; spec: CheckSpec }
-  /** Stop the run, or the watching; nobody waits for it any more. */
+  /** Stop the run or the alias watch. Its result is no longer needed. */
   | { type: "cancel"; id: string; run: number }
-  /** The check shows this from now on. The catalog is told at once (`now`), or need not be yet (`deferred`). */
+  /** The check has a new status or output. `sync` controls whether the catalog must be updated immediately. */
   | { type: "status"; id: string; status: CheckStatus; output: string; sync: "now" | "deferred" }
-  /** A TTL check was renewed, for `ttlMs` from now: what to remember over a restart. */
+  /** A TTL check was renewed for `ttlMs`. Persist this, so that it survives a restart. */
   | { type: "renewed"; id: string; status: CheckStatus; output: string; ttlMs: number }
-  /** What a sleep must not move; only where times are wanted. */
+  /** The schedule to restore after a sleep. Emitted only with `tellsTimes`. */
   | { type: "times"; id: string; times: CheckTimes }
-  /** The service has been critical for too long by this check. */
+  /** This check has been critical for too long, so deregister its service. */
   | { type: "deregister-service"; serviceId: string; checkId: string; afterMs: number };
 
 export interface CheckSchedulerOptions {
   random: Random;
-  /** Consul's `check_update_interval`; 0 tells the catalog every change at once. */
+  /** Consul's `check_update_interval`. With 0, every change is synced immediately. */
   updateIntervalMs: number;
-  /** Tells when times of a check change, by the effect `times`. */
+  /** Emits a `times` effect whenever a check's schedule changes. */
   tellsTimes?: boolean;
 }
 
@@ -83,20 +84,20 @@ interface Entry {
   readonly counter: ResultCounter;
   status: CheckStatus;
   output: string;
-  /** The run under way; 0 when there is none. */
+  /** The id of the current run, or 0. */
   run: number;
-  /** When it runs next, or when its TTL ends. */
+  /** When the check next runs, or when its TTL expires. */
   dueAt: number | null;
-  /** What the application said last; "" before it said anything. */
+  /** The output of the last TTL update; "" before the first. */
   pushed: string;
-  /** When the catalog is told of a change of output. */
+  /** When to sync a deferred output change to the catalog. */
   deferredUntil: number | null;
   criticalSince: number | null;
-  /** When it is looked at next for having been critical too long. */
+  /** When to deregister the service if the check is still critical. */
   reapAt: number | null;
-  /** Its place in the heap of deadlines. */
+  /** The check's entry in the deadline heap. */
   deadline: HeapEntry<Entry> | null;
-  /** The times that were told last. */
+  /** The values in the last `times` effect. */
   told: CheckTimes;
 }
 
@@ -115,17 +116,17 @@ export class CheckScheduler {
     this.#tellsTimes = options.tellsTimes ?? false;
   }
 
-  /** When `timeout` is wanted next, in the clock of `step`; null when only input can change anything. */
+  /** When the next `timeout` input is due, on the clock of `step`; null if no timer is needed. */
   get deadline(): number | null {
     return this.#deadlines.peek()?.at ?? null;
   }
 
-  /** How many checks there are. */
+  /** Number of checks. */
   get size(): number {
     return this.#entries.size;
   }
 
-  /** Inputs that came too late or made no sense. */
+  /** Number of inputs dropped as late or invalid. */
   get dropped(): number {
     return this.#dropped;
   }
@@ -201,7 +202,7 @@ export class CheckScheduler {
     if (entry.run !== 0) effects.push({ type: "cancel", id, run: entry.run });
   }
 
-  /** Starts a run. An alias that is added again is asked for its target's state anew, since what it shows was reset. */
+  /** Starts a run. A re-added alias must `restart` its watch, because its status was reset. */
   #run(entry: Entry, effects: CheckEffect[], restart = false): void {
     if (restart) effects.push({ type: "cancel", id: entry.id, run: entry.run });
     this.#runs += 1;
@@ -229,7 +230,7 @@ export class CheckScheduler {
       this.#dropped += 1;
       return;
     }
-    // Who runs it says nothing that is not news.
+    // Checkers report only changes, so always sync immediately.
     this.#show(now, entry, status, output, effects, true);
     this.#place(entry, effects);
   }
@@ -277,7 +278,7 @@ export class CheckScheduler {
     }
   }
 
-  /** Runs the check if it is time, or ends its TTL. */
+  /** If the check is due, runs it or expires its TTL. */
   #due(now: number, entry: Entry, effects: CheckEffect[]): void {
     if (entry.dueAt === null || entry.dueAt > now) return;
     entry.dueAt = null;
@@ -286,7 +287,7 @@ export class CheckScheduler {
   }
 
   #reap(now: number, entry: Entry, reaped: Set<string>, effects: CheckEffect[]): void {
-    // Should the service stay after all, it is looked at again.
+    // Try again later in case the deregistration fails.
     entry.reapAt = now + reapIntervalMs;
     if (reaped.has(entry.serviceId)) return;
     reaped.add(entry.serviceId);
@@ -294,7 +295,7 @@ export class CheckScheduler {
     effects.push({ type: "deregister-service", serviceId: entry.serviceId, checkId: entry.id, afterMs });
   }
 
-  /** Shows a state and an output, if they are not what is shown already. */
+  /** Updates the status and output, and emits an effect if either has changed. */
   #show(
     now: number,
     entry: Entry,
@@ -320,14 +321,14 @@ export class CheckScheduler {
 
   #tell(entry: Entry, effects: CheckEffect[]): void {
     const { id, told, criticalSince } = entry;
-    // While a check runs it is due: should its result never come, it runs again.
+    // A running check stays due, so that it runs again if its result is lost.
     const dueAt = entry.run === 0 ? entry.dueAt : told.dueAt;
     if (told.dueAt === dueAt && told.criticalSince === criticalSince) return;
     entry.told = { dueAt, criticalSince };
     effects.push({ type: "times", id, times: entry.told });
   }
 
-  /** Puts the entry where its earliest deadline belongs. */
+  /** Schedules the entry in the heap at its earliest deadline. */
   #place(entry: Entry, effects: CheckEffect[]): void {
     if (this.#tellsTimes && entry.spec.kind !== "alias") this.#tell(entry, effects);
     const at = earliest(earliest(entry.dueAt, entry.deferredUntil), entry.reapAt);
@@ -341,15 +342,15 @@ export class CheckScheduler {
 
 const UNKNOWN: CheckTimes = { dueAt: null, criticalSince: null };
 
-/** It is critical since then: from when on its service is removed follows. */
+/** Records when the check turned critical, and schedules the deregistration of its service. */
 function critical(entry: Entry, since: number): void {
   entry.criticalSince = since;
   const { deregisterCriticalServiceAfterMs: afterMs } = entry.spec;
-  if (afterMs > 0 && entry.serviceId !== "") entry.reapAt = nextLook(since + afterMs);
+  if (afterMs > 0 && entry.serviceId !== "") entry.reapAt = nextSweep(since + afterMs);
 }
 
-/** The first look after `at`: looks come at whole multiples of the interval, so that one wake-up serves many checks. */
-function nextLook(at: number): number {
+/** Returns the first sweep after `at`. Sweeps are aligned to the interval, so one wake-up serves many checks. */
+function nextSweep(at: number): number {
   return (Math.floor(at / reapIntervalMs) + 1) * reapIntervalMs;
 }
 

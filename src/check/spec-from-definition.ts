@@ -1,9 +1,9 @@
-// From the definition of a check, as files and requests give it, to what the scheduler runs.
+// Converts a check definition from a file or request into the spec that the scheduler runs.
 import type { CheckDefinition } from "../config/definitions/check-definition.ts";
 import { OperationalError } from "../types/error.ts";
 import type { CheckSpec, CheckTarget } from "./spec.ts";
 
-/** @throws OperationalError `invalid-request` for a definition that names no way to check (`checkFault` finds them before). */
+/** @throws OperationalError `invalid-request` if the check type is invalid. `checkFault` catches this earlier. */
 export function checkSpec(definition: CheckDefinition): CheckSpec {
   return {
     intervalMs: definition.intervalMs,

@@ -1,22 +1,21 @@
-// What a check's definition says about running it, in one form for the scheduler and the runner: a kind, its target,
-// times in milliseconds. https://developer.hashicorp.com/consul/docs/register/health-check/vm has the kinds, their
-// defaults and their limits.
+// The form of a check that the scheduler and the runner share: its kind, target and times in milliseconds. For kinds,
+// defaults and limits, see https://developer.hashicorp.com/consul/docs/register/health-check/vm.
 import { TIMER_MS_MAX } from "../util/duration.ts";
 import type { UserMap } from "../types/records.ts";
 
 export type CheckKind = "ttl" | "http" | "tcp" | "alias" | "script" | "grpc" | "h2ping";
 
-/** What every kind has. */
+/** Settings common to all kinds of check. */
 export interface CheckTiming {
-  /** From the end of one run to the start of the next; 0 for ttl and alias. */
+  /** Time from the end of one run to the start of the next; 0 for ttl and alias. */
   intervalMs: number;
   /** How long one run may take; 0 means the kind's default. */
   timeoutMs: number;
-  /** Successes (passing or warning) in a row before a check that failed counts as such. */
+  /** Consecutive successes (passing or warning) needed for a failed check to recover. */
   successBeforePassing: number;
-  /** Failures in a row before a check shows warning; 0 means `failuresBeforeCritical`. */
+  /** Consecutive failures before the status becomes warning; 0 means `failuresBeforeCritical`. */
   failuresBeforeWarning: number;
-  /** Failures in a row before a check shows critical. */
+  /** Consecutive failures before the status becomes critical. */
   failuresBeforeCritical: number;
   /** How long the check may be critical before its service is removed; 0 means forever. */
   deregisterCriticalServiceAfterMs: number;
@@ -24,9 +23,9 @@ export interface CheckTiming {
   outputBytesMax: number;
 }
 
-/** What checks are told about TLS. */
+/** TLS settings for a check. */
 export interface CheckTls {
-  /** The name that the certificate must have; "" is the host's. */
+  /** The name that the certificate must match; "" means the target's host name. */
   tlsServerName: string;
   tlsSkipVerify: boolean;
 }
@@ -36,17 +35,17 @@ export type CheckTarget =
   | ({
       kind: "http";
       url: string;
-      /** "" is GET. */
+      /** "" means GET. */
       method: string;
       headers: UserMap<string[]>;
       body: string;
       disableRedirects: boolean;
     } & CheckTls)
   | ({ kind: "tcp"; address: string; useTls: boolean } & CheckTls)
-  /** `service` is whose health is asked for; "" is the server's own. */
+  /** `service` is the gRPC service to check; "" means the whole server. */
   | ({ kind: "grpc"; address: string; service: string; useTls: boolean } & CheckTls)
   | ({ kind: "h2ping"; address: string; useTls: boolean } & CheckTls)
-  /** `node` "" is the agent's own node; `serviceId` "" is the node itself. */
+  /** An empty `node` is the local node. An empty `serviceId` targets the node itself. */
   | { kind: "alias"; node: string; serviceId: string }
   /** The program and its arguments, run without a shell. */
   | { kind: "script"; args: string[] };
@@ -60,7 +59,7 @@ const outputBytesDefault = 4096;
 const timeoutDefaultMs = 10_000;
 const scriptTimeoutDefaultMs = 30_000;
 
-/** A `CheckTiming` that says nothing: every limit is the default. */
+/** A `CheckTiming` that leaves every setting at its default. */
 export const noTiming: CheckTiming = {
   intervalMs: 0,
   timeoutMs: 0,
@@ -71,18 +70,18 @@ export const noTiming: CheckTiming = {
   outputBytesMax: 0,
 };
 
-/** True for the kinds that run at an interval: all but those that are told their state. */
+/** True for the kinds of check that run periodically. */
 function hasInterval(kind: CheckKind): boolean {
   return kind !== "ttl" && kind !== "alias";
 }
 
 export interface BoundedSpec {
   spec: CheckSpec;
-  /** What had to be raised: a sentence each, for the log. */
+  /** One log message for each value that was raised to its minimum. */
   warnings: string[];
 }
 
-/** The spec with every default filled in and every limit kept; `agentOutputBytesMax` is the agent's `check_output_max_size`. */
+/** Applies defaults and limits to a spec. `agentOutputBytesMax` is the agent's `check_output_max_size`. */
 export function boundedSpec(spec: CheckSpec, agentOutputBytesMax: number): BoundedSpec {
   const bounded: CheckSpec = { ...spec };
   const warnings: string[] = [];
@@ -103,12 +102,12 @@ export function boundedSpec(spec: CheckSpec, agentOutputBytesMax: number): Bound
   return { spec: bounded, warnings };
 }
 
-/** True when both say the same. */
+/** True if the specs are deeply equal. */
 export function isSameSpec(a: CheckSpec, b: CheckSpec): boolean {
   return a === b || canonical(a) === canonical(b);
 }
 
-/** JSON with the keys of every object in order: user-made maps may hold them in any. */
+/** JSON with sorted keys, because user-supplied maps may be in any order. */
 function canonical(value: unknown): string {
   return JSON.stringify(value, (_key, item: unknown) => {
     if (typeof item !== "object" || item === null || Array.isArray(item)) return item;

@@ -1,12 +1,12 @@
-// States of checks: the worst of several, maintenance mode, and the counters that keep one odd result from turning a check
-// (https://developer.hashicorp.com/consul/docs/register/health-check/vm: success_before_passing and its like).
+// Check statuses: aggregation, maintenance mode, and thresholds such as `success_before_passing` that prevent flapping
+// (https://developer.hashicorp.com/consul/docs/register/health-check/vm).
 import type { CheckStatus } from "../types/records.ts";
 import type { CheckTiming } from "./spec.ts";
 
-/** What the checks of a node or an instance come to; `maintenance` stands above critical. */
+/** The combined status of a node's or instance's checks. `maintenance` outranks critical. */
 export type AggregateStatus = CheckStatus | "maintenance";
 
-/** The check that puts a node into maintenance mode, and the ids of those that do it to a service. */
+/** The id of the node maintenance check, and the id prefix of service maintenance checks. */
 export const nodeMaintenanceId = "_node_maintenance";
 const serviceMaintenancePrefix = "_service_maintenance:";
 
@@ -15,7 +15,7 @@ export function serviceMaintenanceId(serviceId: string): string {
   return serviceMaintenancePrefix + serviceId;
 }
 
-/** True for the id of a check that means maintenance mode, of the node or of a service. */
+/** True for the id of a node or service maintenance check. */
 export function isMaintenanceId(checkId: string): boolean {
   return checkId === nodeMaintenanceId || checkId.startsWith(serviceMaintenancePrefix);
 }
@@ -31,7 +31,7 @@ export function isCheckStatus(text: string): text is CheckStatus {
   return text === "passing" || text === "warning" || text === "critical";
 }
 
-/** The worst of the checks: maintenance, critical, warning, passing. No checks are passing. */
+/** Returns the worst status, in the order maintenance, critical, warning, passing. An empty list is passing. */
 export function aggregateStatus(checks: Iterable<{ CheckID: string; Status: string }>): AggregateStatus {
   let worst: CheckStatus = "passing";
   for (const { CheckID, Status } of checks) {
@@ -42,15 +42,15 @@ export function aggregateStatus(checks: Iterable<{ CheckID: string; Status: stri
   return worst;
 }
 
-/** How many results there were in a row, as far as that matters. */
+/** Counts of consecutive results, capped at the thresholds. */
 export interface ResultCounts {
   successes: number;
   failures: number;
 }
 
 /**
- * Counts results in a row. Passing and warning are successes, critical is a failure. Both counters start full, so that the
- * very first result counts at once.
+ * Counts consecutive results. Passing and warning are successes, and critical is a failure. Both counters start at
+ * their thresholds, so that the first result takes effect immediately.
  */
 export class ResultCounter {
   readonly #timing: CheckTiming;
@@ -58,8 +58,8 @@ export class ResultCounter {
   #failures: number;
 
   /**
-   * @param timing bounded: `failuresBeforeWarning` is filled in.
-   * @param counts what a former counter had.
+   * @param timing must come from `boundedSpec`, which fills in `failuresBeforeWarning`.
+   * @param counts saved counts to resume from.
    */
   constructor(timing: CheckTiming, counts?: ResultCounts) {
     this.#timing = timing;
@@ -67,7 +67,7 @@ export class ResultCounter {
     this.#failures = counts?.failures ?? timing.failuresBeforeCritical;
   }
 
-  /** No more than what matters: they stand still while the results do. */
+  /** The counts, capped at the thresholds so that they stop changing while the results are steady. */
   get counts(): ResultCounts {
     const { successBeforePassing, failuresBeforeCritical } = this.#timing;
     return {
@@ -76,7 +76,7 @@ export class ResultCounter {
     };
   }
 
-  /** The state to show after one more result, or null to leave what is shown. */
+  /** Counts a result. Returns the new status, or null to keep the current one. */
   count(result: CheckStatus): CheckStatus | null {
     const { successBeforePassing, failuresBeforeWarning, failuresBeforeCritical } = this.#timing;
     if (result !== "critical") {

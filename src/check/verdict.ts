@@ -1,21 +1,21 @@
-// What several places that run one check say together. One place that cannot reach a service has lost its own way there more
-// often than not: a state counts when more than half of the places that report say it or worse. Who is silent does not count.
+// Combines the results of a check that runs in several regions. A failure in only one region is usually a network
+// problem, so a status applies only if a majority reports it or a worse one. Silent regions do not count.
 import type { CheckStatus } from "../types/records.ts";
 import type { CheckOutcome } from "./alias.ts";
 
-/** What one region says of a check. */
+/** One region's result for a check. */
 export interface RegionReport {
   readonly region: string;
   /** Null before its first result. */
   readonly status: CheckStatus | null;
   readonly output: string;
-  /** It has not been heard of for too long: what it said last is shown, and does not count. */
+  /** True if the region has not reported for too long. Its last result is shown but not counted. */
   readonly isSilent: boolean;
 }
 
 /**
- * The state and the output of a check by what its regions say; null before anybody has said anything. When all are
- * silent nobody knows better than what they said last.
+ * Combines the regions' reports into one status and output. Returns null if no region has a result yet. If all regions
+ * are silent, uses their last results.
  */
 export function verdict(reports: readonly RegionReport[]): CheckOutcome | null {
   const known = reports.filter(({ status }) => status !== null);
@@ -27,14 +27,14 @@ export function verdict(reports: readonly RegionReport[]): CheckOutcome | null {
   return { status, output: reports.map(line).join("\n") };
 }
 
-/** True when what counts is not of one mind, or when somebody is silent: it is worth while to look again soon. */
+/** True if the regions disagree or any is silent, in which case the caller should check again soon. */
 export function isUneasy(reports: readonly RegionReport[]): boolean {
   const heard = new Set(reports.filter(({ isSilent }) => !isSilent).map(({ status }) => status ?? ""));
   heard.delete("");
   return heard.size > 1 || reports.some(({ isSilent }) => isSilent);
 }
 
-/** The worst state that more than half of them are in, or in a worse one. */
+/** Returns the worst status that a majority of the reports match or exceed. */
 function majority(reports: readonly RegionReport[]): CheckStatus {
   const critical = reports.filter(({ status }) => status === "critical").length;
   if (critical * 2 > reports.length) return "critical";
@@ -44,5 +44,5 @@ function majority(reports: readonly RegionReport[]): CheckStatus {
 
 function line({ region, status, output, isSilent }: RegionReport): string {
   if (status === null) return `${region}: no result yet`;
-  return `${region}: ${status}${isSilent ? " (silent since, does not count)" : ""}: ${output}`;
+  return `${region}: ${status}${isSilent ? " (no recent report, not counted)" : ""}: ${output}`;
 }

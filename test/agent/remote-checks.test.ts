@@ -196,7 +196,7 @@ test("two regions disagree: who is there is asked at once, then each minute; who
   await world.time.advance(10_000);
   assert.match(
     world.shown.get("a") ?? "",
-    /^critical weur: critical: o\nenam: passing \(silent since, does not count\): o$/,
+    /^critical weur: critical: o\nenam: passing \(no recent report, not counted\): o$/,
   );
   assert.ok(world.log.lines.some((line) => line.startsWith("warn checker is not responding")));
   await world.sleep();

@@ -66,8 +66,8 @@ test("the verdict of regions: a table", () => {
 test("the output of one region is the check's own, of several it says who says what", () => {
   assert.equal(verdict(reports("p"))?.output, "p");
   assert.equal(verdict(reports("pc-"))?.output, "r0: passing: p\nr1: critical: c\nr2: no result yet");
-  assert.equal(verdict(reports("Pc"))?.output, "r0: passing (silent since, does not count): P\nr1: critical: c");
-  assert.equal(verdict(reports("C"))?.output, "r0: critical (silent since, does not count): C");
+  assert.equal(verdict(reports("Pc"))?.output, "r0: passing (no recent report, not counted): P\nr1: critical: c");
+  assert.equal(verdict(reports("C"))?.output, "r0: critical (no recent report, not counted): C");
 });
 
 test("a region that turns worse never makes a check better", () => {
