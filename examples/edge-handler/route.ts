@@ -1,8 +1,8 @@
-// A handler as Next.js and others of its kind have at the edge (`app/api/price/route.ts`, or a middleware): a setting from
-// the key-value store and an answer of a service, both from what this instance already knows wherever it knows something.
+// An edge handler for Next.js or a similar framework (`app/api/price/route.ts`, or a middleware). It reads a setting
+// from the KV store and calls a service. Both the setting and the service's instances are cached in memory.
 import { createClient, json } from "proconsul/client";
 
-/** Tells the framework where to run it. */
+/** Tells the framework to use its edge runtime. */
 export const runtime = "edge";
 
 interface Settings {
@@ -17,7 +17,7 @@ const consul = createClient({
   address: process?.env.CONSUL_HTTP_ADDR ?? "http://127.0.0.1:8500",
   token: process?.env.CONSUL_HTTP_TOKEN,
 });
-// At the edge nothing runs between requests: nothing is sent before the first.
+// Edge runtimes allow no background work, so nothing is fetched until the first request.
 const settings = consul.kv.follow("shop/settings", json<Settings>(), { background: false });
 const prices = consul.discover("prices", { background: false });
 

@@ -1,17 +1,17 @@
-// A feature flag: a key that holds JSON, followed in memory, so that asking costs nothing and goes on working when every
-// server is gone. `bun examples/feature-flag/flag.ts` and `deno serve -A examples/feature-flag/flag.ts` serve it.
+// A feature flag, stored as JSON in a key and tracked in memory. Checking it needs no request and still works when all
+// servers are down. Run `bun examples/feature-flag/flag.ts` or `deno serve -A examples/feature-flag/flag.ts`.
 import { createClient, json } from "proconsul/client";
 
 interface Flag {
   on: boolean;
-  /** Of a hundred visitors, so many get it; all when not given. */
+  /** The percentage of visitors who get the feature. Default: 100. */
   percent?: number;
 }
 
 const { process } = globalThis as { process?: { env: Record<string, string | undefined> } };
 const consul = createClient({ address: process?.env.CONSUL_HTTP_ADDR ?? "http://127.0.0.1:8500" });
 
-/** What is in the key may be anything: what is no flag leaves the flag as it was. */
+/** The key could hold anything. If its value is invalid, the flag keeps its previous value. */
 const flag = consul.kv.follow(
   "flags/new-checkout",
   json((value): Flag => {
@@ -21,7 +21,7 @@ const flag = consul.kv.follow(
   }),
 );
 
-/** The same visitor always gets the same. */
+/** A given visitor always gets the same result. */
 function isOn({ on, percent = 100 }: Flag, visitor: string): boolean {
   let hash = 0;
   for (const letter of visitor) hash = (Math.imul(hash, 31) + (letter.codePointAt(0) ?? 0)) >>> 0;
@@ -30,7 +30,7 @@ function isOn({ on, percent = 100 }: Flag, visitor: string): boolean {
 
 export default {
   async fetch(request: Request): Promise<Response> {
-    // Off until it is known: a start while every server is gone is no reason to fail.
+    // The flag is off until it has loaded, so the program can start while all servers are down.
     const { value, ageMs, stale } = await flag.ready().catch(() => flag.lookup());
     const visitor = new URL(request.url).searchParams.get("visitor") ?? "";
     const checkout = value !== null && isOn(value, visitor) ? "new" : "old";

@@ -1,23 +1,24 @@
-// A Cloudflare Worker that finds a service and calls it: whatever comes in goes on to a healthy instance of "web". Nothing
-// runs between requests, so the list of instances is refreshed by the requests themselves, behind their answers.
+// A Cloudflare Worker that forwards each request to a healthy instance of "web". Nothing runs between requests, so
+// requests refresh the instance list in the background.
 //
-// Deployed, it reaches instances by DNS names alone: Workers cannot fetch from IP addresses. Register the name as the service's
-// address, or, where others need an IP address, beside it: "TaggedAddresses": { "wan": { "Address": "web.example.com", "Port": 443 } }.
+// A deployed Worker cannot fetch from IP addresses, so instances need DNS names. Register the name as the service's
+// address or, if other clients need an IP address there, as a tagged address:
+// "TaggedAddresses": { "wan": { "Address": "web.example.com", "Port": 443 } }
 import { type Client, createClient, NoInstanceError } from "proconsul/client";
 
 interface Env {
-  /** Of the datacenter: "https://consul.example.com". */
+  /** The datacenter's URL, such as "https://consul.example.com". */
   CONSUL_HTTP_ADDR: string;
   /** A secret: `wrangler secret put CONSUL_HTTP_TOKEN`. */
   CONSUL_HTTP_TOKEN?: string;
-  /** The service to call; "web" when not given. */
+  /** The service to call. Default: "web". */
   SERVICE?: string;
 }
 interface Context {
   waitUntil(promise: Promise<unknown>): void;
 }
 
-// One client for all requests that this isolate serves: what it has learnt is in its memory.
+// All requests in this isolate share one client, and therefore its cache.
 let consul: Client | undefined;
 
 export default {
