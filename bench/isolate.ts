@@ -1,5 +1,5 @@
-// What it takes to start the Worker where it does not run yet: processor time of workerd for a new isolate and its first answer, which asks no
-// object, beside that of a Worker that does nothing.
+// Measures the Worker's cold start against an empty Worker: workerd's CPU time for a new isolate and a first request
+// that calls no Durable Object.
 //
 //   node bench/isolate.ts [--rounds 50]
 import { readFileSync } from "node:fs";
@@ -12,7 +12,7 @@ const { values: flags } = parseArgs({ options: { rounds: { type: "string", defau
 const rounds = Number(flags.rounds);
 
 const EMPTY: WorkerCode = { "index.js": `export default { fetch: () => new Response("ok\\n") };` };
-/** Loads a Worker anew for each name. */
+/** Loads a new isolate for each name. */
 const LOADER = `import workers from "workers.json";
 export default {
   fetch(request, { LOADER }) {

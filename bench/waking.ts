@@ -1,4 +1,4 @@
-// How long a Worker's datacenter takes to wake: workerd, an object with so many megabytes of state, ended and asked again.
+// Measures how long a Worker's datacenter takes to wake in workerd. Fills the object, evicts it, and times a request.
 //
 //   node bench/waking.ts [--megabytes 1,10,100] [--catalog 0,1000,10000] [--rounds 10]
 import { parseArgs } from "node:util";
@@ -20,7 +20,7 @@ const code = await bundle(HARNESS);
 
 const median = (times: number[]): number => [...times].sort((a, b) => a - b)[times.length >> 1] as number;
 
-/** A path to read, or one to write with what. */
+/** A path to read, or a path and body to write. */
 type Asked = string | readonly [path: string, body: unknown];
 
 async function measure(title: string, fill: (worker: LocalWorker) => Promise<void>, asked: Asked[]): Promise<void> {

@@ -1,5 +1,6 @@
-// Requests a second through the Worker and its object, in workerd on this machine, beside a Worker and an object that do nothing: what is
-// left of the runtime's own rate; stale reads also through a replica. Wants wrk. Of production it says nothing: there an object takes about 1,000 requests a second.
+// Measures requests per second through the Worker and its object in local workerd, relative to an empty Worker and
+// object. Stale reads are also measured through a replica. Needs wrk. The results do not apply to production, where an
+// object handles about 1,000 requests per second.
 //
 //   node bench/worker.ts [--seconds 5] [--only kv-get,kv-put]
 import { parseArgs } from "node:util";
@@ -13,7 +14,7 @@ const { values: flags } = parseArgs({
 });
 const seconds = Number(flags.seconds);
 
-/** As ours: one Worker, which hands each request to one object. */
+/** A baseline with the same structure as ours: one Worker that forwards each request to one object. */
 const EMPTY = `import { DurableObject } from "cloudflare:workers";
 export class DatacenterObject extends DurableObject {
   fetch() { return new Response("[]", { headers: { "content-type": "application/json" } }); }
@@ -27,11 +28,11 @@ const ROWS: Readonly<Record<string, string>> = {
   "health-service-20-stale": `request = function() return wrk.format("GET", "/v1/health/service/web?passing&stale") end`,
   "dns-over-https": `request = function() return wrk.format("GET", "/dns-query?name=web.service.consul&type=A") end`,
 };
-/** What a replica answers, where there is one. */
+/** The rows that a replica can serve. */
 const STALE = new Set(["kv-get-stale", "health-service-20-stale", "dns-over-https"]);
 const chosen = flags.only?.split(",") ?? Object.keys(ROWS);
 const unknown = chosen.filter((name) => !(name in ROWS));
-if (unknown.length > 0) throw new Error(`no row ${unknown.join()}: there are ${Object.keys(ROWS).join(", ")}`);
+if (unknown.length > 0) throw new Error(`unknown row ${unknown.join()}: choose from ${Object.keys(ROWS).join(", ")}`);
 
 const empty = await start({ code: { "index.js": EMPTY } });
 const code = await bundle();
@@ -42,11 +43,11 @@ try {
     await worker.text("/v1/status/leader");
     await fill(worker.base);
   }
-  // What a replica does is to answer again.
+  // Warm the replica, since it only speeds up repeated reads.
   for (let key = 0; key < 1000 && chosen.includes("kv-get-stale"); key += 50)
     await Promise.all(Array.from({ length: 50 }, (_, at) => replicated.worker.text(`/v1/kv/bench/${key + at}?stale`)));
   for (const name of chosen) {
-    // Both at the same time of day: a busy machine is busy for both.
+    // Measure the baseline right before each row, so that both see the same machine load.
     const floor = await wrk(empty.worker.base, ANYTHING, seconds);
     for (const one of STALE.has(name) ? [plain, replicated] : [plain]) {
       const beforeMs = processorMs(one.pid);

@@ -1,15 +1,15 @@
-// A Worker with the process that runs it, whose processor time can be looked at: on a busy machine it says more than the clock.
+// Starts a Worker and finds its workerd process. On a busy machine, CPU time is more reliable than wall time.
 import { readFileSync } from "node:fs";
 import { LocalWorker, type LocalWorkerOptions } from "../test/runtimes/cloudflare/local-worker.ts";
 
-/** One of them. */
+/** A Worker and its process. */
 export interface Measured {
   readonly worker: LocalWorker;
-  /** Of its workerd. */
+  /** The process id of workerd. */
   readonly pid: number;
 }
 
-/** Starts one; not two at the same time. */
+/** Starts a Worker. Must not be called concurrently. */
 export async function start(options: LocalWorkerOptions): Promise<Measured> {
   const before = children();
   const worker = await LocalWorker.start(options);

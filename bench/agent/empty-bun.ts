@@ -1,4 +1,4 @@
-// An empty handler on Bun: the same 360 bytes to everybody, and a DNS answer that is the question sent back.
+// A baseline server on Bun: returns a fixed 360-byte HTTP body and echoes DNS questions.
 interface BunSocket {
   send(packet: Uint8Array, port: number, address: string): void;
 }
@@ -23,7 +23,7 @@ await Bun.udpSocket({
   port: dns,
   socket: {
     data(socket, packet, port, address) {
-      // QR: an answer.
+      // Set the QR bit to mark a response.
       packet[2] = (packet[2] as number) | 0x80;
       socket.send(packet, port, address);
     },

@@ -1,4 +1,4 @@
-// An empty handler on Deno: the same 360 bytes to everybody, and a DNS answer that is the question sent back.
+// A baseline server on Deno: returns a fixed 360-byte HTTP body and echoes DNS questions.
 interface Datagrams extends AsyncIterable<[Uint8Array, unknown]> {
   send(packet: Uint8Array, to: unknown): Promise<number>;
 }
@@ -15,7 +15,7 @@ Deno.serve(
 );
 const socket = Deno.listenDatagram({ transport: "udp", hostname: "127.0.0.1", port: dns });
 for await (const [packet, from] of socket) {
-  // QR: an answer.
+  // Set the QR bit to mark a response.
   packet[2] = (packet[2] as number) | 0x80;
   await socket.send(packet, from);
 }

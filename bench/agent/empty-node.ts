@@ -1,4 +1,4 @@
-// An empty handler on Node: the same 360 bytes to everybody, and a DNS answer that is the question sent back.
+// A baseline server on Node: returns a fixed 360-byte HTTP body and echoes DNS questions.
 import { createSocket } from "node:dgram";
 import { createServer } from "node:http";
 
@@ -12,7 +12,7 @@ createServer((_request, response) => {
 
 const socket = createSocket("udp4");
 socket.on("message", (packet, from) => {
-  // QR: an answer.
+  // Set the QR bit to mark a response.
   packet[2] = (packet[2] as number) | 0x80;
   socket.send(packet, from.port, from.address);
 });

@@ -1,4 +1,4 @@
-// The load: wrk and dnsperf on core 1, and blocking queries that wait for one write.
+// Load generators: wrk and dnsperf on core 1, and blocking queries that wait for one write.
 import { spawn } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { Agent, request } from "node:http";
@@ -9,7 +9,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 const CONNECTIONS = 32;
 const LOAD_CORE = "1";
 
-/** Runs a load program to its end; gives what it printed. */
+/** Runs a load generator to completion and returns its output. */
 function run(command: string, args: readonly string[], core: string | null = LOAD_CORE): Promise<string> {
   const [program, ...rest] = core === null ? [command, ...args] : ["taskset", "-c", core, command, ...args];
   return new Promise((resolve, reject) => {
@@ -21,7 +21,7 @@ function run(command: string, args: readonly string[], core: string | null = LOA
     child.once("error", reject);
     child.once("close", (code) => {
       if (code === 0) resolve(output);
-      else reject(new Error(`${command} ended with ${code}: is it installed?`));
+      else reject(new Error(`${command} exited with code ${code}: is it installed?`));
     });
   });
 }
@@ -39,7 +39,10 @@ async function withFile<T>(content: string, use: (path: string) => Promise<T>): 
 
 const figure = (pattern: RegExp, output: string): number => Number(pattern.exec(output)?.[1] ?? Number.NaN);
 
-/** Requests a second; on the load's core unless told another, or none. @throws Error when any was answered with an error: such a rate says nothing. */
+/**
+ * Measures requests per second. `core` overrides the core that wrk is pinned to, and null turns pinning off.
+ * @throws Error if any request fails, because the rate would be meaningless.
+ */
 export function wrk(
   base: string,
   script: string,
@@ -54,7 +57,7 @@ export function wrk(
   });
 }
 
-/** Answers a second. */
+/** Measures DNS answers per second. */
 export function dnsperf(port: number, question: string, seconds: number): Promise<number> {
   return withFile(`${question}\n`, async (path) =>
     figure(
@@ -77,7 +80,7 @@ export function dnsperf(port: number, question: string, seconds: number): Promis
   );
 }
 
-/** Memory that is resident. */
+/** Returns a process's resident memory. */
 export function residentMiB(pid: number): number {
   return figure(/VmRSS:\s+(\d+)/, readFileSync(`/proc/${pid}/status`, "utf8")) / 1024;
 }
@@ -85,7 +88,7 @@ export function residentMiB(pid: number): number {
 /** Linux counts processor time in hundredths of a second. */
 const TICK_MS = 10;
 
-/** Processor time so far, of all threads of a process. */
+/** Returns the CPU time used so far by all threads of a process. */
 export function processorMs(pid: number): number {
   const stat = readFileSync(`/proc/${pid}/stat`, "utf8");
   const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");

@@ -1,7 +1,7 @@
-// Measures one agent, row by row, beside an empty handler on the same runtime: what the runtime itself costs is the limit.
+// Benchmarks one agent against an empty handler on the same runtime, which gives the upper limit.
 //   node bench/agent/main.ts [--runtimes node,bun] [--rounds 3] [--seconds 3] [--only kv-get,dns-a] [--a "<command>"]
-// Needs wrk and dnsperf (Debian's packages) and two cores: the server is pinned to core 0, the load to core 1. With `--a`
-// another agent that takes Consul's arguments is measured too, on the same work.
+// Needs two cores and the Debian packages wrk and dnsperf. The server is pinned to core 0 and the load to core 1. `--a`
+// runs the same workload on another agent that accepts Consul's arguments.
 import { parseArgs } from "node:util";
 import { type AgentUnderTest, startAgent, startEmpty } from "./servers.ts";
 import { dnsperf, parkQueries, residentMiB, wrk } from "./load.ts";
@@ -20,7 +20,7 @@ const seconds = Number(flags.seconds);
 const only = flags.only === "" ? null : new Set(flags.only.split(","));
 const wants = (row: string): boolean => only === null || only.has(row);
 
-/** Results by row, then by column; each the list of its rounds. */
+/** The result of each round, by row and then by column. */
 const results = new Map<string, Map<string, number[]>>();
 function note(row: string, column: string, value: number): void {
   const columns = results.get(row) ?? new Map<string, number[]>();

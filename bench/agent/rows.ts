@@ -1,4 +1,4 @@
-// The work: what an agent is filled with, and what is asked of it.
+// The workload: the data loaded into the agent, and the requests to measure.
 
 const VALUE_BYTES = 200;
 const KEYS = 1000;
@@ -32,7 +32,7 @@ export const DNS_ROWS: Readonly<Record<string, string>> = {
   "dns-node": "node-3.node.consul A",
 };
 
-/** 1,000 keys, a folder of 100, a service of 20 instances, 200 services of one, 5 services of the agent's own. */
+/** Loads 1,000 keys, a 100-key folder, a 20-instance service, 200 one-instance services and 5 agent services. */
 export async function fill(base: string): Promise<void> {
   const put = async (path: string, body: unknown): Promise<void> => {
     const response = await fetch(base + path, {

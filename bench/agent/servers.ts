@@ -14,12 +14,12 @@ export interface ServerUnderTest {
   stop(): Promise<void>;
 }
 export interface AgentUnderTest extends ServerUnderTest {
-  /** From the start of the process to the first answer that names a leader. */
+  /** Time from process start to the first answer that names a leader. */
   startMs: number;
 }
 
 const SERVER_CORE = "0";
-/** Where the repository is. */
+/** The repository root. */
 export const root: string = fileURLToPath(new URL("../..", import.meta.url));
 const bin = (name: string): string => join(root, "node_modules", ".bin", name);
 const START_MS_MAX = 30_000;
@@ -31,7 +31,7 @@ export const RUN: Readonly<Record<string, string[]>> = {
   deno: [bin("deno"), "run", "-A", "--unstable-net"],
 };
 
-/** A port that nobody listens on. */
+/** Finds an unused port. */
 export function freePort(): Promise<number> {
   return new Promise((resolve, reject) => {
     const server = createServer().once("error", reject);
@@ -53,11 +53,11 @@ async function stop(child: ChildProcess): Promise<void> {
   await gone;
 }
 
-/** Asks until `ready` likes the answer. */
+/** Polls until `ready` accepts the response. */
 async function until(url: string, child: ChildProcess, ready: (text: string) => boolean): Promise<number> {
   const started = performance.now();
   while (performance.now() - started < START_MS_MAX) {
-    if (child.exitCode !== null) throw new Error(`the server ended with ${child.exitCode}`);
+    if (child.exitCode !== null) throw new Error(`the server exited with code ${child.exitCode}`);
     try {
       if (ready(await (await fetch(url)).text())) return performance.now() - started;
     } catch {
@@ -68,7 +68,7 @@ async function until(url: string, child: ChildProcess, ready: (text: string) => 
   throw new Error(`${url} was not ready in ${START_MS_MAX} ms`);
 }
 
-/** A `-dev` agent. @param command another agent's command line; the runtime's own agent when left out. */
+/** Starts a `-dev` agent. @param command runs another agent instead of this version. */
 export async function startAgent(runtime: string, command?: string): Promise<AgentUnderTest> {
   const [http, dns, server, lan, wan] = await Promise.all([freePort(), freePort(), freePort(), freePort(), freePort()]);
   const folder = mkdtempSync(join(tmpdir(), "bench-agent-"));
@@ -104,7 +104,7 @@ export async function startAgent(runtime: string, command?: string): Promise<Age
   };
 }
 
-/** A server that gives the same bytes to everybody, by HTTP and by DNS. */
+/** Starts a baseline server that does no work to answer HTTP and DNS. */
 export async function startEmpty(runtime: string): Promise<ServerUnderTest> {
   const [http, dns] = await Promise.all([freePort(), freePort()]);
   const child = pinned([

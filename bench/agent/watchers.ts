@@ -1,5 +1,5 @@
-// What everybody else notices when a service changes that many watch: how long a write takes meanwhile, and until the last
-// watcher has his answer; and the same of many who wait for a small answer. With `--a` another version is measured in turn.
+// Changes a service that has many watchers. Measures the latency of concurrent writes and the time until the last
+// watcher is answered. Also times many watchers of a small answer. `--a` compares with another version.
 //   node bench/agent/watchers.ts [--watchers 500] [--instances 2000] [--rounds 3] [--a "node /other/version/agent.ts"]
 // The agent is pinned to core 0.
 import { request } from "node:http";
@@ -34,7 +34,7 @@ const register = (base: string, at: number, port: number): Promise<void> =>
     Check: { CheckID: `web-${at}`, Name: "alive", Status: "passing", ServiceID: `web-${at}` },
   });
 
-/** One answer, read to its end. */
+/** Reads one whole response and returns its index. */
 function ask(base: string, path: string): Promise<string> {
   return new Promise((resolve, reject) => {
     request(base + path, { agent: false }, (response) => {
@@ -52,7 +52,7 @@ async function measure({ base, pid }: AgentUnderTest): Promise<Record<string, nu
     await Promise.all(Array.from({ length: 50 }, (_, i) => register(base, at + i, 1)));
   const path = "/v1/health/service/web";
   const index = await ask(base, path);
-  // In a thread of their own: who reads as much as that cannot tell how long a write takes.
+  // Read in a separate thread, so that the large responses do not distort the write timings.
   const readers = new Worker(new URL(import.meta.url), { workerData: `${base}${path}?index=${index}&wait=300s` });
   const parked = new Promise((resolve, reject) => readers.once("exit", resolve).once("error", reject));
   await sleep(3000);
@@ -68,7 +68,7 @@ async function measure({ base, pid }: AgentUnderTest): Promise<Record<string, nu
   }
   const lastMs = performance.now() - startedMs;
   await put(base, "/v1/kv/bench/0", 1);
-  // The first time, this program itself is slow.
+  // The first run warms up the benchmark itself.
   await parkQueries(base, SMALL, pid);
   const small = await parkQueries(base, SMALL, pid);
   return {

@@ -1,5 +1,4 @@
-// How long a look-up and a choice take, with a thousand instances in memory, how long the client reads a large state from a
-// stream, and how heavy it is in a bundle.
+// Benchmarks the client: `lookup` and `pick` with 1,000 instances, reading a large streamed state, and bundle size.
 //   node bench/client/main.ts
 import { fileURLToPath } from "node:url";
 import { gzipSync } from "node:zlib";
@@ -29,7 +28,7 @@ function measure(what: string, act: () => unknown): void {
 measure(`look-up of ${INSTANCES} instances`, () => web.lookup());
 measure(`choice among ${INSTANCES} instances`, () => web.pick());
 
-/** Reads a state of so many megabytes, which comes in pieces of 16 KiB. The time must grow with the size. */
+/** Reads a state of the given size in 16 KiB chunks. The time should be linear in the size. */
 async function readState(megabytes: number): Promise<void> {
   const Value = "A".repeat(100_000);
   const Changes = Array.from({ length: megabytes * 10 }, (_, at) => {

@@ -1,5 +1,5 @@
-// The processor time that a request costs three servers together in the code of `src` alone: whole agents in one process on a
-// virtual clock, without sockets and disks. So it is steady on a busy machine, where three processes would lose their leader.
+// Measures the CPU time per request that three servers spend in `src`. The agents share one process and a virtual
+// clock, with no sockets or disks. This stays stable on a busy machine, where three processes would lose their leader.
 //   node bench/cluster/code.ts [--requests 5000] [--rounds 5]
 import { setImmediate } from "node:timers/promises";
 import { parseArgs } from "node:util";
@@ -29,7 +29,7 @@ const ROWS: readonly (readonly [row: string, at: Node, make: () => TestRequest])
   ["get-follower-consistent", follower, get("?consistent")],
 ];
 
-/** As many clients as `CLIENTS`, each of which asks again when it has its answer. */
+/** Runs `CLIENTS` concurrent clients, each sending one request at a time. */
 async function ask(at: Node, make: () => TestRequest): Promise<void> {
   let left = requests;
   const client = async (): Promise<void> => {
@@ -37,7 +37,7 @@ async function ask(at: Node, make: () => TestRequest): Promise<void> {
       left -= 1;
       const reply = await at.running?.handle(make());
       if (reply?.status !== 200 && reply?.status !== 404) throw new Error(`answered with ${reply?.status}`);
-      // What is answered without a wait would let no time pass.
+      // Yield, because immediate replies would never let the virtual clock advance.
       if (left % CLIENTS === 0) await setImmediate();
     }
   };
@@ -55,6 +55,6 @@ for (const [row, at, make] of ROWS) {
   }
   costs.sort((a, b) => a - b);
   const [least, median] = [costs[0] as number, costs[costs.length >> 1] as number];
-  console.log(`${row.padEnd(26)}${least.toFixed(1).padStart(8)} µs at least, median ${median.toFixed(1)}`);
+  console.log(`${row.padEnd(26)}${least.toFixed(1).padStart(8)} µs minimum, median ${median.toFixed(1)}`);
 }
 await cluster.stop();

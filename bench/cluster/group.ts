@@ -1,4 +1,4 @@
-// Three durable servers of one command on this machine, from their start to their end.
+// Starts and stops a local group of three durable servers that all run the same command.
 import { type ChildProcess, spawn } from "node:child_process";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -23,7 +23,7 @@ export class Member {
     this.serverPort = serverPort;
   }
 
-  /** Processor time so far, of all its threads. */
+  /** CPU time used so far by all threads. */
   get cpuMs(): number {
     return processorMs(this.#child.pid as number);
   }
@@ -49,7 +49,7 @@ export class Member {
 export class Group {
   readonly servers: readonly Member[];
   readonly leader: Member;
-  /** One that does not lead. */
+  /** One of the followers. */
   readonly follower: Member;
   readonly startMs: number;
   readonly #folder: string;
@@ -64,7 +64,7 @@ export class Group {
     this.#isProfiled = profiled;
   }
 
-  /** @param command null for this version on the runtime `side`. @param profiles the folder for V8 profiles. */
+  /** @param command null runs this version on the runtime `side`. @param profiles the folder for V8 profiles. */
   static async start(side: string, command: string | null, profiles: string | undefined): Promise<Group> {
     const folder = mkdtempSync(join(tmpdir(), "bench-cluster-"));
     const start = command?.split(" ") ?? [...(RUN[side] as string[]), join(root, "agent.ts")];
@@ -135,7 +135,7 @@ export class Group {
   }
 
   async stop(): Promise<void> {
-    // A profile is written by a process that ends by itself.
+    // A process writes its profile only if it exits cleanly.
     for (const server of this.servers) await server.stop(this.#isProfiled ? "SIGINT" : "SIGKILL");
     rmSync(this.#folder, { recursive: true, force: true });
   }
@@ -151,10 +151,10 @@ async function written(server: Member): Promise<void> {
   throw new Error(`no write in ${SETTLE_MS_MAX} ms after the leader was killed`);
 }
 
-/** Which of a server's ports `retry_join` names: that of the LAN pool. */
+/** Index of the LAN gossip port, which `retry_join` uses, in a server's port list. */
 const JOIN = 3;
 
-/** The leader that all name, once it takes writes. */
+/** Waits until all servers agree on a leader that accepts writes, and returns it. */
 async function settled(servers: readonly Member[]): Promise<Member> {
   const until = performance.now() + SETTLE_MS_MAX;
   for (;;) {
@@ -164,9 +164,9 @@ async function settled(servers: readonly Member[]): Promise<Member> {
       const leader = servers.find((server) => address?.endsWith(`:${server.serverPort}`));
       if (named.size === 1 && leader !== undefined && (await leader.put("/v1/kv/ready", "1"))) return leader;
     } catch {
-      // Not yet.
+      // Not ready yet.
     }
-    if (performance.now() > until) throw new Error(`no steady group in ${SETTLE_MS_MAX} ms`);
+    if (performance.now() > until) throw new Error(`no stable leader after ${SETTLE_MS_MAX} ms`);
     await sleep(100);
   }
 }

@@ -1,5 +1,5 @@
-// What large things do to everybody else: how long they take on three servers on this machine, and the longest time meanwhile in which a
-// client that writes all the time, at the server that is asked, gets no write acknowledged.
+// Times large operations on three local servers. A client keeps writing to the same server meanwhile, and the longest
+// gap between its acknowledged writes shows the impact on other clients.
 //   node bench/cluster/large.ts [--keys 400000]
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
@@ -8,10 +8,10 @@ import { lengthOf, longestGap, SteadyWriter } from "../../test/e2e/steady-writer
 
 const { values: flags } = parseArgs({ options: { keys: { type: "string", default: "400000" } } });
 const keys = Number(flags.keys);
-/** Operations of one transaction. */
+/** Operations per transaction. */
 const BATCH = 64;
 const CLIENTS = 8;
-/** The writer goes on so long before and after. */
+/** How long the writer runs before and after each measured operation. */
 const AROUND_MS = 500;
 const VALUE = Buffer.alloc(400, "x").toString("base64");
 
@@ -23,7 +23,7 @@ try {
     if (!answer.ok) throw new Error(`${method} ${path}: ${answer.status} ${await answer.text()}`);
     return answer;
   };
-  /** Sets so many keys, in transactions. */
+  /** Writes `count` keys in transactions. */
   const fill = async (prefix: string, count: number, more: object = {}): Promise<void> => {
     let next = 0;
     const client = async (): Promise<void> => {

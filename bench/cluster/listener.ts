@@ -1,5 +1,5 @@
-// The processor time that Node's HTTP listener takes for a request that costs nothing to answer, with plain requests read off the
-// connection and with `node:http` for all, in turn. The load is another process, so only the listener's time is counted.
+// Measures the CPU time per trivial request of the Node HTTP listener. Compares parsing plain requests directly from
+// the socket with using `node:http` for all. The load runs in another process, so its time is not counted.
 //   node bench/cluster/listener.ts [--rounds 3] [--seconds 3]        (needs wrk)
 import { parseArgs } from "node:util";
 import { type Handle, listenHttp, listenNodeHttp } from "../../runtimes/node/http.ts";
@@ -39,6 +39,6 @@ for (let round = 0; round <= Number(flags.rounds); round += 1)
 for (const [what, each] of costs) {
   each.sort((a, b) => a - b);
   console.log(
-    `${what.padEnd(26)}${(each[0] as number).toFixed(1).padStart(8)} µs at least, median ${(each[each.length >> 1] as number).toFixed(1)}`,
+    `${what.padEnd(26)}${(each[0] as number).toFixed(1).padStart(8)} µs minimum, median ${(each[each.length >> 1] as number).toFixed(1)}`,
   );
 }

@@ -1,11 +1,10 @@
-// Measures three durable servers and their load together on this machine, row by row, several commands in turn: the
-// machine's speed drifts, so only what ran in one run is to be compared, as a ratio. Beside the rate it says the processor
-// time that a request took at the server asked, at the leader and at the others, which drifts less than the rate does.
-// In the end the leader is killed, once a round.
+// Benchmarks three durable servers, with the load on the same machine. Machine speed drifts, so compare only ratios
+// within one run. Also reports CPU time per request, which drifts less, for the target server, the leader and the
+// others. Each round ends by killing the leader.
 //   node bench/cluster/main.ts [--runtimes node,bun] [--rounds 3] [--seconds 4] [--only put-leader,get-follower]
 //        [--side "name=command" ...] [--connections 64] [--profile folder]
-// A side is another command that takes Consul's arguments (an older version of this, or Consul). `--profile` keeps a V8
-// profile of each server of the Node sides. Needs wrk (a Debian package).
+// A side is another command that accepts Consul's arguments, such as an older Proconsul or Consul itself. `--profile`
+// saves a V8 profile of each Node server. Needs wrk (a Debian package).
 import { cpus } from "node:os";
 import { parseArgs } from "node:util";
 import { wrk } from "../agent/load.ts";
@@ -32,7 +31,7 @@ for (const side of flags.side) {
   sides.set(side.slice(0, equals), side.slice(equals + 1));
 }
 
-/** By row, then by side: the rounds. */
+/** The result of each round, by row and then by side. */
 const results = new Map<string, Map<string, number[]>>();
 function note(row: string, side: string, value: number): void {
   const columns = results.get(row) ?? new Map<string, number[]>();

@@ -1,4 +1,4 @@
-// What is asked of a group of servers, and of which of them: wrk scripts.
+// The cluster workload: wrk scripts, and the server that each one targets.
 const PUT = `local body = string.rep("v", 200)
 request = function() return wrk.format("PUT", "/v1/kv/bench/" .. math.random(0, 9999), nil, body) end`;
 const get = (query: string): string =>

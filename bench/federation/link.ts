@@ -1,9 +1,9 @@
-// A long way between two addresses of this machine: whatever is sent to `far` arrives at `near`, on the same port, so much later,
-// and what comes back as well. TCP alone, as agents use it between each other.
+// Simulates a WAN link between two local addresses. It relays connections from `far` to the same port on `near`, with a
+// delay in both directions. It supports only TCP, which is what agents use between each other.
 import { connect, createServer, type Server, type Socket } from "node:net";
 import { once } from "node:events";
 
-/** Carries bytes from one socket to the other, each chunk `delayMs` after it came, in order. */
+/** Relays chunks from one socket to the other in order, delaying each by `delayMs`. */
 function carry(from: Socket, to: Socket, delayMs: number): void {
   from.on("data", (chunk) => void setTimeout(() => to.writable && to.write(chunk), delayMs));
   from.on("end", () => void setTimeout(() => to.end(), delayMs));
@@ -15,7 +15,7 @@ export class Link {
   readonly #servers: Server[] = [];
   readonly #sockets = new Set<Socket>();
 
-  /** Opens the way for these ports. @param delayMs one way. */
+  /** Opens the link for these ports. @param delayMs the one-way delay. */
   static async open(far: string, near: string, ports: readonly number[], delayMs: number): Promise<Link> {
     const link = new Link();
     for (const port of ports) {
@@ -35,7 +35,7 @@ export class Link {
     return link;
   }
 
-  /** Whoever is on it finds his connection broken, and nobody gets on it any more. */
+  /** Breaks all connections and stops accepting new ones. */
   cut(): void {
     for (const server of this.#servers) server.close();
     for (const socket of this.#sockets) socket.destroy();

@@ -1,7 +1,7 @@
-// Two datacenters with a long way between them: what `?dc=` costs beside a local request, and how soon a prepared query has the other
-// datacenter's instances when its own are critical.
+// Benchmarks two datacenters joined by a slow link: the cost of `?dc=` compared with a local request, and how fast a
+// prepared query fails over when the local instances turn critical.
 //   node bench/federation/main.ts [--runtime node|bun|deno] [--delay 10] [--requests 300]
-// `--delay` is one way, in milliseconds; the way is a relay in this process, and what it adds itself is measured and shown.
+// `--delay` is the one-way delay in milliseconds. The link is a relay in this process. Its latency is reported too.
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -26,7 +26,7 @@ const { values: flags } = parseArgs({
 const [delayMs, requests] = [flags.delay, flags.requests].map(Number) as [number, number];
 const PATIENCE_MS = 60_000;
 
-/** Where a datacenter's agents are, and where the other datacenter finds them. */
+/** A datacenter's local address (`near`), and the address at which the other datacenter reaches it (`far`). */
 interface Site {
   readonly datacenter: string;
   readonly near: string;
@@ -99,7 +99,7 @@ function send(to: Running, method: string, path: string, body = ""): Promise<{ s
 async function until(what: string, test: () => Promise<boolean>): Promise<void> {
   const end = performance.now() + PATIENCE_MS;
   while (!(await test().catch(() => false))) {
-    if (performance.now() > end) throw new Error(`not in a minute: ${what}`);
+    if (performance.now() > end) throw new Error(`timed out after a minute waiting until ${what}`);
     await sleep(100);
   }
 }
@@ -120,7 +120,7 @@ async function times(ask: () => Promise<unknown>, count = requests): Promise<Tim
   return { median: list[count >> 1] as number, p99: list[Math.floor(count * 0.99)] as number };
 }
 
-/** A round trip over such a link alone, nothing but an echo behind it. */
+/** Measures the round-trip time of the link itself, against an echo server. */
 async function linkAlone(): Promise<Times> {
   const [port] = (await freePorts(1)) as [number];
   const echo = createServer({ noDelay: true }, (socket) => socket.pipe(socket).on("error", () => {}));
@@ -142,11 +142,9 @@ async function linkAlone(): Promise<Times> {
 const show = (name: string, { median, p99 }: Times): void =>
   console.log(`${name.padEnd(62)} ${median.toFixed(2).padStart(8)} ${p99.toFixed(2).padStart(8)}`);
 
-console.log(
-  `${flags.runtime}, ${delayMs} ms one way, ${requests} requests one after the other: median and 99 in 100, ms`,
-);
+console.log(`${flags.runtime}, ${delayMs} ms one way, ${requests} sequential requests: median and p99, ms`);
 const bare = await linkAlone();
-show("the link alone, there and back", bare);
+show("the link alone, round trip", bare);
 const ports = await freePorts(16);
 const [a, b] = SITES;
 const portsOf = (at: number): number[] => ports.slice(at * 4, at * 4 + 4);
@@ -180,7 +178,7 @@ async function rows(who: string, agent: Running): Promise<void> {
 await rows("at a server", first);
 await rows("at a client", client);
 
-// Failover: the only instance here becomes critical; there is one in the other datacenter.
+// Failover: the only local instance turns critical, while the other datacenter has a healthy one.
 const service = { ID: "web", Name: "web", Port: 80, Check: { TTL: "10m", Status: "passing" } };
 await send(first, "PUT", "/v1/agent/service/register", JSON.stringify(service));
 const elsewhere = { Node: "far", Address: "192.0.2.2", Service: { Service: "web", Port: 81 } };
@@ -203,7 +201,7 @@ for (let round = 0; round < 20; round += 1) {
   failovers.push(performance.now() - from);
 }
 failovers.sort((x, y) => x - y);
-show("failover: from critical here to the instance there (median, worst)", {
+show("failover: local failure to remote instance (median, worst)", {
   median: failovers[10] as number,
   p99: failovers.at(-1) as number,
 });

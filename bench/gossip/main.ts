@@ -1,5 +1,5 @@
-// A datacenter of many real agents on this machine: how long until all know all, what an idle pool costs in processor time,
-// memory, calls and bytes, and how soon a killed agent has failed at every other.
+// Benchmarks a pool of real agents on this machine: the time to converge, the idle cost in CPU, memory, calls and
+// bytes, and the time until all members see a killed agent as failed.
 //   node bench/gossip/main.ts [--agents 40] [--servers 3] [--runtime node|bun|deno] [--seconds 60]
 import { spawn, type ChildProcess } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
@@ -121,10 +121,10 @@ const started = performance.now();
 for (let at = 0; at < agents; at += 1) await start(at, ports, seeds);
 await until(running, 1, agents);
 show(
-  `${agents} ${flags.runtime} agents, ${servers} of them servers: from nothing to all know all, s`,
+  `${agents} ${flags.runtime} agents, ${servers} of them servers: start to full membership, s`,
   ((performance.now() - started) / 1000).toFixed(1),
 );
-// What starting costs (compiling, the first synchronisation) is not to count.
+// Exclude start-up costs, such as compilation and the first sync.
 await sleep(20_000);
 const before = await Promise.all(running.map(usage));
 await sleep(seconds * 1000);
@@ -132,11 +132,11 @@ const after = await Promise.all(running.map(usage));
 const per = (pick: (use: Usage) => number): number =>
   mean(after.map((use, at) => (pick(use) - pick(before[at] as Usage)) / seconds));
 show("idle: processor time of an agent, % of a core", (per(({ cpuSeconds }) => cpuSeconds) * 100).toFixed(2));
-show("idle: calls an agent makes, a second", per(({ calls }) => calls).toFixed(2));
-show("idle: bytes an agent sends, a second", per(({ bytes }) => bytes).toFixed(0));
+show("idle: calls an agent makes per second", per(({ calls }) => calls).toFixed(2));
+show("idle: bytes an agent sends per second", per(({ bytes }) => bytes).toFixed(0));
 show("resident memory of an agent, MiB", mean(running.map(residentMiB)).toFixed(0));
 const failed = mean(await Promise.all(running.map((agent) => members(agent, 4))));
-show("members held for failed though all are there, mean", failed.toFixed(2));
+show("members wrongly marked as failed, mean", failed.toFixed(2));
 const victim = running.at(-1) as Running;
 victim.child.kill("SIGKILL");
 const others = running.filter((agent) => agent !== victim);

@@ -1,5 +1,6 @@
-// Compares ways to keep the Raft log, on Node, Bun and Deno: `node bench/log-store/main.ts [--dir <where>] [--ms 1000] [--rounds 3]`.
-// The directory must be on the kind of disk that is of interest: on a tmpfs a sync costs nothing. Medians of the rounds.
+// Compares Raft log stores on Node, Bun and Deno, and reports the median of the rounds.
+//   node bench/log-store/main.ts [--dir <where>] [--ms 1000] [--rounds 3]
+// Put the directory on the disk that you want to measure. On tmpfs a sync costs nothing.
 import { spawnSync } from "node:child_process";
 import fs from "node:fs";
 import { tmpdir } from "node:os";
@@ -15,7 +16,7 @@ function option(name: string, otherwise: string): string {
   return (at === -1 ? undefined : process.argv[at + 1]) ?? otherwise;
 }
 
-/** What `measure.ts` prints under a runtime; null when that is not installed. */
+/** Runs `measure.ts` on a runtime and parses its output. Returns null if the runtime is not installed. */
 function run<T>(command: readonly string[], args: readonly string[]): T | null {
   const file = fileURLToPath(new URL("measure.ts", import.meta.url));
   const [program = "", ...before] = command;
@@ -25,7 +26,7 @@ function run<T>(command: readonly string[], args: readonly string[]): T | null {
   return JSON.parse(stdout) as T;
 }
 
-/** Null when something was not measured. */
+/** Returns null if there are no measurements. */
 function median(numbers: (number | null)[]): number | null {
   const sorted = numbers.filter((number) => number !== null).sort((a, b) => a - b);
   return sorted[Math.floor(sorted.length / 2)] ?? null;
@@ -54,7 +55,7 @@ try {
     if (stores === null) console.log(`${runtime} is not installed`);
     for (const store of stores ?? []) rows.set(`${runtime}, ${store}`, { command, store, all: [] });
   }
-  // Round after round over all rows, so that what disturbs the machine for a while does not fall on one of them.
+  // Interleave the rows, so that a temporary slowdown of the machine does not affect just one of them.
   for (let round = 0; round < rounds; round += 1) {
     for (const { command, store, all } of rows.values()) {
       const measured = run<Measured>(command, [dir, store, ms]);

@@ -1,4 +1,4 @@
-// Measures the stores of the Raft log on the runtime that executes it, and prints one line of JSON. Run by `main.ts`.
+// Measures a Raft log store on the current runtime and prints one line of JSON. Run by `main.ts`.
 import fs from "node:fs";
 import { join } from "node:path";
 import process from "node:process";
@@ -10,15 +10,15 @@ import { SqliteLogStore } from "./sqlite-log-store.ts";
 
 export interface Measured {
   store: string;
-  /** Entries a second, and for one at a time the median and the 99th percentile of a call in ms. */
+  /** Rates are in entries per second. Single appends also report their median and 99th percentile latency. */
   single: number;
   singleP50Ms: number;
   singleP99Ms: number;
   batch10: number;
   batch100: number;
-  /** 64 callers, each with its next entry when the last is durable, and 20 µs of other work for each. */
+  /** The rate with 64 callers. Each waits for its entry to be durable and does 20 µs of other work per entry. */
   callers64: number;
-  /** Milliseconds to open and load 100,000 entries; null where nothing can be loaded. */
+  /** Time to open and load 100,000 entries; null if the store cannot load. */
   load100kMs: number | null;
 }
 
@@ -26,7 +26,7 @@ const DATA = new Uint8Array(300).map((_, i) => (i * 37) & 255);
 
 type Open = (dir: string) => Promise<LogStore>;
 
-/** The real file system, with every write and sync done before the call returns: nothing else runs meanwhile. */
+/** The real file system, with writes and syncs that block the event loop. */
 const onLoop: FileSystem = {
   ...nodeFileSystem,
   open: async (path, mode) => {
@@ -39,7 +39,7 @@ const onLoop: FileSystem = {
   },
 };
 
-/** The real file system, with small writes too done by another thread. */
+/** The real file system, with even small writes done on another thread. */
 const offLoop: FileSystem = {
   ...nodeFileSystem,
   open: async (path, mode) => fileOf(fs.openSync(path, mode === "read" ? "r" : mode === "write" ? "r+" : "w+")),
@@ -58,7 +58,7 @@ function fileOf(fd: number): OpenFile {
   };
 }
 
-/** The simplest thing that could be measured: an append, which makes the file longer, and a sync. */
+/** The baseline: appends to a growing file and syncs it. */
 class RawFile implements LogStore {
   readonly #fd: number;
   #position = 0;
@@ -123,7 +123,7 @@ class Bench {
     await this.#store.append(batch);
   }
 
-  /** Entries a second with batches of `count`, one after the other. */
+  /** Measures entries per second for sequential batches of `count`. */
   async batches(count: number, ms: number): Promise<{ rate: number; tookMs: number[] }> {
     const tookMs: number[] = [];
     const started = performance.now();
@@ -142,7 +142,7 @@ class Bench {
     let done = 0;
     const caller = async (): Promise<void> => {
       while (performance.now() - started < ms) {
-        // As a request comes in: by the event loop, and with work of its own.
+        // Simulate a request, which arrives through the event loop and uses some CPU.
         await new Promise((resolve) => setImmediate(resolve));
         for (const end = performance.now() + workMs; performance.now() < end;);
         await this.append(1);

@@ -1,5 +1,6 @@
-// The log in `node:sqlite`, which all three runtimes have: the candidate that lost (see `runtimes/node/DESIGN.md`), kept to
-// measure against. WAL and `synchronous=FULL`; the calls of one turn of the event loop share a transaction, as in the files.
+// A log store on `node:sqlite`, which all three runtimes have. It exists only for comparison (see
+// `runtimes/node/DESIGN.md`). It uses WAL and `synchronous=FULL`. Like the file store, it batches the calls of one
+// event loop turn into one commit.
 import { DatabaseSync, type StatementSync } from "node:sqlite";
 import type { LoadedLog, LogBatch, LogStore } from "../../src/platform.ts";
 import type { Entry, EntryKind } from "../../src/raft/types.ts";

@@ -1,5 +1,5 @@
-// One server with a million keys of 200 bytes on a data directory: loading, memory, reads while a snapshot is written, and
-// the restart from snapshot and log.
+// Benchmarks one durable server with a million 200-byte values: load time, memory, read latency during a snapshot, and
+// restart from the snapshot and log.
 //   node bench/million/main.ts [--keys 1000000] [--runtime node]
 import { spawn, type ChildProcess } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -56,7 +56,7 @@ async function start(): Promise<{ child: ChildProcess; base: string; ms: number 
     for (const line of String(chunk).split("\n")) if (/snapshot/.test(line)) console.log(`  agent: ${line}`);
   });
   for (;;) {
-    if (child.exitCode !== null) throw new Error(`the agent ended with ${child.exitCode}`);
+    if (child.exitCode !== null) throw new Error(`the agent exited with code ${child.exitCode}`);
     try {
       if ((await (await fetch(`${base}/v1/status/leader`)).text()).length > 2) break;
     } catch {
@@ -90,7 +90,7 @@ async function load(base: string): Promise<number> {
   return performance.now() - began;
 }
 
-/** The longest and the middling time of a read, one after the other for `ms`. */
+/** Runs sequential reads for `ms` and returns the worst and median latency. */
 async function readLatency(base: string, ms: number): Promise<{ worst: number; median: number }> {
   const times: number[] = [];
   const end = performance.now() + ms;

@@ -1,6 +1,6 @@
-// What encryption costs a call between agents: both sides in one process, no network. Microseconds for each call and its
-// answer of 100 bytes, sealed, opened, sealed and opened, for bodies of several sizes, one call at a time; by the clock, and of
-// all processors (which other programs on the machine distort less).
+// Measures the cost of sealing calls between agents, in one process with no network. Calls run one at a time, with
+// several body sizes and a 100-byte reply, and both directions are sealed and opened. Reports microseconds per call in
+// wall time and in CPU time, which other programs distort less.
 //
 //   node bench/rpc/sealed-calls.ts        bun bench/rpc/sealed-calls.ts        deno run -A bench/rpc/sealed-calls.ts
 import { cipher } from "../../runtimes/node/cipher.ts";

@@ -1,6 +1,6 @@
-// Measures the replicated store: the ordered map alone, then the store with keys of 200 bytes, a snapshot read beside
-// writes, a restore, the catalog, and the watches. One process, one thread, no I/O.
-//   node --expose-gc bench/state/main.ts [keys, 1000000 unless told]      (bun and deno run it too)
+// Benchmarks the store: the ordered map alone, KV with 200-byte values, reading a snapshot during writes, restore, the
+// catalog and watches. It uses one thread and no I/O.
+//   node --expose-gc bench/state/main.ts [keys, default 1000000]      (bun and deno run it too)
 
 import process from "node:process";
 import { createOrderedMap } from "../../src/state/ordered-map.ts";
@@ -15,8 +15,8 @@ const VALUE_BYTES = 200;
 const rows: [what: string, result: string, unit: string][] = [];
 
 /**
- * Times `run`, which does `count` of something, and notes the rate, and the processor's time for one (the collector's
- * threads too): on a machine that is shared, the second says more.
+ * Times `run`, which performs `count` operations. Records the rate and the CPU time per operation, including garbage
+ * collector threads. On a shared machine, CPU time is the more reliable figure.
  */
 function rate(what: string, count: number, run: () => void): void {
   const start = performance.now();
@@ -36,7 +36,7 @@ function note(what: string, value: number, unit: string): void {
   rows.push([what, value.toLocaleString("en", { maximumFractionDigits: 1 }), unit]);
 }
 
-/** Bytes of heap and of array buffers in use, after a collection where the runtime lets us ask for one. */
+/** Returns the bytes used by the heap and array buffers, after forcing a garbage collection if possible. */
 function usedBytes(): number {
   const collect = (globalThis as { gc?: () => void }).gc;
   collect?.();
@@ -45,7 +45,7 @@ function usedBytes(): number {
   return heapUsed + arrayBuffers;
 }
 
-/** Keys as they come off the wire: flat strings, in no order. */
+/** Generates keys that resemble decoded ones: flat strings, unsorted. */
 function makeKeys(count: number): string[] {
   const keys: string[] = [];
   for (let i = 0; i < count; i++) {
@@ -82,7 +82,7 @@ function benchKeys(keys: string[]): void {
   let index = 1;
   const before = usedBytes();
   const put = (i: number, fill: number): void => {
-    // As the codec makes them: cut from slabs.
+    // Allocate values from slabs, as the codec does.
     const value = allocate(VALUE_BYTES).fill(fill);
     store.apply(++index, { type: "kv.set", key: keys[i]!, value, flags: 0 });
   };
@@ -185,7 +185,7 @@ function check(id: string, serviceId: string): Unindexed<HealthCheck> {
   };
 }
 
-/** 1,000 nodes with 5 of 250 services each, 20 instances of each service, each with a check, and a check a node. */
+/** 1,000 nodes with 5 instances each, and 250 services with 20 each. Every node and instance has a check. */
 function benchCatalog(): void {
   const store = new StateStore();
   let index = 1;
@@ -223,7 +223,7 @@ function session(id: string, onNode: string): Unindexed<Session> {
   return { ID: id, Name: id, Node: onNode, ...ends, NodeChecks: ["up"], ServiceChecks: null };
 }
 
-/** The sessions of a node end in one apply when it fails: no server answers meanwhile. */
+/** When a node fails, a single apply ends all its sessions and blocks the servers while it runs. */
 function benchSessions(): void {
   const store = new StateStore();
   let index = 1;
