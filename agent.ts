@@ -1,12 +1,12 @@
 // Runs Proconsul on whichever runtime executes this file: `node agent.ts`, `bun run agent`, `deno run -A agent.ts`.
-// Without arguments it runs a development agent; arguments that begin with a dash are the agent's; anything else is a
-// command line of the tool, as `proconsul` takes it.
+// With no arguments, it starts a development agent. If the first argument starts with a dash, the arguments are agent
+// flags. Otherwise they are a `proconsul` command line.
 import module from "node:module";
 import { fileURLToPath } from "node:url";
 import { main } from "./runtimes/main.ts";
 
-// Node then reads the sources as it left them the last time, which is half of a start. The others have no such call. Beside the
-// sources, and not in the folder for temporary files, where others could lay code that this process would run.
+// The compile cache (Node only) halves the start-up time. It lives next to the sources, because in the temporary
+// directory other users could plant code for this process to run.
 module.enableCompileCache?.(fileURLToPath(new URL("node_modules/.cache/proconsul", import.meta.url)));
 
 const given = process.argv.slice(2);

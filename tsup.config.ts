@@ -1,4 +1,4 @@
-// Makes dist/: the library entries with their types, and the `proconsul` command, which needs nothing beside it.
+// Builds dist/: the library entry points with their types, and the self-contained `proconsul` command.
 import type { Options } from "tsup";
 
 const shared: Options = {
@@ -7,11 +7,11 @@ const shared: Options = {
   target: "node22",
   outDir: "dist",
   sourcemap: false,
-  // The two builds below run side by side: cleaning is the npm script's.
+  // The two builds run in parallel, so the npm script does the cleaning.
   clean: false,
 };
 
-/** The library: what package.json's `exports` name. Code they share is in chunks, so that a class is one class. */
+/** The entry points in package.json's `exports`. Shared code goes into chunks, so that each class exists once. */
 export const libraryEntries: Record<string, string> = {
   index: "src/index.ts",
   client: "src/client/index.ts",
@@ -24,11 +24,11 @@ export const libraryEntries: Record<string, string> = {
   browser: "runtimes/browser/index.ts",
 };
 
-/** The `proconsul` command, with all that it needs in it. */
+/** The `proconsul` command, bundled with its dependencies. */
 export const commandEntry: Record<string, string> = { cli: "runtimes/cli.ts" };
 
 const builds: Options[] = [
-  // `await using` is part of the interface: a program whose own settings do not bring its types gets them from here.
+  // The API uses `await using`. The banner supplies its types to programs whose tsconfig lacks them.
   { ...shared, entry: libraryEntries, dts: { banner: '/// <reference lib="esnext.disposable" />' } },
   { ...shared, entry: commandEntry, noExternal: [/./], dts: false },
 ];

@@ -1,4 +1,4 @@
-// Removes what the build made, before it makes it anew.
+// Removes the previous build output.
 import { rmSync } from "node:fs";
 
 rmSync(new URL("../dist", import.meta.url), { recursive: true, force: true });

@@ -1,9 +1,9 @@
-// Builds a released version from the repository's history into one compressed file, with which the tests run that version beside this one:
+// Builds a released version from git into one compressed file, so that tests can run it alongside the current version:
 //
 //   node scripts/keep-release.ts 6d2ec94 test/release/0.1.0.mjs.br
 //
-// The file is a module with the `proconsul` command (`main`), the library, and the few inner parts that tests compare. It must never
-// change once the version is out.
+// The file is a module that exports the `proconsul` command (`main`), the library, and a few internals that tests
+// compare. It must never change after the release.
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { build } from "esbuild";
@@ -24,7 +24,7 @@ await keep(["src", "runtimes"], async (dir) => {
     write: false,
     bundle: true,
     minify: true,
-    // Errors are told by the names of their classes.
+    // Errors are identified by their class names.
     keepNames: true,
     platform: "node",
     format: "esm",

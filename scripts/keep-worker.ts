@@ -1,9 +1,8 @@
-// Builds the Worker of a released version from the repository's history into one compressed file, with which the tests run that version
-// on Cloudflare's local runtime:
+// Builds a released version's Worker from git into one compressed file, for tests on Cloudflare's local runtime:
 //
 //   node scripts/keep-worker.ts 6d2ec94 test/release/0.1.0.worker.json.br
 //
-// The file has the modules by their names, as wrangler would deploy them. It must never change once the version is out.
+// The file holds the modules by name, as wrangler would deploy them. It must never change after the release.
 import { mkdirSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
@@ -12,7 +11,7 @@ import { keep } from "./released-sources.ts";
 await keep(["src", "runtimes", "scripts", "package.json", "tsconfig.json"], async (dir) => {
   const out = join(dir, "out");
   mkdirSync(out);
-  // As that version built itself.
+  // Use that version's own build script.
   const { buildWorker } = (await import(pathToFileURL(join(dir, "scripts/worker.ts")).href)) as {
     buildWorker(main: string, outdir: string): Promise<void>;
   };

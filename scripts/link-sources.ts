@@ -1,4 +1,4 @@
-// A dist/ that leads to the sources, for Bun, which runs them where they are: `bun add --trust git+https://…`.
+// Creates a dist/ that re-exports the sources, which Bun runs directly: `bun add --trust git+https://…`.
 import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { commandEntry, libraryEntries } from "../tsup.config.ts";

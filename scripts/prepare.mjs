@@ -1,5 +1,5 @@
-// Makes dist/ where the package is installed from git. npm and Bun run this as the script "prepare", also after `npm ci` in a clone, where
-// there is nothing to do. Plain JavaScript: Node takes no TypeScript from a folder within node_modules.
+// Creates dist/ when the package is installed from git. npm and Bun run this as the "prepare" script. It also runs
+// after `npm ci` in a clone, and then does nothing. It is JavaScript because Node refuses TypeScript in node_modules.
 import { spawnSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { sep } from "node:path";
@@ -9,10 +9,10 @@ const { npm_package_resolved: packed, npm_execpath: manager = "" } = process.env
 if (existsSync("dist")) {
   // `npm pack` has just built it.
 } else if (packed !== undefined) {
-  // npm packs a clone of its own, with all tools for building installed.
+  // npm is packing its own clone, which has the build tools installed.
   run("npm run build", [], { shell: true });
 } else if (process.cwd().split(sep).includes("node_modules") && /bun[^/\\]*$/.test(manager)) {
-  // Bun has put the sources into node_modules, without any tools.
+  // Bun has put the sources into node_modules, without the build tools.
   run(manager, ["scripts/link-sources.ts"], {});
 }
 

@@ -1,9 +1,10 @@
-// Records what a released version has written into the Durable Objects of a Worker, and what it answered then:
+// Records the data that a released version writes to its Durable Objects, and the answers that it gives:
 //
 //   node scripts/record-objects.ts test/release/0.1.0.objects.json.br
 //
-// The version itself fills its tables (test/release/worker-data.ts), in Cloudflare's local runtime, with an agent of the same version as
-// a client. Then the rows are read from the files of the runtime. The recording must never change once the version is out.
+// The released Worker fills its tables (test/release/worker-data.ts) on Cloudflare's local runtime, with a client agent
+// of the same version. The rows are then read from the runtime's files. The recording must never change after the
+// release.
 import { mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
@@ -57,7 +58,7 @@ try {
   rmSync(dir, { recursive: true, force: true });
 }
 
-/** The objects that the runtime has left in its files, by their names. */
+/** Reads the Durable Objects from the runtime's files, keyed by name. */
 function objectsIn(folder: string): Record<string, RecordedObject> {
   const objects: Record<string, RecordedObject> = {};
   const files = readdirSync(folder, { recursive: true, encoding: "utf8" }).filter((name) => name.endsWith(".sqlite"));

@@ -1,4 +1,4 @@
-// What the scripts that keep a released version share: its sources from the repository's history, and the compressed file.
+// Shared by the scripts that archive a release: extracts its sources from git and writes the compressed build.
 import { execFileSync } from "node:child_process";
 import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -10,9 +10,9 @@ import { brotliCompressSync, constants } from "node:zlib";
 const root = fileURLToPath(new URL("..", import.meta.url));
 
 /**
- * Writes the file that the command line names, from the commit that it names.
- * @param paths what is needed of that commit
- * @param build makes the bytes in a folder with these sources and today's packages
+ * Builds the commit given on the command line, and writes the result to the file given there.
+ * @param paths the paths to extract from the commit
+ * @param build builds the output in a folder that has those sources and the current node_modules
  */
 export async function keep(paths: readonly string[], build: (dir: string) => Promise<Uint8Array>): Promise<void> {
   const [commit, target] = process.argv.slice(2);

@@ -1,7 +1,7 @@
-// Builds the Worker, for wrangler to deploy or to run: modules that are compiled when they are imported, where wrangler's own build makes one
-// that is compiled whole wherever somebody asks.
+// Builds the Worker for wrangler to deploy or run. The output is split into modules that are compiled on first import.
+// Wrangler's own build makes a single module, which is compiled in full on every cold start.
 //
-//   node scripts/worker.ts       # into .wrangler/worker, as wrangler.toml says
+//   node scripts/worker.ts       # writes to .wrangler/worker, where wrangler.toml expects it
 import { rmSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
