@@ -44,22 +44,6 @@ export const DEFAULT_DNS_CONFIG: DnsConfig = {
   translateWanAddresses: false,
 };
 
-/** Returns a service's TTL in seconds. Tries the exact name, the longest prefix, then "*". Defaults to 0. */
-export function serviceTtlSeconds(config: DnsConfig, service: string): number {
-  const exact = config.serviceTtlSeconds.get(service);
-  if (exact !== undefined && !service.endsWith("*")) return exact;
-  let longest = -1;
-  let found = 0;
-  for (const [pattern, ttl] of config.serviceTtlSeconds) {
-    const length = pattern.length - 1;
-    if (length > longest && pattern.endsWith("*") && service.startsWith(pattern.slice(0, -1))) {
-      longest = length;
-      found = ttl;
-    }
-  }
-  return found;
-}
-
 /** Normalises a recursor to `address:port`, adding port 53 and IPv6 brackets if they are missing. */
 export function recursorAddress(recursor: string): string {
   if (recursor.startsWith("[")) return recursor.includes("]:") ? recursor : `${recursor}:53`;

@@ -5,7 +5,7 @@ import { OperationalError } from "../types/error.ts";
 import type { Random } from "../util/random.ts";
 import { formatAddress, parseAddress } from "./address.ts";
 import { type DnsAnswer, arrange, emptyAnswer, type Row, shuffled } from "./answer.ts";
-import { type DnsConfig, serviceTtlSeconds } from "./config.ts";
+import type { DnsConfig } from "./config.ts";
 import { isWireName, withoutFinalDot } from "./name.ts";
 import type { ClientSubnet } from "./query.ts";
 import { type Lookup, parseQuestion, type ParsedQuestion, type Zones } from "./question.ts";
@@ -27,6 +27,7 @@ import { type DnsInstance, type DnsSource, type InstancesLookup, type Result } f
 import { drive, type Steps, wait } from "./steps.ts";
 import { type Nameservers, nameserverRecords, soaRecord } from "./zone.ts";
 import { familyOf, nodeAddress } from "./translation.ts";
+import { preparedQueryTtlSeconds, serviceTtlSeconds } from "./ttl.ts";
 
 /** The service under which the servers themselves are registered. */
 const SERVERS = "consul";
@@ -162,7 +163,7 @@ class Resolution {
       return emptyAnswer(RCODE.NXDOMAIN);
     }
     this.#noted(result);
-    const ttl = result.ttlSeconds ?? serviceTtlSeconds(asked.config, result.service);
+    const ttl = preparedQueryTtlSeconds(asked.config, result);
     // The prepared query has already applied its own health filter.
     return yield* this.#instanceAnswer(result.instances, result.datacenter, "", asked, ttl, !result.ordered, depth);
   }
