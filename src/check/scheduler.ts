@@ -56,7 +56,7 @@ export type CheckInput =
   | { type: "timeout" };
 
 export type CheckEffect =
-  /** Do this once and feed back `result`; for an alias, watch its target and feed back `alias-target` until `cancel`. */
+  /** Run the check and report `result`. For an alias, watch the target and report `alias-target` until `cancel`. */
   | { type: "run"; id: string; run: number; spec: CheckSpec }
   /** Stop the run or the alias watch. Its result is no longer needed. */
   | { type: "cancel"; id: string; run: number }
