@@ -1,10 +1,10 @@
-// What a server measures of itself, by Consul's names: requests, the log, the store. Made once; the way of a write only
-// adds numbers to what is held here. https://developer.hashicorp.com/consul/docs/monitor/telemetry/agent
+// A server's metrics for requests, the log and the store, under Consul's names. They are created once, so the write
+// path only adds numbers. https://developer.hashicorp.com/consul/docs/monitor/telemetry/agent
 import type { Role } from "../raft/types.ts";
 import type { Command } from "../state/command.ts";
 import type { Counter, Labels, Meter, Sample } from "../util/instrument.ts";
 
-/** The command endpoints that are measured: name of the metric, by name of the endpoint. */
+/** The metric for each measured command endpoint. */
 const COMMANDS: ReadonlyMap<string, readonly [name: string, help: string]> = new Map([
   ["kv.put", ["kvs.apply", "Time it takes to complete an update to the KV store"]],
   ["kv.delete", ["kvs.apply", "Time it takes to complete an update to the KV store"]],
@@ -19,7 +19,7 @@ const COMMANDS: ReadonlyMap<string, readonly [name: string, help: string]> = new
   ["query.delete", ["prepared-query.apply", "Time it takes to apply a prepared query update"]],
 ]);
 
-/** Metrics of the store: part of the name, and the label `op` where there is one, by type of command. */
+/** The store metric for each command type: its name suffix and optional `op` label. */
 const APPLIES: Record<Command["type"], readonly [name: string, op: string]> = {
   "kv.set": ["kvs", "set"],
   "kv.cas": ["kvs", "cas"],
@@ -47,7 +47,7 @@ const APPLIES: Record<Command["type"], readonly [name: string, op: string]> = {
   "level.set": ["level", "set"],
 };
 
-/** The counters and samples that a server feeds. */
+/** The counters and samples that a server updates. */
 export class ServerInstruments {
   readonly requests: Counter;
   readonly queries: Counter;
@@ -58,13 +58,13 @@ export class ServerInstruments {
   readonly snapshotCreated: Sample;
   readonly snapshotTaken: Sample;
   readonly snapshotPersisted: Sample;
-  /** By name of the endpoint. */
+  /** Keyed by endpoint name. */
   readonly commands: ReadonlyMap<string, Sample>;
   readonly #applies = new Map<string, Sample>();
   readonly #roles: ReadonlyMap<Role, Counter>;
 
   constructor(meter: Meter) {
-    this.requests = meter.counter("rpc.request", "Counts requests that this server answered, its own among them");
+    this.requests = meter.counter("rpc.request", "Counts requests that this server answered, including its own");
     this.queries = meter.counter("rpc.query", "Counts reads that this server answered");
     this.proposals = meter.counter("raft.apply", "Counts entries that were proposed to the log");
     this.commitTime = meter.sample("raft.commitTime", "Time it takes to commit a new entry to the log on the leader");

@@ -1,4 +1,4 @@
-// What a server is made with.
+// The options of a server.
 import type { Failover } from "../endpoint/failover.ts";
 import type { Timers } from "../host/timers.ts";
 import type { Platform } from "../platform.ts";
@@ -10,45 +10,45 @@ import type { HealthThresholds, ServerMember } from "./group/server-health.ts";
 import type { CareSettings } from "./group/autopilot.ts";
 import type { Remote } from "./federation/datacenter-link.ts";
 
-/** Everything that a server must be told; who is in the group, and where, comes from outside. */
+/** A server's settings and dependencies. The caller supplies group membership and addresses. */
 export interface ServerOptions {
   platform: Platform;
   timers: Timers;
   id: string;
-  /** `host:port` where it takes calls. */
+  /** The `host:port` where it accepts calls. */
   ownAddress: string;
   datacenter: string;
-  /** `primary_datacenter` of the files. */
+  /** The configured `primary_datacenter`. */
   primaryDatacenter: string;
   /** `kv_replication`. */
   kvReplication: readonly KVRuleInput[];
-  /** The way to other datacenters: used once the server leads. */
+  /** Sends replication requests to other datacenters. Used only by the leader. */
   remote(): Remote;
-  /** The group of a first life; null when others bring it up, or `bootstrap` does. */
+  /** The configuration for the first run. Null if the server joins a group or is bootstrapped later. */
   bootstrap: Configuration | null;
-  /** The way to other servers. */
+  /** Makes calls to other servers. */
   client: PeerClient;
-  /** Where a server takes calls, when somebody knows better than the group's configuration; else null. */
+  /** Returns a server's current address, or null to use the one in the Raft configuration. */
   address(id: string): string | null;
   timings: RaftTimings;
   sessionTtlMinMs: number;
-  /** The way to other datacenters. */
+  /** Lets prepared queries fail over to other datacenters. */
   failover: Failover;
   /** Entries after which a snapshot is due, if the last one is `snapshotIntervalMs` old. */
   snapshotThreshold: number;
   snapshotIntervalMs: number;
   trailingEntries: number;
-  /** The health thresholds that count until the store has an autopilot configuration. */
+  /** The health thresholds that apply until the store has an autopilot configuration. */
   healthThresholds: HealthThresholds;
-  /** The same of what autopilot changes. */
+  /** Likewise, the settings for promoting and removing servers. */
   care: CareSettings;
   /** The member of the LAN pool that has a server's id, or null. */
   member(id: string): ServerMember | null;
   /** Where the server's metrics go. */
   meter: Meter;
   log(level: "debug" | "info" | "warn" | "error", message: string, fields?: Record<string, unknown>): void;
-  /** Who leads changed; `leading` only once everything before this server's term is applied. */
+  /** Called when the leader changes. `leading` is true only once all entries from earlier terms are applied. */
   leadership(status: { leading: boolean; leader: string | null }): void;
-  /** The server has stopped and cannot go on. */
+  /** Called when the server has stopped on a fatal error. */
   failed(error: unknown): void;
 }

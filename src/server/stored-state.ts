@@ -1,5 +1,5 @@
-// The state on storage, where the platform has tables: what is applied is durable together with its entry, so a server
-// starts where it was, without a snapshot to read or a log to apply again; and to compact the log it need not write one.
+// Keeps the state in table storage, on platforms that have it. Each applied change is durable together with its log
+// position. So startup needs no snapshot or log replay, and compaction needs no snapshot either.
 import { decode, encode } from "../codec/value.ts";
 import type { Blobs, Platform } from "../platform.ts";
 import type { SnapshotPoint } from "../raft/types.ts";
@@ -8,7 +8,7 @@ import { StateRestorer, StateStore } from "../state/store.ts";
 import { STATE_TABLES, type StateStorage, type StoredTable, type TableStorage } from "../state/stored-tables.ts";
 import { type LoadedSnapshot, loadSnapshot } from "./snapshots/snapshot-store.ts";
 
-/** The one row of the table that says where the others stand. */
+/** The key of the single row that records the state's log position. */
 const MARK = "mark";
 
 interface Mark {
@@ -33,7 +33,7 @@ export class StoredState {
     this.#marks = tables.table("mark");
   }
 
-  /** The store as it was left, and where in the log it stands; null when nothing was ever written. */
+  /** Returns the stored state and its log position, or null if nothing was ever written. */
   load(): LoadedSnapshot | null {
     const bytes = this.#marks.get(MARK);
     if (bytes === undefined) return null;
@@ -46,7 +46,7 @@ export class StoredState {
     return new StateStore(this.#storage);
   }
 
-  /** Makes a change of the store: all of it is written, or nothing. `after` says where the store stands then. */
+  /** Applies a change atomically. `after` returns the resulting store and log position. */
   apply(change: () => void, after: () => { store: StateStore; point: SnapshotPoint }): void {
     this.#tables.transaction(() => {
       change();
@@ -55,7 +55,7 @@ export class StoredState {
     });
   }
 
-  /** Puts the records of another store in place of all that is there. */
+  /** Replaces all stored records with those of another store. */
   fill(from: StateStore): StateStore {
     for (const name of STATE_TABLES) this.#tables.table(name).clear();
     const restorer = new StateRestorer(this.#storage);
@@ -64,7 +64,7 @@ export class StoredState {
   }
 }
 
-/** What a server starts with: what is on storage, else the newest snapshot; a point of null when there is nothing. */
+/** Loads the initial state from table storage, or else the newest snapshot. `point` is null if there is no state. */
 export async function startingState(
   stored: StoredState | null,
   blobs: Blobs,

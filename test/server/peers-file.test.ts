@@ -14,15 +14,15 @@ test("peers.json: is a list of servers, with votes unless it says otherwise", ()
 
 const A = '{"id":"a","address":"10.0.0.1:8300"}';
 const faults: readonly [string, RegExp][] = [
-  ["", /it is no JSON/],
-  ["[", /it is no JSON/],
-  ["{}", /it is no list/],
+  ["", /it is not valid JSON/],
+  ["[", /it is not valid JSON/],
+  ["{}", /it is not a list/],
   [
     '["10.0.0.1:8300"]',
-    /legacy format.*write for "10.0.0.1:8300" the object \{ "id": "<its node id>", "address": "10.0.0.1:8300" \}/,
+    /legacy format.*replace "10.0.0.1:8300" with the object \{ "id": "<its node id>", "address": "10.0.0.1:8300" \}/,
   ],
-  ["[1]", /entry 0 is no object/],
-  ["[[]]", /entry 0 is no object/],
+  ["[1]", /entry 0 is not an object/],
+  ["[[]]", /entry 0 is not an object/],
   [`[${A},{"address":"10.0.0.1:8300"}]`, /entry 1 has no id/],
   ['[{"id":"a"}]', /entry 0 has no address/],
   ['[{"id":"a","address":"10.0.0.1"}]', /entry 0 has no address with a port/],

@@ -146,12 +146,12 @@ test("recover: is refused while there is a leader or a quorum, and when the plan
     assert.equal((await cluster.run(leader.fetch("PUT", PLAN))).status, 400);
     await leader.crash();
     await cluster.until(() => others.every((node) => node.server.raft.leader !== leader.id), "the leader is missed");
-    assert.match((await plan(cluster, others[0])).Refusal, /a quorum is there|has a leader/);
+    assert.match((await plan(cluster, others[0])).Refusal, /a quorum exists|has a leader/);
     await others[1].crash();
     await leaderless(cluster, [others[0]]);
     const found = await plan(cluster, others[0]);
     const late = await cluster.run(others[0].fetch("PUT", `${PLAN}?lead=${found.Lead}&index=${found.LastIndex + 1}`));
-    assert.match(late.text, /look again/);
+    assert.match(late.text, /review the new plan/);
     assert.equal(votersOf(others[0]).length, 3);
   });
 });

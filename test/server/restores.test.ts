@@ -139,7 +139,7 @@ test("a restore that breaks off is called off, as soon as the disk takes it: no 
 test("a restore that another leader has ended says so", async () => {
   const leader = new Leader();
   leader.refusals = [null, false];
-  await assert.rejects(passing(new RestoreWriter(leader).write(snapshot)), /given up meanwhile: try again/);
+  await assert.rejects(passing(new RestoreWriter(leader).write(snapshot)), /was interrupted: try again/);
 });
 
 test("a damaged snapshot never reaches the log, and one restore waits for no other", async () => {

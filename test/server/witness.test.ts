@@ -49,7 +49,7 @@ test("witness: it belongs to the cluster that enlists it first, and keeps id and
   const first = await makePlace(log, blobs);
   await assert.rejects(first.say("a"), /not enlisted yet/);
   const { id } = (await first.order("a", { type: "enlist", cluster: "one" })) as { id: string };
-  await assert.rejects(first.order("x", { type: "enlist", cluster: "two" }), /that of another cluster \(one\)/);
+  await assert.rejects(first.order("x", { type: "enlist", cluster: "two" }), /belongs to another cluster \(one\)/);
 
   const servers = ["a", "b", id].map((each) => ({ id: each, address: each, voter: true }));
   const configuration = {
@@ -92,8 +92,9 @@ test("witness: it belongs to the cluster that enlists it first, and keeps id and
 
 test("witness: what is no order is refused, and it goes on", async () => {
   const { order } = await makePlace(new MemoryLogStore(), new MemoryBlobs());
-  for (const wrong of [null, 7, {}, { type: "lead" }]) await assert.rejects(order("a", wrong), /knows no such order/);
-  await assert.rejects(order("a", { type: "enlist" }), /enlisted for a cluster/);
+  for (const wrong of [null, 7, {}, { type: "lead" }])
+    await assert.rejects(order("a", wrong), /does not support this request/);
+  await assert.rejects(order("a", { type: "enlist" }), /requires a cluster id/);
   await assert.rejects(order("a", { type: "read" }), /not the name of a snapshot/);
   const name = "snapshots/0000000000000009-2.snap";
   await assert.rejects(order("a", { type: "read", name, offset: -1 }), /no such part/);

@@ -1,6 +1,5 @@
-// The Raft machine with its disk and its peers: carries out the machine's effects in the order it gives them
-// (raft/DESIGN.md, the host's duties) and matches commits with the proposals that wait for them. Knows bytes and indexes,
-// no commands.
+// Connects the Raft machine to the disk and the network. It performs the machine's effects in order (see the host's
+// duties in raft/DESIGN.md) and matches commits to pending proposals. It handles bytes and indexes, not commands.
 import { MachineHost } from "../../host/machine-host.ts";
 import type { Timer, Timers } from "../../host/timers.ts";
 import type { LoadedLog, LogStore, Platform } from "../../platform.ts";
@@ -26,7 +25,7 @@ import { GroupCommit } from "./group-commit.ts";
 import { MessageReply } from "./message-reply.ts";
 import { diskFull, noLeader, outcomeUnknown, rejection, shuttingDown } from "./proposal-errors.ts";
 
-/** A proposal on its way: handed to `apply` with its entry, or failed. */
+/** A pending proposal. It is either passed to `apply` with its entry, or failed. */
 export interface Proposal {
   readonly data: Uint8Array;
   failed(error: OperationalError): void;
@@ -35,25 +34,25 @@ export interface Proposal {
 export interface ConsensusHost {
   readonly platform: Pick<Platform, "now" | "log">;
   readonly timers: Timers;
-  /** Takes the times of the leader's writes to the log. */
+  /** Records the duration of the leader's log writes. */
   readonly dispatchLog: Pick<Sample, "add">;
-  /** Applies a committed entry; `proposal` is this server's own, if it still waits. */
+  /** Applies a committed entry. `proposal` is set if this server proposed it and is still waiting. */
   apply(entry: Entry, proposal: Proposal | null): void;
   roleChanged(role: Role, term: number, leader: string | null): void;
   configurationChanged(configuration: Configuration): void;
-  /** Sends a message to another server; it may get lost. */
+  /** Sends a message to another server. Delivery is not guaranteed. */
   send(to: string, message: Message): void;
-  /** Sends the newest snapshot to another server, and calls `snapshotSent` at the end, always. */
+  /** Sends the newest snapshot to another server. Must always call `snapshotSent` afterwards. */
   sendSnapshot(to: string, term: number): void;
-  /** Puts a received snapshot in place of the store, unless the store is at or beyond it. */
+  /** Replaces the store with a received snapshot, unless the store is already at or past it. */
   install(snapshot: SnapshotPoint): void;
-  /** A received snapshot is of no use, and may be deleted. */
+  /** A received snapshot is not needed and may be deleted. */
   snapshotRefused(index: number): void;
-  /** The log finds no space, or some again: an operator wants to know, though the server goes on. */
+  /** The disk became full, or has space again (null). The server keeps running. */
   spaceChanged(error: OperationalError | null): void;
-  /** A server has lost its disk: only an operator can help. */
+  /** A peer has lost its data, which needs an operator. */
   peerLostData(id: string): void;
-  /** The server can go on no more: a broken invariant, or a disk whose state is unknown. */
+  /** The server must stop: an invariant is broken, or the disk is in an unknown state. */
   failed(error: unknown): void;
 }
 
@@ -62,12 +61,12 @@ export interface ConsensusOptions extends Pick<RaftOptions, "id" | "seed" | "sna
   limits: Partial<RaftLimits>;
 }
 
-/** How long after the loss of leadership a proposal may wait for the log to tell its fate. */
+/** How long a proposal waits for its outcome after leadership is lost. */
 const FATE_MS = 2000;
-/** When a compaction is tried again that a full disk refused: sooner than entries are, so that it comes without them. */
+/** The retry delay for a compaction on a full disk. Shorter than for entries, so that it is written without them. */
 const COMPACT_AGAIN_MS = 100;
 
-/** One server's part in the group. */
+/** One server's Raft instance. */
 export class Consensus {
   readonly #host: ConsensusHost;
   readonly #log: LogStore;
@@ -83,9 +82,9 @@ export class Consensus {
   #heldReply: MessageReply | null = null;
   readonly #commits: GroupCommit;
   #fateTimer: Timer | null = null;
-  /** The last write found no space. */
+  /** True if the last write failed because the disk was full. */
   isDiskFull = false;
-  /** The furthest compaction that a full disk has refused. */
+  /** The highest compaction that failed because the disk was full. */
   #refusedCompaction: { index: number; term: number } | null = null;
   #compactTimer: Timer | null = null;
   #ref = 0;
@@ -121,29 +120,29 @@ export class Consensus {
     });
   }
 
-  /** The machine's getters, for status; nobody but this class steps it. */
+  /** Read-only access to the machine. Only this class calls `step`. */
   get raft(): Omit<Raft, "step"> {
     return this.#machine;
   }
 
-  /** A first life starts with `configuration`; a later one with what is stored. */
+  /** Starts from the stored state, or bootstraps with `configuration` if there is none. */
   start(configuration: Configuration | null): void {
     this.#driver.dispatch({ type: "start" });
     if (configuration !== null && this.#machine.lastIndex === 0 && this.#machine.term === 0)
       this.#driver.dispatch({ type: "bootstrap", configuration });
   }
 
-  /** Nothing is stored and nobody has called: the group may have its first configuration. */
+  /** True while the log is empty, so the group can still be bootstrapped. */
   get isVirgin(): boolean {
     return this.#machine.lastIndex === 0;
   }
 
-  /** Gives a new group its first configuration; every one of its servers must give the same. No effect on one that holds anything. */
+  /** Sets a new group's first configuration, which must be the same on all servers. Ignored if the log has entries. */
   bootstrap(configuration: Configuration): void {
     if (this.isVirgin) this.#driver.dispatch({ type: "bootstrap", configuration });
   }
 
-  /** Where a snapshot of everything up to `index`, which is applied, stands. */
+  /** The term and configuration for a snapshot at `index`, which must be applied. */
   pointAt(index: number): SnapshotPoint {
     const { configuration, index: configurationIndex } = this.#machine.configurationAt(index);
     const term = this.#machine.termAt(index);
@@ -151,14 +150,14 @@ export class Consensus {
     return { index, term, configuration, configurationIndex };
   }
 
-  /** Goes on as the only server of the group, `configuration`, since its quorum is lost for good (raft/DESIGN.md). */
+  /** Forces a single-server `configuration` after the quorum is permanently lost (raft/DESIGN.md). */
   recover(configuration: Configuration, term: number): void {
     this.#driver.dispatch({ type: "recover", configuration, term });
   }
 
   /**
-   * Takes messages of another server; gives back what is to be said to it, at once or, so that the answer to entries needs
-   * no call of its own, when they are durable.
+   * Handles messages from a peer and returns the responses. If they carry entries, the result waits for the disk, so
+   * that the acknowledgement needs no separate call.
    */
   received(from: string, messages: readonly Message[]): readonly Message[] | Promise<readonly Message[]> {
     const reply = new MessageReply(from, this.#host.timers);
@@ -174,22 +173,22 @@ export class Consensus {
     return reply.hold();
   }
 
-  /** Messages to this server got lost. */
+  /** Reports that messages to this peer were lost. */
   unreachable(peer: string): void {
     this.#driver.dispatch({ type: "unreachable", peer });
   }
 
-  /** A snapshot has come from a peer; it is durable, and ready for `install`. */
+  /** Reports a snapshot from a peer that is durable and ready for `install`. */
   snapshotReceived(from: string, term: number, snapshot: SnapshotPoint): void {
     this.#driver.dispatch({ type: "snapshot-received", from, term, snapshot });
   }
 
-  /** The sending of a snapshot has ended. */
+  /** Reports the end of a snapshot transfer. */
   snapshotSent(peer: string, index: number, ok: boolean): void {
     this.#driver.dispatch({ type: "snapshot-sent", peer, index, ok });
   }
 
-  /** Everything not committed is given up: its outcome is unknown. */
+  /** Stops and fails all uncommitted proposals. Their outcome is unknown. */
   stop(): void {
     this.#driver.stop();
     this.#host.timers.cancel(this.#fateTimer);
@@ -197,24 +196,24 @@ export class Consensus {
     this.#failAll(shuttingDown());
   }
 
-  /** May settle the proposal before it returns, when the log is in memory and this is the only voter. */
+  /** May settle the proposal synchronously, if the log is in memory and this is the only voter. */
   propose(proposal: Proposal): void {
     const ref = this.#await(proposal);
     if (ref !== 0) this.#commits.add(ref, proposal.data);
   }
 
-  /** Followers are told of the commit index now: a reader waits for it. */
+  /** Sends the commit index to followers now, because a reader is waiting for it. */
   notice(): void {
     this.#driver.dispatch({ type: "notice" });
   }
 
-  /** Proposes a change of membership: its entry is handed to `apply` with the proposal, whose `data` counts for nothing. */
+  /** Proposes a membership change. `apply` receives its entry with `proposal`, whose `data` is ignored. */
   change(change: ConfigurationChange, proposal: Proposal): void {
     const ref = this.#await(proposal);
     if (ref !== 0) this.#driver.dispatch({ type: "change", ref, change });
   }
 
-  /** The number by which the machine will name it; 0 when there is no machine any more, and it has failed. */
+  /** Registers a proposal and returns its ref. If the machine has stopped, fails it and returns 0. */
   #await(proposal: Proposal): number {
     if (this.#driver.stopped) {
       proposal.failed(shuttingDown());
@@ -224,7 +223,7 @@ export class Consensus {
     return this.#ref;
   }
 
-  /** Hands leadership to a voter, or to the best one. @throws OperationalError when it is refused or does not succeed. */
+  /** Transfers leadership to `to`, or to the best voter if null. @throws OperationalError if that fails. */
   transfer(to: string | null): Promise<void> {
     return new Promise((resolve, reject) => {
       if (this.#driver.stopped) {
@@ -238,7 +237,7 @@ export class Consensus {
   }
 
   /**
-   * An index that makes a read linearizable once it is applied here, confirmed by a quorum (thesis §6.4).
+   * Returns a quorum-confirmed index. A read is linearizable once that index is applied here (thesis §6.4).
    * @throws OperationalError `no-leader`.
    */
   readIndex(): Promise<number> {
@@ -253,12 +252,12 @@ export class Consensus {
     });
   }
 
-  /** A snapshot of everything up to `index` is durable: the log below may go. */
+  /** Reports a durable snapshot, so that the log up to its index can be compacted. */
   snapshotTaken(snapshot: SnapshotPoint): void {
     this.#driver.dispatch({ type: "snapshot-taken", snapshot });
   }
 
-  /** The machine counts on each: a server that has not applied an entry must not go on to the next. */
+  /** Any failed effect is fatal: a server that could not apply an entry must not apply the next. */
   #carryOut(effect: RaftEffect): void {
     try {
       this.#perform(effect);
@@ -360,7 +359,7 @@ export class Consensus {
   #install(effect: Extract<RaftEffect, { type: "install-snapshot" }>): void {
     const { token, snapshot, then } = effect;
     this.#host.install(snapshot);
-    // Whether these are in it cannot be told.
+    // We cannot tell whether the snapshot includes these proposals.
     for (const [index, { proposal }] of this.#accepted) {
       if (index > snapshot.index) continue;
       this.#accepted.delete(index);
@@ -376,7 +375,7 @@ export class Consensus {
     );
   }
 
-  /** Who leads no more may still see its proposals committed by the next leader: for a while the log may tell. */
+  /** The next leader may still commit a former leader's proposals, so wait a while before failing them. */
   #awaitFate(role: Role): void {
     const { timers } = this.#host;
     if (role === "leader") {
@@ -401,10 +400,10 @@ export class Consensus {
   #commit(entry: Entry): void {
     const accepted = this.#accepted.get(entry.index);
     const isOwn = accepted?.term === entry.term;
-    // Another leader's entry has its place: it is certainly not done.
+    // Another leader's entry took this index, so the proposal was definitely not applied.
     if (!isOwn) accepted?.proposal.failed(rejection("not-leader"));
     this.#host.apply(entry, isOwn ? accepted.proposal : null);
-    // Not before: should it not be applied, its proposer is told so.
+    // Delete only now, so that the proposal is failed if `apply` throws.
     if (accepted !== undefined) this.#accepted.delete(entry.index);
   }
 
@@ -430,8 +429,8 @@ export class Consensus {
   }
 
   /**
-   * Nothing rests on it: a log that was not cut only holds more. A full disk may refuse it for no more than the entries that
-   * it came after, and it is what makes room, so it is tried until it is done.
+   * A failed compaction is safe: the log just stays longer. But compaction frees space, and a full disk may have
+   * refused it only because of the entries written before it, so it is retried until it succeeds.
    */
   #compact(index: number, term: number): void {
     this.#write(
@@ -449,7 +448,7 @@ export class Consensus {
     );
   }
 
-  /** Durable now, or later; a full disk is refused when that can be told, anything else stops the server. */
+  /** Calls `done` once the write is durable, or `refused` if the disk is full. Other errors stop the server. */
   #write(write: () => void | Promise<void>, done: () => void, refused?: () => void): void {
     try {
       const written = write();

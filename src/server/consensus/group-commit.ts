@@ -1,51 +1,51 @@
-// Group commit: proposals that come while entries of this leader are on their way to a majority go together, in one batch to
-// the disk and in one message to each follower, as soon as those are committed. Who was answered by that commit asks again in a
-// moment: so the batch waits until a turn of the event loop has brought nothing more, and does not leave half of them for the
-// next one. A leader that is alone has nobody to send to, and lets a proposal that finds nothing under way go at once.
+// Group commit. Proposals that arrive while earlier entries are being replicated wait for those to commit, then share
+// one disk write and one message per follower. Clients answered by that commit often write again immediately, so the
+// batch also waits for an event loop turn that brings no new proposal. In a single-server group, a proposal is
+// submitted immediately if nothing is in flight.
 import type { Timer, Timers } from "../../host/timers.ts";
 
-/** Proposals of more bytes than this do not wait for each other. */
+/** A batch is submitted as soon as it exceeds this size. */
 const GATHERED_BYTES_MAX = 1024 * 1024;
-/** With so many clients that every turn brings more, a batch goes after this long; so it does when the followers are far away. */
+/** The longest a batch waits, for when every turn brings more proposals or the followers are far away. */
 const GATHERED_MS_MAX = 4;
 
-/** A proposal as the Raft machine takes it. */
+/** A proposal in the Raft machine's format. */
 interface Gathered {
   ref: number;
   data: Uint8Array;
 }
 
-/** What it needs of the leader. */
+/** What `GroupCommit` needs from the leader. */
 export interface GroupCommitHost {
   readonly timers: Timers;
   now(): number;
-  /** The leader is its whole group. */
+  /** True if the leader is the only server. */
   isAlone(): boolean;
   propose(entries: readonly Gathered[]): void;
 }
 
-/** The proposals of one leader that wait to go together. */
+/** Batches the proposals of one leader. */
 export class GroupCommit {
   readonly #host: GroupCommitHost;
   #gathered: Gathered[] = [];
   #bytes = 0;
-  /** Entries are on their way to a majority. */
+  /** Entries are being replicated. */
   #isUnderWay = false;
-  /** A look at what came is due. */
+  /** A check for new proposals is scheduled. */
   #isLooking = false;
-  /** Ends the wait for a commit that takes long. */
+  /** Limits the wait for a slow commit. */
   #patience: Timer | null = null;
 
   constructor(host: GroupCommitHost) {
     this.#host = host;
   }
 
-  /** Entries are being written: what comes from now on waits for them. */
+  /** Called when a log write starts. Later proposals wait for it to commit. */
   writing(): void {
     this.#isUnderWay = true;
   }
 
-  /** Proposes it, now or with others. */
+  /** Submits a proposal now, or adds it to the batch. */
   add(ref: number, data: Uint8Array): void {
     if (!this.#isUnderWay && this.#gathered.length === 0 && this.#host.isAlone()) {
       this.#host.propose([{ ref, data }]);
@@ -58,7 +58,7 @@ export class GroupCommit {
     else this.#patience ??= this.#host.timers.after(GATHERED_MS_MAX, () => this.release());
   }
 
-  /** What was under way is committed. */
+  /** Called when the entries in flight are committed. */
   committed(): void {
     this.#isUnderWay = false;
     if (this.#gathered.length === 0) return;
@@ -66,7 +66,7 @@ export class GroupCommit {
     else this.#look();
   }
 
-  /** There is nothing to wait for any more. */
+  /** Submits the batch now. */
   release(): void {
     this.#isUnderWay = false;
     this.#host.timers.cancel(this.#patience);
@@ -78,7 +78,7 @@ export class GroupCommit {
     this.#host.propose(entries);
   }
 
-  /** Lets them go once a turn has brought no more. */
+  /** Submits the batch after a turn with no new proposal, or at `untilMs`. */
   #look(untilMs: number = this.#host.now() + GATHERED_MS_MAX): void {
     if (this.#isLooking) return;
     this.#isLooking = true;

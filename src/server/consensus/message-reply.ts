@@ -1,13 +1,12 @@
-// What is said to the server whose Raft messages came: it goes back in the reply to them. The reply to entries waits for the
-// disk, so that it can say that they are durable, and the answer needs no call of its own; not for long, since the sender
-// sends nothing more on that lane before the reply has come.
+// Collects responses to a peer's Raft messages, to send them back in the call's reply. A reply to entries waits for the
+// disk, so that the acknowledgement needs no separate call. The wait is short, because it blocks the sender's lane.
 import type { Timer, Timers } from "../../host/timers.ts";
 import type { Message } from "../../raft/types.ts";
 
-/** How long a reply waits for the disk; what is said later goes by a call of its own. */
+/** How long a reply waits for the disk. Later responses go in a separate call. */
 const HELD_MS = 20;
 
-/** One reply. */
+/** The reply to one call. */
 export class MessageReply {
   readonly to: string;
   readonly messages: Message[] = [];
@@ -20,12 +19,12 @@ export class MessageReply {
     this.#timers = timers;
   }
 
-  /** It waits, and takes what is said meanwhile. */
+  /** True while the reply is waiting for messages. */
   get isHeld(): boolean {
     return this.#resolve !== null;
   }
 
-  /** Waits until something is said, or for so long. */
+  /** Waits until a message is added, or for `HELD_MS`. */
   hold(): Promise<readonly Message[]> {
     return new Promise((resolve) => {
       this.#resolve = resolve;
@@ -33,14 +32,14 @@ export class MessageReply {
     });
   }
 
-  /** Something is said. */
+  /** Adds a message to the reply. */
   say(message: Message): void {
-    // What else is said in this turn goes with it.
+    // Defer sending, so that other messages from this turn are included.
     if (this.isHeld && this.messages.length === 0) void Promise.resolve().then(() => this.end());
     this.messages.push(message);
   }
 
-  /** It goes as it is. */
+  /** Sends the reply with the messages collected so far. */
   end(): void {
     this.#timers.cancel(this.#timer);
     this.#resolve?.(this.messages);

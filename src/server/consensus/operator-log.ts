@@ -1,13 +1,13 @@
-// What only an operator can mend, as the log tells it: what happened, what the server does meanwhile, and what is to be done.
+// Log lines for problems that need an operator: what happened, how the server behaves meanwhile, and how to fix it.
 import type { OperationalError } from "../../types/error.ts";
 import type { ConsensusHost } from "./consensus.ts";
 import type { RaftMembers } from "../group/raft-members.ts";
 import type { ServerOptions } from "../server-options.ts";
 
-/** A server that missed the beginning of its group is empty as well, for as long as it takes it to hear of that. */
+/** The delay before reporting lost data. A server that missed the bootstrap is also empty for a short time. */
 const LOST_FOR_SURE_MS = 5000;
 
-/** @param addressOf where a server takes calls; null when nobody knows. */
+/** @param addressOf returns a server's address, or null if it is unknown. */
 export function operatorLog(
   { log, timers }: Pick<ServerOptions, "log" | "timers">,
   group: Pick<RaftMembers, "nameOf" | "isLost">,
@@ -24,11 +24,11 @@ export function operatorLog(
         if (!group.isLost(id)) return;
         log(
           "error",
-          `a server has lost its data, and is sent nothing: take it out of the group, "proconsul operator raft remove-peer -id=${id}", ` +
+          `a server has lost its data and receives no entries: remove it with "proconsul operator raft remove-peer -id=${id}", ` +
             "or delete the file node-id in its data directory and start it again",
           { id, name: group.nameOf(id), address: addressOf(id) ?? "" },
         );
       }),
-    snapshotDamaged: (name, error) => log("error", "snapshot is damaged and is passed over", { name, error }),
+    snapshotDamaged: (name, error) => log("error", "snapshot is damaged and was skipped", { name, error }),
   };
 }

@@ -1,15 +1,15 @@
-// A command between its proposal and its result: whoever proposed it waits here, unless the result is there at once.
+// A command that has been proposed and is waiting for its result.
 import type { OperationalError } from "../../types/error.ts";
 import type { Sample } from "../../util/instrument.ts";
 import type { Proposal } from "./consensus.ts";
 
-/** A proposal of a command `C` with a result `R`, and the command itself, so that its own server need not decode it. */
+/** A proposal with result `R`. It keeps the command `C`, so that the proposing server need not decode it. */
 export class PendingWrite<C, R> implements Proposal {
   readonly data: Uint8Array;
-  /** Null for a change of the group. */
+  /** Null for a membership change. */
   readonly command: C | null;
   readonly startedMs: number;
-  /** Takes the time until the command is applied. */
+  /** Records the time until the command is applied. */
   readonly sample: Sample | null;
   #state: "waiting" | "applied" | "failed" = "waiting";
   #result: R | undefined;
@@ -31,14 +31,14 @@ export class PendingWrite<C, R> implements Proposal {
     this.#resolve?.(result);
   }
 
-  /** It was not, or nobody knows. */
+  /** The command was not applied, or its outcome is unknown. */
   failed(error: OperationalError): void {
     this.#state = "failed";
     this.#error = error;
     this.#reject?.(error);
   }
 
-  /** The result when it is there already, without a promise. */
+  /** Returns the result directly if it is available, and otherwise a promise. */
   outcome(): R | Promise<R> {
     if (this.#state === "applied") return this.#result as R;
     if (this.#state === "failed") throw this.#error as OperationalError;

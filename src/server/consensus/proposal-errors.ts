@@ -1,4 +1,4 @@
-// What is said to whoever proposed an entry of the log that is not committed, or may not be.
+// Errors for proposals that were not committed, or whose outcome is unknown.
 import type { RejectReason } from "../../raft/types.ts";
 import type { CommandResult, CommandValue, Refusal } from "../../state/command.ts";
 import { type ErrorCode, OperationalError } from "../../types/error.ts";
@@ -6,11 +6,11 @@ import { type ErrorCode, OperationalError } from "../../types/error.ts";
 /** The agent is stopping, or has stopped. */
 export const shuttingDown = (): OperationalError => new OperationalError("shutting-down", "The agent is shutting down");
 
-/** The proposal may be committed yet, or not. */
+/** The proposal may or may not be committed. */
 export const outcomeUnknown = (): OperationalError =>
   new OperationalError("outcome-unknown", "leadership lost while committing log");
 
-/** Nobody leads, as far as this server knows. */
+/** This server knows of no leader. */
 export const noLeader = (): OperationalError => new OperationalError("no-leader", "No cluster leader");
 
 const REJECTIONS: Record<RejectReason, [ErrorCode, string]> = {
@@ -20,22 +20,22 @@ const REJECTIONS: Record<RejectReason, [ErrorCode, string]> = {
   "not-ready": ["no-leader", "No cluster leader"],
   invalid: ["refused", "the configuration change is not possible"],
   "not-caught-up": ["refused", "the server has not caught up yet"],
-  overloaded: ["rate-limited", "Too many writes wait to be committed, try again later"],
+  overloaded: ["rate-limited", "Too many writes are waiting to be committed, try again later"],
   "disk-full": [
     "disk-full",
     "The disk is full: the write was refused and nothing was changed. Free space on the data directory's disk",
   ],
 };
-/** The proposal was not taken: it is certainly not done. */
+/** The proposal was rejected and definitely not applied. */
 export const rejection = (reason: RejectReason): OperationalError => new OperationalError(...REJECTIONS[reason]);
 
-/** The proposal was taken back, and nobody has it. */
+/** The proposal was withdrawn, and no server has it. */
 export const diskFull = (): OperationalError => rejection("disk-full");
 
-/** The command was applied, and refused: it changed nothing. */
+/** The store refused the committed command and is unchanged. */
 export const refused = ({ code, message }: Refusal): OperationalError => new OperationalError(code, message);
 
-/** What an applied command gave. @throws OperationalError when it was refused */
+/** Returns the value of an applied command. @throws OperationalError if it was refused. */
 export function valueOf(result: CommandResult): CommandValue {
   if (!result.ok) throw refused(result.error);
   return result.value;

@@ -1,4 +1,4 @@
-// What a server's consensus needs of the network: messages and snapshots to other servers, and theirs to this one.
+// Raft's network transport: sends and receives messages and snapshots.
 import { decodeBatch, encodeBatch, encodeMessage } from "../../codec/raft-message.ts";
 import type { Timers } from "../../host/timers.ts";
 import type { Platform } from "../../platform.ts";
@@ -18,22 +18,22 @@ export interface RaftTransportOptions {
   readonly timers: Timers;
   readonly client: PeerClient;
   readonly electionTimeoutMs: number;
-  /** Null before the start. */
+  /** Null until the server has started. */
   consensus(): Consensus | null;
   address(id: string): string | null;
-  /** @throws OperationalError when the server that calls is not to be listened to. */
+  /** @throws OperationalError if calls from this server must be refused. */
   guard(from: Peer): void;
   log(level: "info" | "warn" | "error", message: string, fields: Record<string, unknown>): void;
 }
 
-/** A call that hangs holds up what comes after it: it is given up before the followers give up the leader. */
+/** A hanging call blocks later ones, so it should time out before the followers start an election. */
 const SMALL_TIMEOUT_MIN_MS = 250;
 const ENTRIES_TIMEOUT_MIN_MS = 2000;
 /** A witness is far away, and may have to be woken. */
 const FAR = { small: { timeoutMs: 2000, hangsMs: 200 }, entries: { timeoutMs: 10_000, hangsMs: 1000 } };
 const CALLERS_MAX = 256;
 
-/** This server's ends of the wires to the others. */
+/** This server's connections to its Raft peers. */
 export class RaftTransport {
   readonly #options: RaftTransportOptions;
   readonly #sender: MessageSender;
@@ -41,7 +41,7 @@ export class RaftTransport {
   readonly #snapshotReceiver: SnapshotReceiver<StateStore>;
   readonly #witnessLink: WitnessLink;
   readonly #callers = new Map<string, string>();
-  /** Stores of received snapshots that the machine has not decided about, by index. */
+  /** Decoded snapshots that the machine has not yet accepted or refused, by index. */
   readonly #stores = new Map<number, StateStore>();
 
   constructor(options: RaftTransportOptions) {
@@ -51,7 +51,7 @@ export class RaftTransport {
       small: { timeoutMs: Math.max(SMALL_TIMEOUT_MIN_MS, electionTimeoutMs / 2), hangsMs: electionTimeoutMs / 8 },
       entries: { timeoutMs: Math.max(ENTRIES_TIMEOUT_MIN_MS, electionTimeoutMs), hangsMs: electionTimeoutMs / 2 },
     };
-    // What came in a reply has no reply.
+    // These messages arrived in a reply, so responses to them need a new call.
     const received = (from: string, messages: readonly Message[]): void => {
       void Promise.resolve(this.#received(from, messages)).then((answers) => {
         for (const message of answers) this.#sender.send(from, message);
@@ -92,7 +92,7 @@ export class RaftTransport {
     });
   }
 
-  /** Takes the others' calls. */
+  /** Registers the handlers for incoming calls. */
   serve(door: PeerDoor): void {
     door.serve(MESSAGE_PATH, (from, body) => {
       const messages = decodeBatch(body);
@@ -114,7 +114,7 @@ export class RaftTransport {
     });
   }
 
-  /** Where a server said it takes calls when it called this one: a new server knows its group from nothing else. */
+  /** The address that a server gave when it called. A new server has no other source for its peers' addresses. */
   callerAddress(id: string): string | null {
     return this.#callers.get(id) ?? null;
   }
@@ -134,21 +134,21 @@ export class RaftTransport {
     this.#snapshotSender.send(to, term);
   }
 
-  /** The server of that id if it is a witness, and where it takes calls; else null. */
+  /** Returns the peer with this id if it is a witness, and otherwise null. */
   witnessOf(id: string | null): Peer | null {
     const { raft } = this.#options.consensus() ?? {};
     const server = id === null || raft === undefined ? undefined : findServer(raft.configuration, id);
     return server?.witness === true ? { id: server.id, address: server.address } : null;
   }
 
-  /** The server of that id leads now, or nobody. Gives back whom clients can turn to: a witness, until it has handed over, is nobody. */
+  /** Records the current leader. Returns its id, or null for a witness, which cannot serve clients. */
   ledBy(id: string | null): string | null {
     const witness = this.witnessOf(id);
     this.#witnessLink.follow(witness);
     return witness === null ? id : null;
   }
 
-  /** This server has a newer snapshot of its own. A witness, which takes none, can cut its log by it too. */
+  /** Reports a local snapshot. The leader also sends it to the witness, which needs it to compact its log. */
   snapshotTaken(point: SnapshotPoint): void {
     const consensus = this.#options.consensus();
     consensus?.snapshotTaken(point);
@@ -158,20 +158,20 @@ export class RaftTransport {
       if (witness === true) this.#snapshotSender.send(id, raft.term);
   }
 
-  /** The store of a received snapshot that the machine wants installed; null when it was taken before. */
+  /** Removes and returns the store of a received snapshot for installation. Null if it was already taken. */
   take(index: number): StateStore | null {
     const store = this.#stores.get(index) ?? null;
-    // Whatever came before it is of no use any more.
+    // Older snapshots are now obsolete.
     for (const each of this.#stores.keys()) if (each <= index) this.#stores.delete(each);
     void this.#tidy(() => pruneSnapshots(this.#options.platform.blobs));
     return store;
   }
 
-  /** The machine has no use for a received snapshot. */
+  /** Discards a received snapshot that the machine refused. */
   refused(index: number): void {
     this.#stores.delete(index);
     const { blobs } = this.#options.platform;
-    // One of this server's own may have the same name, and the log may be cut by it in a moment: it goes as old ones do.
+    // A local snapshot may have the same name, and compaction may be about to rely on it. If so, only prune.
     const isBehind = index <= (this.#options.consensus()?.raft.commitIndex ?? 0);
     void this.#tidy(() => (isBehind ? pruneSnapshots(blobs) : deleteSnapshot(blobs, index)));
   }

@@ -1,7 +1,7 @@
-// Servers compare the hash of their state at equal index, so that a store that went wrong (memory, a bug) is found out and
-// not read from for months. The leader keeps (index, hash) of its own store every few seconds and asks the others what
-// theirs was at that index, which each keeps of its last entries. Who differs from the majority stops, loudly: to give it the
-// leader's snapshot instead would hide what happened, and would spread the leader's store if that is the wrong one.
+// Detects a corrupt store (bad memory, a bug) by comparing state hashes. Each server keeps the hashes for its recent
+// entries. Every few seconds the leader asks the others for their hash at its own applied index. A server that differs
+// from the majority stops with an error. Sending it the leader's snapshot instead would hide the fault, and would
+// spread it if the leader's store is the corrupt one.
 import { decode, encode } from "../../codec/value.ts";
 import type { Timer, Timers } from "../../host/timers.ts";
 import type { PeerClient, PeerDoor } from "../../rpc/peer-door.ts";
@@ -10,16 +10,16 @@ import { OperationalError } from "../../types/error.ts";
 const PATH = "/raft/1/state-hash";
 const INTERVAL_MS = 5000;
 const TIMEOUT_MS = 2000;
-/** Hashes that a server keeps: of so many entries a follower may be ahead or behind when it is asked. */
+/** How many recent hashes a server keeps, which limits how far it may be past the requested index. */
 const KEPT = 4096;
 
 interface Question {
   index: number;
-  /** Sent in the end to who differs: what most of the others hold. */
+  /** The majority's hash, sent in a follow-up call to a server that differs. */
   wanted: string | null;
 }
 
-/** What it needs of the server. */
+/** What `StateCheck` needs from the server. */
 export interface StateCheckHost {
   readonly id: string;
   readonly timers: Timers;
@@ -27,11 +27,11 @@ export interface StateCheckHost {
   readonly server: { readonly leading: boolean; readonly appliedIndex: number };
   servers(): readonly { readonly id: string; readonly address: string }[];
   log(level: "info" | "warn" | "error", message: string, fields?: Record<string, unknown>): void;
-  /** This server must not go on. */
+  /** Stops this server. */
   failed(error: OperationalError): void;
 }
 
-/** The comparison, both sides of it. */
+/** The leader's and the follower's side of the comparison. */
 export class StateCheck {
   readonly #host: StateCheckHost;
   readonly #indexes = new Float64Array(KEPT);
@@ -44,7 +44,7 @@ export class StateCheck {
     this.#host = host;
   }
 
-  /** Only while this server leads. */
+  /** Starts periodic checks, which continue while this server is leader. */
   start(): void {
     this.stop();
     this.#timer = this.#host.timers.after(INTERVAL_MS, () => {
@@ -59,7 +59,7 @@ export class StateCheck {
     this.#timer = null;
   }
 
-  /** The store's hash after the entry at `index`. */
+  /** Records the store's hash after the entry at `index`. */
   note(index: number, hash: string): void {
     this.#indexes[index % KEPT] = index;
     this.#hashes[index % KEPT] = hash;
@@ -69,7 +69,7 @@ export class StateCheck {
     door.serve(PATH, (from, body) => {
       const { index, wanted } = decode(body) as Question;
       const own = this.#at(index);
-      // Only a server of the group, and only what is true: this server's hash at that index is another.
+      // Stop only if the caller is in the group and our hash at that index really differs.
       const isFellow = this.#host.servers().some(({ id }) => id === from.id);
       if (typeof wanted === "string" && own !== null && own !== wanted && isFellow) this.#stop(index, own, wanted);
       return encode(own);
@@ -93,7 +93,7 @@ export class StateCheck {
     for (const { other, hash } of known) if (hash === own) this.diverged.delete(other.id);
     const differing = known.filter(({ hash }) => hash !== own);
     if (differing.length === 0) return;
-    // Nobody is judged but by a majority of the whole group: who lags behind has no hash for this index yet.
+    // A verdict needs a majority of the whole group. Lagging servers have no hash for this index yet.
     const hashes = [own, ...known.map(({ hash }) => hash)];
     const right = hashes.find((hash) => hashes.filter((one) => one === hash).length * 2 > others.length + 1);
     if (typeof right === "string" && right !== own) {
@@ -132,8 +132,8 @@ export class StateCheck {
       new OperationalError(
         "storage-failed",
         `the state of this server differs from that of the others: ${own} instead of ${wanted} at index ${index}. ` +
-          "It stops, so that nobody reads what may be wrong. Start it again: if its memory was at fault, the log makes it right. " +
-          "If it stops again, keep a copy of its data directory, and let it join anew with an empty one",
+          "It is stopping to avoid serving wrong data. Restart it: if its memory was at fault, replaying the log repairs the state. " +
+          "If it stops again, keep a copy of its data directory, and let it rejoin with an empty one",
       ),
     );
   }

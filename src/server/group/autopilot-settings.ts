@@ -1,10 +1,10 @@
-// The autopilot configuration as the server uses it: what operators have written to the store, else what the files say.
+// The effective autopilot configuration: the stored one if there is one, and otherwise the config files'.
 import type { StateStore } from "../../state/store.ts";
 import { nsPerMs } from "../../util/duration.ts";
 import type { HealthThresholds } from "./server-health.ts";
 import type { CareSettings } from "./autopilot.ts";
 
-/** When a server counts as healthy. That nothing is heard between two heartbeats is no silence, however short a silence is allowed. */
+/** The health thresholds. The contact limit is at least two heartbeats, so a normal gap is never unhealthy. */
 export function healthThresholds(state: StateStore, files: HealthThresholds, heartbeatMs: number): HealthThresholds {
   const config = state.autopilotConfig().value;
   const lastContactMs = config === null ? files.lastContactMs : config.LastContactThreshold / nsPerMs;
@@ -12,7 +12,7 @@ export function healthThresholds(state: StateStore, files: HealthThresholds, hea
   return { lastContactMs: Math.max(lastContactMs, 2 * heartbeatMs), maxTrailingLogs };
 }
 
-/** What is changed in the group. */
+/** The settings for promoting and removing servers. */
 export function careSettings(state: StateStore, files: CareSettings): CareSettings {
   const config = state.autopilotConfig().value;
   if (config === null) return files;

@@ -1,28 +1,28 @@
-// What autopilot changes in the group, one server at a time and only on the leader
-// (https://developer.hashicorp.com/consul/docs/manage/scale/autopilot): a server without a vote gets one when it has been
-// healthy for the stabilization time; a server that left, or that failed for good, is removed. Never more voters count as
-// dead than a minority, or only who left is removed; never fewer than `MinQuorum` are left. A server whose address another one has
-// now is gone, whatever the settings: its data directory was new, so it came back under another id. Pure: the same health gives the same change.
+// A pure function that picks autopilot's next membership change, which the leader applies one at a time
+// (https://developer.hashicorp.com/consul/docs/manage/scale/autopilot). A non-voter is promoted once it has been
+// healthy for the stabilization time. A server that left is removed. A failed voter is removed only if the dead voters
+// are a minority and `MinQuorum` voters remain. A server whose address now belongs to another counts as dead regardless
+// of the settings: it came back with an empty data directory and a new id.
 import type { GroupHealth, ServerHealth } from "../../endpoint/server-group.ts";
 import type { ConfigurationChange } from "../../raft/types.ts";
 
-/** A server that no member has the id of is dead once nothing was heard of it for so long. */
+/** A server that is not in the pool counts as dead after this long without contact. */
 const UNKNOWN_MS = 60_000;
 
 /**
- * A failed voter stays until so many are left without it. Two voters stand the loss of no more servers than three of which
- * one is dead, but the dead one of three may come back; and whoever takes its place gets a vote first.
+ * A failed voter is removed only if this many remain. Two voters tolerate no more failures than three with one dead,
+ * and the dead one may come back. Its replacement is promoted first.
  */
 const VOTERS_MIN = 3;
 
-/** The part of the autopilot configuration that says what is changed. */
+/** The autopilot settings for promoting and removing servers. */
 export interface CareSettings {
   cleanupDeadServers: boolean;
   minQuorum: number;
   stabilizationMs: number;
 }
 
-/** The next change, or null when all is as it should be. */
+/** Returns the next change, or null if none is needed. */
 export function nextChange({ servers: all }: GroupHealth, settings: CareSettings): ConfigurationChange | null {
   const witness = all.find((server) => server.witness);
   const servers = all.filter((server) => !server.witness);
@@ -30,8 +30,8 @@ export function nextChange({ servers: all }: GroupHealth, settings: CareSettings
 }
 
 /**
- * A witness makes three voters of two. With any other number it would only be one more that can be missing; as long as one of
- * several servers fails it stays, since that one may have to go.
+ * A witness is the third voter for two servers. With any other number it is only one more voter that can fail. With
+ * more than two it stays while a voter is unhealthy, because that voter may be removed.
  */
 function changeOfWitness(
   servers: readonly ServerHealth[],
@@ -57,12 +57,12 @@ function changeOfServers(
   if (learner !== undefined) return { kind: "remove", id: learner.id };
   const voters = servers.filter(({ voter }) => voter).length + (hasWitness ? 1 : 0);
   const deadVoters = dead.length;
-  // Who left said so, also of two: it is enough that the others are a majority without it, and no minimum holds it.
+  // No minimum applies to a server that left, even one of two. The live voters only need a majority without it.
   const leaver = dead.find(({ memberStatus }) => memberStatus === "left");
   if (leaver !== undefined && voters - deadVoters > (voters - 1) / 2) return { kind: "remove", id: leaver.id };
   const [first] = dead;
   if (first === undefined || deadVoters > Math.floor((voters - 1) / 2)) return null;
-  // Nor does one hold who was replaced: it has a successor.
+  // No minimum applies to a replaced server either, because it has a successor.
   const least = Math.max(settings.minQuorum, VOTERS_MIN);
   const chosen = voters - 1 >= least ? first : dead.find((server) => isReplaced(server, servers));
   return chosen === undefined ? null : { kind: "remove", id: chosen.id };
@@ -80,7 +80,7 @@ function isDead(
   if (leader) return false;
   if (memberStatus === "left") return true;
   if (!settings.cleanupDeadServers) return false;
-  // A restart is no death.
+  // Allow time for a restart.
   if (memberStatus === "failed") return !healthy && stableMs >= settings.stabilizationMs;
   return memberStatus === "none" && !healthy && lastContactMs >= UNKNOWN_MS && stableMs >= UNKNOWN_MS;
 }

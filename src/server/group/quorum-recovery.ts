@@ -1,8 +1,7 @@
-// Going on after the quorum is lost for good (raft/DESIGN.md, "Recovery by hand"): `operator raft recover`, and peers.json.
-// Any survivor asks the others what they hold and makes the plan. The one with the newest log takes a configuration in
-// which it is alone, and so leads at once; it then has each of the others turn away the servers that were left out, and adds
-// it again. Who was left out is told so when it comes back, and stops for good. What has begun is kept on disk and goes
-// on after a restart.
+// Recovery from a permanent loss of quorum, by `operator raft recover` or peers.json (see raft/DESIGN.md). Any survivor
+// can collect the others' status and make the plan. The one with the newest log switches to a single-server
+// configuration and becomes leader. It tells each other survivor to refuse the dropped servers, then adds it back. A
+// dropped server that returns is notified and stops permanently. Progress is stored on disk and survives a restart.
 import { decode, encode } from "../../codec/value.ts";
 import type { Timer, Timers } from "../../host/timers.ts";
 import type { Blobs, Platform } from "../../platform.ts";
@@ -16,25 +15,25 @@ import type { Consensus } from "../consensus/consensus.ts";
 import { parsePeers, PEERS_FILE, PEERS_INFO, PEERS_INFO_FILE } from "./peers-file.ts";
 import { newestOf, planRecovery, type RecoveryPlan, type RecoveryStatus } from "./recovery-plan.ts";
 
-/** The path of these calls. */
+/** The path for recovery calls. */
 export const RECOVERY_PATH = "/raft/1/recovery";
 const BLOB = "recovery";
 const TIMEOUT_MS = 2000;
-/** How often it is looked whether something is left to do. */
+/** How often to check for unfinished steps. */
 const POLL_MS = 1000;
-/** A server that its log does not name may still be taken in by a leader: this long nothing is said. */
+/** The delay before reporting that this server is missing from its own log, since a leader may still add it. */
 const STRANGER_MS = 10_000;
-/** Who was left out is told at most so often. */
+/** The minimum interval between notifications to a dropped server. */
 const TELL_MS = 1000;
 
-/** What is kept of recoveries. */
+/** The persistent recovery state. */
 interface Record {
-  /** Since when this server is left out of its group, RFC 3339, and by whom; "": it is not. */
+  /** When (RFC 3339) and by which server this one was dropped. "" if it was not. */
   droppedAt: string;
   droppedBy: string;
-  /** Servers that were left out: what they send is refused. */
+  /** Dropped servers, whose calls are refused. */
   dropped: readonly Server[];
-  /** Survivors that are to be in the group again. */
+  /** Survivors that still have to be added back. */
   readmit: readonly Server[];
 }
 
@@ -42,14 +41,14 @@ const NOTHING: Record = { droppedAt: "", droppedBy: "", dropped: [], readmit: []
 
 type Order =
   | { type: "status" }
-  /** Lead, alone, and take in `followers` again. */
+  /** Become the only server and leader, then add `followers` back. */
   | { type: "lead"; lastIndex: number; term: number; followers: readonly Server[]; dropped: readonly Server[] }
-  /** Turn away who was left out. */
+  /** Refuse calls from the dropped servers. */
   | { type: "follow"; dropped: readonly Server[] }
-  /** The receiver was left out. */
+  /** The receiver was dropped. */
   | { type: "dropped"; at: string };
 
-/** What it needs of the server. */
+/** What `Recovery` needs from the server. */
 export interface RecoveryHost {
   readonly platform: Pick<Platform, "blobs" | "raftFiles" | "now" | "wall" | "alarmAt">;
   readonly timers: Timers;
@@ -62,20 +61,20 @@ export interface RecoveryHost {
   addressOf(id: string): string | null;
   change(change: ConfigurationChange): Promise<void>;
   log(level: "info" | "warn" | "error", message: string, fields?: { [name: string]: unknown }): void;
-  /** This server must not go on. */
+  /** Stops this server. */
   failed(error: OperationalError): void;
 }
 
-/** Recoveries, as this server takes part in them. */
+/** This server's part in a quorum recovery. */
 export class Recovery {
   readonly #host: RecoveryHost;
   readonly #told = new Map<string, number>();
-  /** Who was left out and knows it. */
+  /** Dropped servers that have been notified. */
   readonly #aware = new Set<string>();
-  /** Survivors that turn away who was left out. */
+  /** Survivors that have confirmed they refuse the dropped servers. */
   readonly #guarded = new Set<string>();
   #record: Record = NOTHING;
-  /** What peers.json lists, until the group works. */
+  /** The servers in peers.json, until recovery is complete. */
   #peers: readonly Server[] | null = null;
   #timer: Timer | null = null;
   #busy = false;
@@ -90,7 +89,7 @@ export class Recovery {
     return this.#host.platform.blobs;
   }
 
-  /** Before the log is read. @throws OperationalError when this server was left out, or peers.json is faulty. */
+  /** Call before reading the log. @throws OperationalError if this server was dropped or peers.json is invalid. */
   async load(): Promise<void> {
     const { platform, id } = this.#host;
     const kept = await this.#blobs.read(BLOB);
@@ -100,13 +99,13 @@ export class Recovery {
     if (files === undefined) return;
     const found = await files.read(PEERS_FILE);
     if (found !== null) this.#peers = parsePeers(found, id);
-    // It only explains: a server whose disk is full must start.
+    // The file is only documentation, so a full disk must not prevent startup.
     await files.write(PEERS_INFO_FILE, utf8(PEERS_INFO)).catch((error: unknown) => {
       if (!(error instanceof OperationalError) || error.code !== "disk-full") throw error;
     });
   }
 
-  /** Once consensus has started: begins what peers.json says, goes on with what was begun. */
+  /** Call once consensus has started. Acts on peers.json, or resumes an unfinished recovery. */
   start(): void {
     const peers = this.#peers;
     const { id } = this.#host;
@@ -131,7 +130,7 @@ export class Recovery {
     const { id, address, server, log, timers } = this.#host;
     const former = formerSelf(server.raft, id, address);
     if (former !== null) {
-      log("warn", "the node id has changed: this server goes on as the only one of its group", {
+      log("warn", "the node id has changed: continuing as the only server in the group", {
         id,
         former: former.id,
       });
@@ -142,7 +141,7 @@ export class Recovery {
       });
   }
 
-  /** Why there can be no leader, and what to do; "" when that is not known, or there is one. */
+  /** Why no leader can be elected and how to fix it. "" if there is a leader or the cause is unknown. */
   get advice(): string {
     const { id, server } = this.#host;
     return server.raft.leader === null ? strangerAdvice(server.raft, id) : "";
@@ -157,25 +156,25 @@ export class Recovery {
     door.serve(RECOVERY_PATH, async (from, body) => encode(await this.#obey(from, decode(body) as Order)));
   }
 
-  /** What it sends is refused, and it gets nothing. */
+  /** True if a recovery dropped this server, so no Raft messages are exchanged with it. */
   isDropped(id: string): boolean {
     return this.#record.dropped.some((server) => server.id === id);
   }
 
-  /** @throws OperationalError when the server that calls was left out; it is told. */
+  /** Notifies and refuses a caller that was dropped. @throws OperationalError `refused`. */
   guard({ id, address }: Peer): void {
     if (!this.isDropped(id)) return;
     this.#tell({ id, address });
     throw new OperationalError("refused", "this server was left out of the group by a recovery");
   }
 
-  /** What a recovery would do now. */
+  /** Plans a recovery without changing anything. */
   async plan(): Promise<RecoveryPlan> {
     const known = new Map<string, RecoveryStatus>();
     const asked = new Set<string>();
     const own = this.#status();
     known.set(own.id, own);
-    // Who answers may know of servers that this one does not.
+    // A reply may list servers that this one does not know.
     for (let servers = own.servers; servers.length > 0;) {
       const more = servers.filter(({ id }) => !known.has(id) && !asked.has(id) && !this.isDropped(id));
       for (const { id } of more) asked.add(id);
@@ -187,17 +186,15 @@ export class Recovery {
   }
 
   /**
-   * Does it, if the plan still is what the operator saw: who leads, and with which log. Resolves once the leader works.
-   * @throws OperationalError when nothing was done, and why.
+   * Runs the recovery, provided that the leader and last index still match the plan that the operator saw. Resolves
+   * once the new leader has taken over.
+   * @throws OperationalError if the recovery is refused.
    */
   async recover(lead: string, lastIndex: number): Promise<RecoveryPlan> {
     const plan = await this.plan();
     if (plan.refusal !== "") throw new OperationalError("refused", plan.refusal);
     if (plan.lead === null || plan.lead.id !== lead || plan.lead.lastIndex !== lastIndex)
-      throw new OperationalError(
-        "conflict",
-        "the servers are no longer as they were when the plan was made: look again",
-      );
+      throw new OperationalError("conflict", "the servers have changed since the plan was made: review the new plan");
     const order: Order = {
       type: "lead",
       lastIndex,
@@ -211,7 +208,7 @@ export class Recovery {
     return plan;
   }
 
-  // ------------------------------------------------------------------------------------------------------- orders
+  // Orders
 
   async #obey(from: Peer, order: Order): Promise<unknown> {
     switch (order.type) {
@@ -228,7 +225,7 @@ export class Recovery {
         await this.#leave(from, order.at);
         return true;
       default:
-        throw new OperationalError("unsupported", "servers of this version know no such step of a recovery");
+        throw new OperationalError("unsupported", "this server's version does not support this recovery step");
     }
   }
 
@@ -238,11 +235,11 @@ export class Recovery {
     if (raft.leader !== null && raft.leader !== id)
       throw new OperationalError("refused", "the group has a leader: nothing was changed");
     if (raft.lastIndex !== lastIndex)
-      throw new OperationalError("conflict", "the log has grown since the plan was made: look again");
-    // A server that is in the group again is not to be turned away.
+      throw new OperationalError("conflict", "the log has grown since the plan was made: review the new plan");
+    // Stop refusing any server that is being added back.
     const kept = this.#record.dropped.filter((gone) => !followers.some((other) => other.id === gone.id));
     await this.#keep({ ...this.#record, dropped: merged(kept, dropped), readmit: followers });
-    log("warn", "recovering the group: this server goes on alone, and takes the other survivors in again", {
+    log("warn", "recovering the group: this server continues alone and will add the other survivors back", {
       lastIndex,
       survivors: followers.map((follower) => follower.address).join(),
       leftOut: dropped.map((gone) => gone.address).join(),
@@ -251,9 +248,9 @@ export class Recovery {
     this.#later();
   }
 
-  /** This server was left out: it takes no part any more, now and after a restart. */
+  /** Stops this server permanently, even across restarts, because it was dropped. */
   async #leave(from: Peer, at: string): Promise<void> {
-    // Only a server of its own group can say so.
+    // Accept this only from a server in our own group.
     const { id } = this.#host;
     const { raft } = this.#host.server;
     const isFellow = raft.configuration.servers.some((server) => server.id === from.id) && from.id !== id;
@@ -263,7 +260,7 @@ export class Recovery {
     this.#host.failed(leftOut(this.#record));
   }
 
-  // --------------------------------------------------------------------------------------------------- what is left
+  // Unfinished steps
 
   #later(): void {
     if (this.#stopped || this.#timer?.pending === true) return;
@@ -280,7 +277,7 @@ export class Recovery {
     try {
       await work();
     } catch (error) {
-      this.#host.log("warn", "a step of the recovery failed, and is tried again", { error });
+      this.#host.log("warn", "a recovery step failed and will be retried", { error });
     } finally {
       this.#busy = false;
     }
@@ -292,12 +289,12 @@ export class Recovery {
     if (this.#host.server.leading) await this.#readmit();
   }
 
-  /** Servers of the group are still to be taken in again. */
+  /** True while survivors still have to be added back. */
   get isReadmitting(): boolean {
     return this.#record.readmit.length > 0;
   }
 
-  /** One survivor after the other turns away who was left out, and is then taken in again: autopilot gives it its vote. */
+  /** Tells each survivor to refuse the dropped servers, then adds it back. Autopilot promotes it later. */
   async #readmit(): Promise<void> {
     const { raft } = this.#host.server;
     for (const server of this.#record.readmit) {
@@ -324,20 +321,20 @@ export class Recovery {
     this.#send(peer, { type: "dropped", at }).then(
       () => {
         this.#aware.add(peer.id);
-        this.#host.log("info", "a server that was left out of the group was told so", {
+        this.#host.log("info", "notified a server that it was left out of the group", {
           id: peer.id,
           address: peer.address,
         });
       },
       (error: unknown) => {
-        // A witness that was told is another one from then on, and says so.
+        // A notified witness takes a new id, so it refuses calls to the old one.
         const isGone = error instanceof OperationalError && error.isAnswer && error.code === "unreachable";
         if (isGone && peer.address.startsWith("http")) this.#aware.add(peer.id);
       },
     );
   }
 
-  // ---------------------------------------------------------------------------------------------------- peers.json
+  // peers.json
 
   async #byPeersFile(peers: readonly Server[]): Promise<void> {
     const { id, server: self, log } = this.#host;
@@ -350,7 +347,7 @@ export class Recovery {
       return;
     }
     const hasLeader = (): void =>
-      this.#waiting("the group has a leader: delete raft/peers.json, nothing is changed by it", "error");
+      this.#waiting("the group has a leader: delete raft/peers.json, which has no effect", "error");
     if (raft.leader !== null) return hasLeader();
     const found = await this.#ask(peers.filter((peer) => peer.id !== id));
     const listed = JSON.stringify(peers);
@@ -365,9 +362,9 @@ export class Recovery {
     }
     const lead = newestOf([this.#status(), ...ready]);
     if (lead?.id !== id) return;
-    // This one may be cut off from a leader with whom the others are a quorum.
+    // This server may only be partitioned from a leader that still has a quorum.
     if (ready.some(({ leader }) => leader !== null)) return hasLeader();
-    log("info", "all servers of raft/peers.json are there, and this one has the newest log");
+    log("info", "all servers in raft/peers.json are up, and this one has the newest log");
     await this.#leadBy(peers, Math.max(raft.term, ...ready.map(({ term }) => term)));
   }
 
@@ -392,7 +389,7 @@ export class Recovery {
     this.#host.log("info", "deleted raft/peers.json after successful recovery");
   }
 
-  // ------------------------------------------------------------------------------------------------------------ calls
+  // Calls
 
   #status(): RecoveryStatus {
     const { id, address } = this.#host;
@@ -440,7 +437,7 @@ function merged(a: readonly Server[], b: readonly Server[]): readonly Server[] {
 const leftOut = ({ droppedAt, droppedBy }: Record): OperationalError =>
   new OperationalError(
     "refused",
-    `This server was left out of its group: the quorum was lost, and the group was recovered without it (said by ${droppedBy} at ${droppedAt}). ` +
-      "What it holds may be out of date or was never agreed upon, so it takes no part any more. " +
+    `This server was left out of its group: the quorum was lost, and the group was recovered without it (reported by ${droppedBy} at ${droppedAt}). ` +
+      "Its data may be stale or uncommitted, so it can no longer take part. " +
       "To let it join as a new server, move its data directory away and start it again: it then gets a new node id",
   );

@@ -1,4 +1,4 @@
-// The Raft group as operators see it: its servers, how they are, and the changes that can be asked for.
+// The operator's view of the Raft group: its servers, their health and membership changes.
 import type { GroupHealth, ServerGroup } from "../../endpoint/server-group.ts";
 import type { ConfigurationChange, Server as RaftServer } from "../../raft/types.ts";
 import { isWitness } from "../../raft/configuration.ts";
@@ -8,7 +8,7 @@ import type { Consensus } from "../consensus/consensus.ts";
 import { Recovery, type RecoveryHost } from "./quorum-recovery.ts";
 import { StateCheck } from "../consensus/state-hash-check.ts";
 
-/** What the group needs of the server and of what it was made with. */
+/** What `RaftMembers` needs from the server and its options. */
 export interface GroupHost
   extends Omit<RecoveryHost, "nameOf" | "change">, Pick<AutopilotHost, "timers" | "thresholds" | "member"> {
   /** @throws OperationalError `no-leader` before the server has started. */
@@ -23,7 +23,7 @@ export class RaftMembers implements ServerGroup {
   readonly #autopilot: HealthMonitor;
   readonly recovery: Recovery;
   readonly stateCheck: StateCheck;
-  /** A change of autopilot's is under way. */
+  /** An autopilot change is in progress. */
   #caring = false;
 
   constructor(host: GroupHost) {
@@ -51,7 +51,7 @@ export class RaftMembers implements ServerGroup {
     });
   }
 
-  /** The leader makes the one change that is due; what fails is tried again after the next look. */
+  /** On the leader, makes the next autopilot change. A failure is retried after the next health check. */
   async #care(health: GroupHealth): Promise<void> {
     const { server: self, care, log } = this.#host;
     if (this.#caring || !self.leading) return;
@@ -66,7 +66,7 @@ export class RaftMembers implements ServerGroup {
         change.kind === "promote"
           ? "autopilot: promoting server"
           : server?.witness === true
-            ? "autopilot: removing the witness, which two servers need and others do not"
+            ? "autopilot: removing the witness, which only a group of two servers needs"
             : "autopilot: removing dead server",
         fields,
       );
@@ -89,12 +89,12 @@ export class RaftMembers implements ServerGroup {
     this.#autopilot.changed();
   }
 
-  /** A server has left: as long as it still answers, the others can do without it, though they be but one. */
+  /** Checks immediately when a server leaves. In a group of two it can be removed only while it still responds. */
   left(): void {
     this.#autopilot.look();
   }
 
-  /** This server leads from now on. */
+  /** Called when this server becomes leader. */
   led(): void {
     this.#autopilot.led();
     this.stateCheck.start();
@@ -108,7 +108,7 @@ export class RaftMembers implements ServerGroup {
     return this.#host.consensus().raft.leader;
   }
 
-  /** This server's disk refused entries of the log, and has not taken any since. */
+  /** True from a log write that failed on a full disk until the next successful one. */
   get isDiskFull(): boolean {
     return this.#host.consensus().isDiskFull;
   }
@@ -117,7 +117,7 @@ export class RaftMembers implements ServerGroup {
     return this.#autopilot.health;
   }
 
-  /** This server leads, and that one holds nothing, though it is a voter. */
+  /** True if this server is leader and the voter `id` has lost its log. */
   isLost(id: string): boolean {
     return this.#host.consensus().raft.progress.some((peer) => peer.id === id && peer.state === "lost");
   }

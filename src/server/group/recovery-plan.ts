@@ -1,15 +1,14 @@
-// What it would mean to go on without the servers that are gone: pure, from what the survivors say of themselves. Of logs,
-// the newest one by the rule of elections (term of the last entry, then length) holds everything that any of the survivors
-// knows to be committed, so its server leads and the others follow it.
+// A pure function that plans a quorum recovery from the survivors' status. The server with the newest log by Raft's
+// election rule (last term, then length) becomes leader, because it has every committed entry that any survivor has.
 import type { Server } from "../../raft/types.ts";
 
-/** What a server says of itself. */
+/** The status that a server reports. */
 export interface RecoveryStatus {
   id: string;
   name: string;
   address: string;
   role: string;
-  /** Who leads, as far as it knows. */
+  /** The leader that it knows of. */
   leader: string | null;
   term: number;
   lastIndex: number;
@@ -17,23 +16,23 @@ export interface RecoveryStatus {
   /** The highest index that it knows to be committed, even if it does not hold it. */
   knownCommit: number;
   servers: readonly Server[];
-  /** Its peers.json that waits, as it understood it; null: none. */
+  /** Its pending peers.json, parsed, or null if it has none. */
   peers: readonly Server[] | null;
 }
 
-/** A server of the plan: of the configuration, and what it says if it answers. */
+/** A server from the configuration, with its status if it replied. */
 export interface PlannedServer extends Server {
   readonly status: RecoveryStatus | null;
 }
 
-/** What would be done, and what it would cost. */
+/** What a recovery would do, and what could be lost. */
 export interface RecoveryPlan {
-  /** Those of the newest configuration. */
+  /** The servers in the newest configuration. */
   readonly servers: readonly PlannedServer[];
   readonly quorum: number;
   /** Voters that answer and hold a log. */
   readonly alive: number;
-  /** Who is to lead; null when nobody can. */
+  /** The new leader, or null if no server has a log. */
   readonly lead: RecoveryStatus | null;
   readonly followers: readonly PlannedServer[];
   readonly dropped: readonly PlannedServer[];
@@ -41,9 +40,9 @@ export interface RecoveryPlan {
   readonly uncommitted: number;
   /** Entries known to be committed that no survivor holds. */
   readonly lost: number;
-  /** The servers that are gone could have acknowledged writes among themselves. */
+  /** True if the missing servers form a quorum and could have committed writes on their own. */
   readonly mayLose: boolean;
-  /** Why it is not to be done; "" when it may be. */
+  /** Why recovery is refused, or "" if it is allowed. */
   readonly refusal: string;
 }
 
@@ -54,13 +53,13 @@ function newer(a: RecoveryStatus, b: RecoveryStatus): RecoveryStatus {
   return a.id < b.id ? a : b;
 }
 
-/** Who leads of those that say so; null when all are empty. */
+/** The server with the newest log, or null if all logs are empty. */
 export function newestOf(statuses: readonly RecoveryStatus[]): RecoveryStatus | null {
   const holding = statuses.filter(({ lastIndex }) => lastIndex > 0);
   return holding.length === 0 ? null : holding.reduce(newer);
 }
 
-/** @param statuses of all that answer. */
+/** @param statuses the status of every server that replied. */
 export function planRecovery(statuses: readonly RecoveryStatus[]): RecoveryPlan {
   const byId = new Map(statuses.map((status) => [status.id, status]));
   const lead = newestOf(statuses);
@@ -70,7 +69,7 @@ export function planRecovery(statuses: readonly RecoveryStatus[]): RecoveryPlan 
   }));
   const voters = servers.filter(({ voter }) => voter);
   const quorum = Math.floor(voters.length / 2) + 1;
-  // A server without a log has lost its disk: it votes for nobody.
+  // A server without a log has lost its disk and does not vote.
   const alive = voters.filter(({ status }) => status !== null && status.lastIndex > 0).length;
   const others = servers.filter(({ id }) => id !== lead?.id);
   const commit = Math.max(0, ...statuses.map(({ knownCommit }) => knownCommit));
@@ -99,10 +98,10 @@ function refusalOf(
   if (lead === null) return "no server that answers holds a log: there is nothing to recover";
   const led = statuses.find(({ leader }) => leader !== null);
   if (led !== undefined)
-    return `the group has a leader, says ${led.name || led.id}: take servers that are gone out with "operator raft remove-peer"`;
+    return `the group has a leader, according to ${led.name || led.id}: remove dead servers with "operator raft remove-peer"`;
   if (!lead.servers.some(({ id }) => id === lead.id))
-    return `the newest log is that of ${lead.name || lead.id}, which is no server of the group any more`;
+    return `the newest log is on ${lead.name || lead.id}, which is no longer in the group`;
   if (alive >= quorum)
-    return `a quorum is there: ${alive} of ${voters} voters answer and ${quorum} are enough, so they will elect a leader`;
+    return `a quorum exists: ${alive} of ${voters} voters answer and ${quorum} are enough, so they will elect a leader`;
   return "";
 }

@@ -1,7 +1,8 @@
-// How the servers of the group are, from this server's point of view, looked at every two seconds while there are others
-// (https://developer.hashicorp.com/consul/docs/manage/scale/autopilot, "server health checking"); a server alone looks
-// when it is asked, so that it may sleep. A server is healthy when its member is alive, the leader heard of it lately,
-// and its log is of the leader's term and hardly behind. One that has just come is not healthy until it was looked at.
+// Tracks the health of the group's servers as this server sees it
+// (https://developer.hashicorp.com/consul/docs/manage/scale/autopilot, "server health checking"). Checks run every two
+// seconds, or on demand in a single-server group so that it can sleep. A server is healthy if its member is alive, it
+// had recent contact with the leader, and its log has the leader's term and is not far behind. A new server is
+// unhealthy until its first check.
 import type { GroupHealth, ServerHealth } from "../../endpoint/server-group.ts";
 import type { Timer, Timers } from "../../host/timers.ts";
 import type { Raft } from "../../raft/raft.ts";
@@ -9,17 +10,17 @@ import type { ProgressStatus, Server } from "../../raft/types.ts";
 import type { UserMap } from "../../types/records.ts";
 import { userMap } from "../../util/user-map.ts";
 
-/** A witness may take so long to answer: it is far away, and asked seldom. */
+/** How long a witness may take to reply. It is far away and rarely contacted. */
 const WITNESS_ANSWER_MS = 5000;
-/** What a witness is called where servers have the names of their nodes. */
+/** Shown for a witness in place of a node name. */
 export const WITNESS_NAME = "witness";
 
-/** Milliseconds between two looks; Consul's `ServerHealthInterval`. */
+/** The interval between checks (Consul's `ServerHealthInterval`). */
 const INTERVAL_MS = 2000;
-/** A server that is heard, and in so long stores nothing of what it lacks, cannot: its disk is full, most likely. */
+/** A lagging server that makes no progress for this long is stuck, most likely on a full disk. */
 const STUCK_MS = 5000;
 
-/** When a server counts as healthy: the part of the autopilot configuration that says so. */
+/** The autopilot settings that define a healthy server. */
 export interface HealthThresholds {
   lastContactMs: number;
   maxTrailingLogs: number;
@@ -40,25 +41,25 @@ export interface AutopilotHost {
   wall(): number;
   thresholds(): HealthThresholds;
   member(id: string): ServerMember | null;
-  /** What it holds was found to be other than what the group holds. */
+  /** True if the server's state was found to differ from the group's. */
   diverged(id: string): boolean;
   /** This server's own disk is full. */
   diskFull(): boolean;
-  /** This server may have been started for the very question: alone in its group, it answers without waiting for a second look. */
+  /** True if this server sleeps when idle. It may have just woken, so a lone server checks on every request. */
   sleeps(): boolean;
-  /** All servers were looked at. */
+  /** Called after each health check. */
   looked(health: GroupHealth): void;
 }
 
 const NO_META: UserMap = Object.freeze(userMap<string>()) as UserMap;
 
-/** Looks from time to time, and remembers what it saw. */
+/** Checks server health periodically and keeps the latest result. */
 export class HealthMonitor {
   readonly #host: AutopilotHost;
   #health: GroupHealth = { servers: [], healthy: false, failureTolerance: 0 };
-  /** Since when each server's health is what it is, by the monotonic clock. */
+  /** When each server's health last changed, by the monotonic clock. */
   readonly #since = new Map<string, number>();
-  /** Of those who lack entries: up to where they have them, and since when. */
+  /** For each lagging server, its match index and when that last changed. */
   readonly #lacking = new Map<string, { match: number; sinceMs: number }>();
   #lookedAtMs = Number.NEGATIVE_INFINITY;
   #timer: Timer | null = null;
@@ -67,7 +68,7 @@ export class HealthMonitor {
     this.#host = host;
   }
 
-  /** What the last look saw; it is never older than two seconds. */
+  /** The latest result, at most two seconds old. */
   get health(): GroupHealth {
     const { raft, sleeps } = this.#host;
     if ((sleeps() && raft.configuration.servers.length === 1) || this.#host.now() - this.#lookedAtMs >= INTERVAL_MS)
@@ -80,7 +81,7 @@ export class HealthMonitor {
     this.#timer = null;
   }
 
-  /** This server leads from now on. It heard of the others only from their leader before: what it saw of them counts for nothing. */
+  /** Called on becoming leader. Discards earlier results, since a follower has no contact with the others. */
   led(): void {
     this.#since.clear();
     this.#lacking.clear();
@@ -88,7 +89,7 @@ export class HealthMonitor {
     this.changed();
   }
 
-  /** The group's configuration changed: who is new was never looked at, and holds at least the entry that names it. */
+  /** Called when the configuration changes. A new server starts unchecked, at the configuration entry's index. */
   changed(): void {
     const { raft } = this.#host;
     const known = new Map(this.#health.servers.map((server) => [server.id, server]));
@@ -121,7 +122,7 @@ export class HealthMonitor {
     this.#lookLater();
   }
 
-  /** Looks at every server of the group now. */
+  /** Checks every server now. */
   look(): void {
     const { raft } = this.#host;
     const known = new Map(this.#health.servers.map((server) => [server.id, server]));
@@ -163,7 +164,7 @@ export class HealthMonitor {
     const { raft } = this.#host;
     const now = this.#host.now();
     const own = id === raft.id;
-    // Only the leader hears of the others; elsewhere nothing is known of them.
+    // Only the leader knows the other servers' progress.
     const lastIndex = own ? raft.lastIndex : (peer?.match ?? 0);
     const lastContactMs = own
       ? raft.lastContact(now)
@@ -192,7 +193,7 @@ export class HealthMonitor {
     return { ...seen, healthy, diverged, stableSinceMs, stableMs: now - this.#since.get(id)! };
   }
 
-  /** Messages between servers do not say that a disk is full: the leader sees that what it sends is not stored. */
+  /** Raft messages do not report a full disk, so the leader infers it from a lack of progress. */
   #isStuck(id: string, match: number, now: number): boolean {
     const before = this.#lacking.get(id);
     if (match >= this.#host.raft.lastIndex) this.#lacking.delete(id);
@@ -201,7 +202,7 @@ export class HealthMonitor {
     return false;
   }
 
-  /** It is spoken to when there is a reason: what counts is that it then answers. */
+  /** A witness is contacted only when needed, so it is judged by whether it replies, not by last contact. */
   #answers({ match, state, unansweredSinceMs }: ProgressStatus): boolean {
     const isLate = unansweredSinceMs !== null && this.#host.now() - unansweredSinceMs > WITNESS_ANSWER_MS;
     return match > 0 && state !== "lost" && !isLate;

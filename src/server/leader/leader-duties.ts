@@ -1,5 +1,5 @@
-// What only a leader keeps, in memory: the timers of sessions, the delays of locks and the reaping of tombstones. It
-// follows the store by its changes while it leads, and forgets everything when it leads no more.
+// The leader's in-memory state: session timers, lock delays and tombstone reaping. It tracks the store's changes and is
+// cleared when leadership is lost.
 import { StoredTimes } from "../../host/stored-times.ts";
 import type { Timers } from "../../host/timers.ts";
 import type { Platform } from "../../platform.ts";
@@ -12,7 +12,7 @@ import { TombstoneReaper } from "./tombstone-reaper.ts";
 export interface LeaderHost {
   readonly platform: Pick<Platform, "now" | "wall" | "tables">;
   readonly timers: Timers;
-  /** The store as it is now: a restore puts another one in its place. */
+  /** Returns the current store, which a restore may replace. */
   state(): StateStore;
   now(): number;
   expireSession(id: string): Promise<unknown>;
@@ -50,7 +50,7 @@ export class LeaderDuties {
     this.#reaper.start();
   }
 
-  /** The store was replaced while leading: every session gets a whole TTL from now. */
+  /** Called after the store is replaced. Restarts every session's TTL. */
   restart(): void {
     if (!this.#leading) return;
     this.sessions.restart(this.#host.state().sessions().value);
@@ -63,7 +63,7 @@ export class LeaderDuties {
     this.#reaper.stop();
   }
 
-  /** Follows what an entry changed. */
+  /** Updates timers and lock delays after an entry is applied. */
   changed(changes: readonly Change[]): void {
     if (!this.#leading) return;
     let ended = false;

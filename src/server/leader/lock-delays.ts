@@ -1,10 +1,11 @@
-// Lock delays (https://developer.hashicorp.com/consul/docs/automate/session): for a while after a session lost its locks
-// nobody may take them, so that the old holder can notice. By the leader's clock, in its memory, never in the log.
+// Lock delays (https://developer.hashicorp.com/consul/docs/automate/session). After a session loses its locks, they
+// cannot be acquired for a while, so that the old holder can notice. Delays use the leader's clock and are not
+// replicated.
 import type { StoredTimes } from "../../host/stored-times.ts";
 import type { ReleasedLock } from "../../state/change.ts";
 
 const NANOSECONDS_PER_MS = 1e6;
-/** The table is swept when it has grown to twice what the last sweep left. */
+/** Expired delays are swept when the table has doubled since the last sweep and has at least this size. */
 const SWEEP_MIN = 1024;
 
 export class LockDelays {
@@ -12,7 +13,7 @@ export class LockDelays {
   #sweepAt = SWEEP_MIN;
   readonly #times: StoredTimes | null;
 
-  /** @param times where they are kept that a sleep of the leader must not end; in memory when null. */
+  /** @param times storage that lets delays survive a sleep, or null to keep them in memory. */
   constructor(times: StoredTimes | null = null) {
     this.#times = times;
   }
@@ -26,7 +27,7 @@ export class LockDelays {
     return false;
   }
 
-  /** Notes locks that ended with their session. */
+  /** Starts the delays for locks whose session ended. */
   note(released: readonly ReleasedLock[], now: number): void {
     const delays = this.#times ?? this.#untilMs;
     for (const { key, lockDelayNs } of released) delays.set(key, now + lockDelayNs / NANOSECONDS_PER_MS);
@@ -40,12 +41,12 @@ export class LockDelays {
     this.#times?.delete(key);
   }
 
-  /** How many keys are noted, those whose delay is over among them. */
+  /** The number of tracked keys, including those whose delay has expired. */
   get size(): number {
     return (this.#times ?? this.#untilMs).size;
   }
 
-  /** This server leads no more: what is in memory is for nobody. */
+  /** Drops the in-memory delays when leadership is lost. */
   clear(): void {
     this.#untilMs.clear();
   }

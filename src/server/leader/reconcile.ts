@@ -16,7 +16,7 @@ export interface Member {
   server: { port: number; meta: UserMap } | null;
 }
 
-/** A node of the catalog that a pool has brought there. */
+/** A catalog node that was registered from the pool. */
 export interface PoolNode {
   readonly name: string;
   readonly id: string;
@@ -30,8 +30,8 @@ const ALIVE_OUTPUT = "Agent alive and reachable";
 const FAILED_OUTPUT = "Agent not live or unreachable";
 
 /**
- * The command that makes the catalog say what `member` is, or null when it says so already. An agent that came back under
- * its name with another id, since its data directory is new, takes two: the first says that the one of before is gone,
+ * Returns the command that updates the catalog to match `member`, or null if it already matches. An agent that returns
+ * with the same name but a new id (a new data directory) needs two commands. The first marks the old node as failed,
  * which ends its sessions and frees the name.
  */
 export function reconcileMember(member: Member, state: StateStore): Command | null {
@@ -45,7 +45,7 @@ export function reconcileMember(member: Member, state: StateStore): Command | nu
     case "alive":
       return isCurrent(member, state) ? null : registration(member, state, "passing");
     case "failed": {
-      // Somebody has taken it out, and it cannot have come back.
+      // Do not register a failed node again after it was deregistered.
       if (node === null) return null;
       const health = state.check(member.name, SERF_HEALTH).value;
       return health?.Status === "critical" ? null : registration(member, state, "critical");
@@ -58,9 +58,9 @@ export function reconcileMember(member: Member, state: StateStore): Command | nu
 }
 
 /**
- * Nodes that only the pool can have brought into the catalog and that it does not know, as members that have failed: they
- * were reaped while nobody led, or have not come back since all agents were started anew. Nodes that were registered by
- * hand have no `serfHealth`, and are none of them.
+ * Returns, as failed members, the nodes that came from the pool but are no longer in it. They were reaped while there
+ * was no leader, or have not returned since all agents restarted. Manually registered nodes have no `serfHealth` check
+ * and are excluded.
  */
 export function absentMembers(members: readonly Member[], datacenter: string, state: StateStore): Member[] {
   const names = new Set(members.map(({ name }) => name));
@@ -69,7 +69,7 @@ export function absentMembers(members: readonly Member[], datacenter: string, st
   );
 }
 
-/** The nodes of a datacenter that a pool has brought into the catalog. */
+/** The nodes of a datacenter that were registered from the pool. */
 export function poolNodes(datacenter: string, state: StateStore): PoolNode[] {
   return state.nodes().value.flatMap(({ Node: name, ID: id, Address: address, Datacenter }) => {
     const health = state.check(name, SERF_HEALTH).value;
@@ -100,7 +100,7 @@ function registration(member: Member, state: StateStore, status: "passing" | "cr
       Node: member.name,
       Address: member.address,
       Datacenter: member.datacenter,
-      // The agent itself says these (anti-entropy); what it said is kept.
+      // Preserve these fields, which the agent sets through anti-entropy.
       TaggedAddresses: known?.TaggedAddresses ?? null,
       Meta: known?.Meta ?? null,
     },

@@ -1,7 +1,7 @@
-// The leader's clocks of sessions with a TTL. A session ends between one and two times its TTL after its last renewal
-// (https://developer.hashicorp.com/consul/docs/automate/session): the timer runs at twice the TTL, and starts anew when
-// a leader is elected, so no election ends a session early. A server that is put to sleep goes on where it was: it is started
-// for every request, and a session would never end.
+// The leader's timers for sessions with a TTL. A session expires between one and two TTLs after its last renewal
+// (https://developer.hashicorp.com/consul/docs/automate/session). The timer is set to twice the TTL and restarts on a
+// new leader, so an election never expires a session early. A server that wakes from sleep resumes its timers instead:
+// it may be started for every request, so restarted timers would never fire.
 import { WorkSlicer } from "../../host/work-slicer.ts";
 import type { StoredTimes } from "../../host/stored-times.ts";
 import type { Timer, Timers } from "../../host/timers.ts";
@@ -10,12 +10,12 @@ import { parseDuration } from "../../util/duration.ts";
 
 const NANOSECONDS_PER_MS = 1e6;
 const TTL_FACTOR = 2;
-/** A renewal is written down when it moves the end by more than this share of the TTL: the end comes no earlier than that. */
+/** Persist a renewal only if it moves the deadline by more than this fraction of the TTL. A sleep loses no more. */
 const WRITTEN_SHARE = 0.5;
-/** An expiry that could not be written is tried again after this, doubling so many times: until then its locks are held. */
+/** The first retry delay for a failed expiry, and how often it doubles. The locks stay held until it succeeds. */
 const RETRY_MS = 10_000;
 const DOUBLINGS_MAX = 6;
-/** A new leader gives all sessions a whole TTL, so those that nobody renews any more end together: so many in one turn. */
+/** Expiries per event loop turn. A new leader restarts all timers, so abandoned sessions expire together. */
 const ENDS_A_TURN = 64;
 
 export class SessionTimers {
@@ -25,10 +25,7 @@ export class SessionTimers {
   readonly #times: StoredTimes | null;
   readonly #ends: WorkSlicer<() => void>;
 
-  /**
-   * @param expire writes the end of a session through the log.
-   * @param times where the ends are kept that a sleep must not move.
-   */
+  /** @param expire destroys a session through the log. @param times storage that lets deadlines survive a sleep. */
   constructor(timers: Timers, expire: (id: string) => Promise<unknown>, times: StoredTimes | null = null) {
     this.#timers = timers;
     this.#expire = expire;
@@ -44,7 +41,7 @@ export class SessionTimers {
     return this.#running.size;
   }
 
-  /** Starts or renews the timer of a session; one without a TTL has none. */
+  /** Starts or renews a session's timer, if it has a TTL. */
   renew(session: Session): void {
     this.#cancel(session.ID);
     const ttlMs = sessionTtlMs(session);
@@ -54,7 +51,7 @@ export class SessionTimers {
     if (written === null || timer.at - written > ttlMs * WRITTEN_SHARE) this.#times?.set(session.ID, timer.at);
   }
 
-  /** Goes on with the timer of a session as it was before a sleep; what is not known is renewed. */
+  /** Resumes a timer from its stored deadline, or renews it if there is none. */
   resume(session: Session, now: number): void {
     const at = this.#times?.get(session.ID) ?? null;
     if (at === null) this.renew(session);
@@ -71,14 +68,14 @@ export class SessionTimers {
     this.#running.delete(id);
   }
 
-  /** Begins anew: every session gets a whole TTL from now. */
+  /** Restarts every session's timer from now. */
   restart(sessions: readonly Session[]): void {
     this.clear();
     this.#times?.clear();
     for (const session of sessions) this.renew(session);
   }
 
-  /** This server leads no more. */
+  /** Cancels all timers. */
   clear(): void {
     for (const timer of this.#running.values()) this.#timers.cancel(timer);
     this.#running.clear();
@@ -86,7 +83,7 @@ export class SessionTimers {
 
   #start(id: string, delayMs: number, retries: number): Timer {
     const end = (): void => {
-      // Renewed at the last moment, or no longer this server's to end.
+      // The session was renewed at the last moment, or this server is no longer leader.
       if (this.#running.get(id) !== timer) return;
       void this.#expire(id).catch(() => {
         if (this.#running.get(id) !== timer) return;

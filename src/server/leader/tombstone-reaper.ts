@@ -1,30 +1,30 @@
-// Forgets tombstones once every client that might hold an older index has had its time: they are kept for 15 minutes,
-// reaped in steps of 30 seconds, through the log, so that all servers forget the same (Consul: tombstone_ttl).
+// Reaps tombstones after 15 minutes, which gives clients with an older index time to catch up (Consul: tombstone_ttl).
+// It runs every 30 seconds and writes through the log, so that all servers reap the same ones.
 import type { StoredTimes } from "../../host/stored-times.ts";
 import type { Timer, Timers } from "../../host/timers.ts";
 
 const TTL_MS = 15 * 60_000;
 const GRANULARITY_MS = 30_000;
-/** So many go in less than a tenth of a second, in which no server answers anybody. */
+/** Tombstones per entry. Reaping this many blocks every server for less than 100 ms. */
 const REAPED_AT_ONCE = 32_768;
 
 export interface ReaperHost {
-  /** Where it is kept what was seen before a sleep; null where there is none. */
+  /** Storage that lets tombstone ages survive a sleep. Null on platforms that do not sleep. */
   readonly times: StoredTimes | null;
   readonly timers: Timers;
   now(): number;
   tombstones(): { count: number; maxIndex: number };
-  /** Proposes a reap up to `index`, of no more keys than `limit`; gives how many went. */
+  /** Proposes reaping at most `limit` tombstones up to `index`. Resolves to the number reaped. */
   reap(index: number, limit: number): Promise<unknown>;
 }
 
-/** Runs on the leader. A new leader starts its own reckoning: tombstones may live longer, never shorter. */
+/** Runs on the leader. A new leader restarts the clock, so tombstones may live longer but never shorter. */
 export class TombstoneReaper {
   readonly #host: ReaperHost;
-  /** When which highest index was seen, oldest first. */
+  /** Samples of the highest tombstone index over time, oldest first. */
   readonly #seen: { index: number; at: number }[] = [];
   #timer: Timer | null = null;
-  /** For the first that is due: it ends a sleep. */
+  /** Wakes a sleeping server when the next reap is due. */
   #alarm: Timer | null = null;
 
   constructor(host: ReaperHost) {
@@ -78,7 +78,7 @@ export class TombstoneReaper {
     try {
       while (this.#timer !== null && Number(await this.#host.reap(index, REAPED_AT_ONCE)) >= REAPED_AT_ONCE);
     } catch {
-      // What could not be proposed now is covered by the next, higher index.
+      // The next reap has a higher index and covers these too.
     }
   }
 }

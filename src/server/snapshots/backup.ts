@@ -1,7 +1,6 @@
-// A backup for an operator: the archive of util/snapshot-archive.ts with the state in it. An archive says how long its
-// files are before they come, so the state is encoded twice, from a view that writes do not move: once to know its length and
-// sum, and once more as the client takes it. That needs no room on a disk that may be full. Where the state stands on storage
-// it is staged in a blob, and read from there.
+// Builds a backup in the archive format of util/snapshot-archive.ts. The archive needs each file's length up front, so
+// an immutable view of the state is encoded twice: once for the length and checksum, and again while streaming. This
+// works even on a full disk. If the state lives in table storage, it is staged in a blob and streamed from there.
 import { sha256 } from "@noble/hashes/sha2.js";
 import type { Blobs } from "../../platform.ts";
 import type { SnapshotPoint } from "../../raft/types.ts";
@@ -12,24 +11,24 @@ const PREFIX = "backups/";
 
 export interface Backup {
   readonly point: SnapshotPoint;
-  /** The bytes of the archive, uncompressed; to be read once. */
+  /** Streams the uncompressed archive. Read it only once. */
   archive(): AsyncGenerator<Uint8Array>;
-  /** Forgets what was staged; to be called however the reading ends. */
+  /** Deletes the staged blob. Always call it, even if reading fails. */
   discard(): Promise<void>;
 }
 
 export interface BackupOptions {
-  /** Where it is staged; null: nowhere. */
+  /** Where to stage the backup, or null to skip staging. */
   blobs: Blobs | null;
-  /** Names the staged blob: no other backup has it. */
+  /** A unique name for the staged blob. */
   id: string;
   wallMs: number;
   point: SnapshotPoint;
-  /** The bytes of the state, from `Server.backup`: the same each time. */
+  /** The encoded state, from `Server.backup`. Every call must yield the same bytes. */
   chunks(): AsyncIterable<Uint8Array>;
 }
 
-/** Makes a backup. @throws OperationalError `disk-full` and whatever else the blobs throw. */
+/** Creates a backup. @throws OperationalError from blob storage, such as `disk-full`. */
 export async function stageBackup({ blobs, id, wallMs, point, chunks }: BackupOptions): Promise<Backup> {
   const name = `${PREFIX}${id}`;
   const file = blobs === null ? null : await blobs.create(name);
@@ -61,7 +60,7 @@ export async function stageBackup({ blobs, id, wallMs, point, chunks }: BackupOp
   };
 }
 
-/** Deletes what backups left that a crash or a power cut ended. */
+/** Deletes staged backups left behind by a crash or power loss. */
 export async function discardStaleBackups(blobs: Blobs): Promise<void> {
   for (const name of await blobs.list(PREFIX)) await blobs.delete(name);
 }

@@ -1,6 +1,6 @@
-// Whole states put in place of the store, through the log, so that every server does it at the same entry. A state may have gigabytes:
-// it comes in parts, an entry each, which every server reads as they are applied. So none stands still for longer than a part takes,
-// and heartbeats go between them. The store changes with the last part.
+// Restores a snapshot through the log, so that every server replaces its store at the same entry. A snapshot can be
+// gigabytes, so it is split into parts, one per entry, which each server decodes as it applies them. A server blocks
+// for only one part at a time, and heartbeats pass in between. The last part replaces the store.
 import type { Timers } from "../../host/timers.ts";
 import type { Entry } from "../../raft/types.ts";
 import type { Command } from "../../state/command.ts";
@@ -8,7 +8,7 @@ import type { StateStore } from "../../state/store.ts";
 import { OperationalError } from "../../types/error.ts";
 import { decodeInSlices, SnapshotDecoder } from "./snapshot-store.ts";
 
-/** An entry of a restore: bytes of a snapshot file from `offset` on. A part without bytes calls the restore off. */
+/** One entry of a restore: the snapshot's bytes from `offset` on. An empty part cancels the restore. */
 export interface RestorePart {
   type: "server.restore";
   offset: number;
@@ -16,34 +16,34 @@ export interface RestorePart {
   data: Uint8Array;
 }
 
-/** What entries of the log hold. */
+/** The payload of a log entry. */
 export type LoggedCommand = Command | RestorePart;
 
-/** Some 25 ms of work for each server. */
+/** About 25 ms of work for each server. */
 const PART_BYTES = 1024 * 1024;
-/** A restore of which nothing more came for so many entries is given up: no snapshot is taken while one is under way. */
+/** A restore is abandoned after this many entries without a new part, because it blocks snapshots. */
 const ENTRIES_BETWEEN_MAX = 16_384;
 const CALL_OFF_MS = 1000;
 
 interface Unfinished {
   readonly decoder: SnapshotDecoder;
-  /** Its leader's. Who leads next knows nothing of it. */
+  /** The term in which it started. A later leader cannot continue it. */
   readonly term: number;
-  /** Bytes that have come, and the entry of the last ones. */
+  /** The number of bytes received, and the index of the latest part. */
   readonly offset: number;
   readonly index: number;
 }
 
-/** What a server has of a restore. It follows from the log alone: all servers have the same at the same entry. */
+/** Assembles a restore from its parts. It depends only on the log, so all servers agree at each entry. */
 export class RestoreReader {
   #unfinished: Unfinished | null = null;
 
-  /** The log before this entry says more than the store does. */
+  /** True while applied parts are not yet reflected in the store. */
   get isUnderWay(): boolean {
     return this.#unfinished !== null;
   }
 
-  /** An entry is applied: its term, and how many there were, may end a restore. */
+  /** Called for each applied entry. Abandons the restore after a new term or too long a gap. */
   passed({ term, index }: Pick<Entry, "term" | "index">): void {
     const unfinished = this.#unfinished;
     if (unfinished === null) return;
@@ -55,7 +55,7 @@ export class RestoreReader {
     this.#unfinished = null;
   }
 
-  /** Takes a part. Gives the store when it was the last one; false when what came before it is not there, so that it is of no use. */
+  /** Applies a part. Returns the store after the last part, false if earlier parts are missing, otherwise true. */
   take({ term, index }: Pick<Entry, "term" | "index">, { offset, isLast, data }: RestorePart): StateStore | boolean {
     const before = offset === 0 ? { decoder: new SnapshotDecoder(), term, offset, index } : this.#unfinished;
     this.#unfinished = null;
@@ -68,7 +68,7 @@ export class RestoreReader {
   }
 }
 
-/** What it needs of the leader. */
+/** What `RestoreWriter` needs from the leader. */
 export interface RestoreHost {
   readonly timers: Timers;
   readonly leading: boolean;
@@ -76,11 +76,11 @@ export interface RestoreHost {
   write(part: RestorePart): Promise<unknown>;
 }
 
-/** Puts snapshots into the log of the server that leads, one at a time. */
+/** Writes restores to the leader's log, one at a time. */
 export class RestoreWriter {
   readonly #host: RestoreHost;
   #isBusy = false;
-  /** The one whose parts are in the log without their end. */
+  /** Identifies the restore whose last part is not yet in the log. */
   #open: symbol | null = null;
 
   constructor(host: RestoreHost) {
@@ -88,8 +88,8 @@ export class RestoreWriter {
   }
 
   /**
-   * Puts the state of a snapshot file in place of the store, on every server.
-   * @throws OperationalError when it is damaged (nothing is in the log then), or the restore does not come to its end.
+   * Replaces the store on every server with the state in a snapshot file.
+   * @throws OperationalError if the file is damaged (nothing is written then) or the restore does not complete.
    */
   async write(snapshot: Uint8Array): Promise<void> {
     if (this.#isBusy) throw new OperationalError("refused", "another snapshot is being restored: wait for it");
@@ -115,7 +115,7 @@ export class RestoreWriter {
         const data = snapshot.subarray(offset, offset + PART_BYTES);
         const isLast = offset + data.length === snapshot.length;
         const isTaken = await this.#host.write({ type: "server.restore", offset, isLast, data });
-        if (isTaken !== true) throw new OperationalError("refused", "the restore was given up meanwhile: try again");
+        if (isTaken !== true) throw new OperationalError("refused", "the restore was interrupted: try again");
       }
       this.#open = null;
     } catch (error) {
@@ -124,7 +124,7 @@ export class RestoreWriter {
     }
   }
 
-  /** A full disk may refuse this too, and needs the snapshot that waits for it. */
+  /** Cancels a restore. Retries, since a full disk may refuse this too, and only a snapshot can then free space. */
   async #callOff(restore: symbol): Promise<void> {
     while (this.#host.leading && this.#open === restore) {
       try {

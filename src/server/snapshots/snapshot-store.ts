@@ -1,6 +1,6 @@
-// Snapshots of the store on durable storage: written in slices while writes go on, from a view that they do not move;
-// checked as a whole before they are believed; the newest two are kept. The file is framed as codec/frame.ts says; its
-// first record says where in the log it stands, the others are those of state/snapshot.ts.
+// Snapshots on durable storage. Each is written in slices from an immutable view while writes continue, and is verified
+// in full before use. The newest two are kept. The file uses the framing of codec/frame.ts. Its first record is the log
+// position, and the rest come from state/snapshot.ts.
 import { FrameReader, FrameWriter } from "../../codec/frame.ts";
 import { decode, encode } from "../../codec/value.ts";
 import type { Timers } from "../../host/timers.ts";
@@ -15,7 +15,7 @@ const PREFIX = "snapshots/";
 const KEPT = 2;
 /** Bytes of records gathered into one frame. */
 const FRAME_BYTES = 256 * 1024;
-/** How many records are encoded before the loop gets its turn: about two milliseconds' work. */
+/** Records to encode before yielding to the event loop: about 2 ms of work. */
 const SLICE_RECORDS = 2000;
 
 /** A snapshot that was read back. */
@@ -24,12 +24,12 @@ export interface LoadedSnapshot {
   store: StateStore;
 }
 
-/** A name that sorts as the index does. */
+/** Names sort in index order. */
 const nameOf = (point: SnapshotPoint): string => `${PREFIX}${String(point.index).padStart(16, "0")}-${point.term}.snap`;
 
 const NAME = /^snapshots\/(\d{16})-(\d{1,16})\.snap$/;
 
-/** Where the snapshot of that name stands. @throws OperationalError `invalid-request` when it is none. */
+/** Parses the index and term from a snapshot's name. @throws OperationalError `invalid-request` for other names. */
 export function placeOf(name: string): { index: number; term: number } {
   const [, index, term] = (typeof name === "string" ? NAME.exec(name) : null) ?? [];
   if (index === undefined || term === undefined)
@@ -53,7 +53,7 @@ export async function pruneSnapshots(blobs: Blobs): Promise<void> {
   for (const old of names.slice(0, Math.max(0, names.length - KEPT))) await blobs.delete(old);
 }
 
-/** Writes a snapshot, and gives how many bytes it has; it is durable when this resolves. Older ones go, save one. */
+/** Writes a snapshot durably and returns its size in bytes. Keeps one older snapshot. */
 export async function saveSnapshot(
   blobs: Blobs,
   timers: Timers,
@@ -77,7 +77,7 @@ export async function saveSnapshot(
   return bytes;
 }
 
-/** The newest snapshot that is whole, or null. A damaged one is told to `damaged` and passed over. */
+/** Loads the newest intact snapshot, or returns null. Damaged ones are reported to `damaged` and skipped. */
 export async function loadSnapshot(
   blobs: Blobs,
   damaged: (name: string, error: unknown) => void,
@@ -89,7 +89,7 @@ export async function loadSnapshot(
     try {
       return await decodeSnapshot(chunks);
     } catch (error) {
-      // An older one would do no better: the log after this one is of the newer version too.
+      // An older snapshot would not help: the newer version also wrote the log after this one.
       if ((error as OperationalError).code === "unsupported") throw error;
       damaged(name, error);
     }
@@ -124,7 +124,7 @@ export async function* encodeSnapshot(
   yield writer.finish();
 }
 
-/** @throws OperationalError when the bytes are not a whole snapshot. */
+/** @throws OperationalError if the snapshot is damaged or incomplete. */
 async function decodeSnapshot(chunks: AsyncIterable<Uint8Array>): Promise<LoadedSnapshot> {
   const decoder = new SnapshotDecoder();
   for await (const chunk of chunks) decoder.push(chunk);
@@ -132,8 +132,8 @@ async function decodeSnapshot(chunks: AsyncIterable<Uint8Array>): Promise<Loaded
 }
 
 /**
- * The same of bytes that somebody has handed in, a slice at a time.
- * @throws OperationalError when they are not a whole snapshot, or one that no store has written.
+ * Decodes and validates a user-supplied snapshot, a slice at a time.
+ * @throws OperationalError if it is damaged or incomplete, or has invalid records.
  */
 export async function decodeInSlices(timers: Timers, snapshot: Uint8Array): Promise<LoadedSnapshot> {
   const decoder = new SnapshotDecoder(checkSnapshotRecord);
@@ -144,14 +144,14 @@ export async function decodeInSlices(timers: Timers, snapshot: Uint8Array): Prom
   return decoder.finish();
 }
 
-/** Takes the bytes of a snapshot as they come. Every method throws OperationalError when they are not a whole snapshot. */
+/** Decodes a snapshot incrementally. Its methods throw OperationalError if it is damaged or incomplete. */
 export class SnapshotDecoder {
   readonly #reader = new FrameReader();
   readonly #restorer = new StateRestorer();
   readonly #check: ((record: SnapshotRecord) => void) | undefined;
   #point: SnapshotPoint | null = null;
 
-  /** @param check looks at each record first, and throws. */
+  /** @param check validates each record, and throws to reject it. */
   constructor(check?: (record: SnapshotRecord) => void) {
     this.#check = check;
   }
@@ -176,10 +176,10 @@ export class SnapshotDecoder {
   }
 }
 
-/** The same for who wants to know no more than where a snapshot stands, and whether it is whole. */
+/** Like `SnapshotDecoder`, but only verifies the frames and reads the log position. */
 export class PointDecoder {
   readonly #reader = new FrameReader();
-  /** Null until the first frame was there. */
+  /** Null until the first frame has arrived. */
   point: SnapshotPoint | null = null;
 
   push(chunk: Uint8Array): void {
@@ -193,7 +193,7 @@ export class PointDecoder {
   }
 }
 
-/** Where the newest snapshot stands; null when there is none. Only its beginning is read. */
+/** The log position of the newest snapshot, or null if there is none. Reads only the first frame. */
 export async function loadPoint(blobs: Blobs): Promise<SnapshotPoint | null> {
   const name = await newestSnapshot(blobs);
   const chunks = name === null ? null : await blobs.open(name);
@@ -206,7 +206,7 @@ export async function loadPoint(blobs: Blobs): Promise<SnapshotPoint | null> {
   return decoder.finish().point;
 }
 
-/** A rough size, enough to cut frames by. */
+/** A size estimate for splitting records into frames. */
 function sizeOf(record: SnapshotRecord): number {
   return record.table === "kv" ? 64 + record.record.Key.length + record.record.Value.length : 512;
 }

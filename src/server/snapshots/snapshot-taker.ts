@@ -1,5 +1,5 @@
-// When a server takes a snapshot of its own store, so that the log before it may go: one at a time, when the log has
-// outgrown the threshold and the last one is not too recent.
+// Decides when a server snapshots its store, so that the log can be compacted. Snapshots are taken one at a time, when
+// the log exceeds the threshold and the interval has passed.
 import type { Timer, Timers } from "../../host/timers.ts";
 import type { Platform } from "../../platform.ts";
 import type { SnapshotPoint } from "../../raft/types.ts";
@@ -8,15 +8,15 @@ import type { ServerInstruments } from "../server-metrics.ts";
 import type { ServerOptions } from "../server-options.ts";
 import { saveSnapshot } from "./snapshot-store.ts";
 
-/** A log that has outgrown its threshold this many times is compacted however recent the last snapshot is. */
+/** At this multiple of the threshold, take a snapshot without waiting for the interval. */
 const THRESHOLD_FACTOR_MAX = 8;
 /**
- * The log is in memory, where 16,384 large values are 8 GB: it is compacted, too, when more than this was written and more than the
- * last snapshot had, so that snapshots write no more than the log does.
+ * The log is in memory, where 16,384 large values take 8 GB. So a snapshot is also due when the bytes logged exceed
+ * both this and the last snapshot's size. The second condition keeps snapshots from writing more than the log.
  */
 const LOG_BYTES_MIN = 64 * 1024 * 1024;
 
-/** What it needs of the server. */
+/** What `SnapshotTaker` needs from the server. */
 export interface SnapshotTakerHost {
   readonly platform: Pick<Platform, "now" | "blobs">;
   readonly timers: Timers;
@@ -24,26 +24,26 @@ export interface SnapshotTakerHost {
   readonly instruments: ServerInstruments;
   /** Entries applied since the last snapshot. */
   grown(): number;
-  /** Where the store stands now. */
+  /** The store's current log position. */
   point(): SnapshotPoint;
   state(): StateStore;
-  /** The state is on storage: what is applied needs no snapshot. */
+  /** True if the state lives in table storage, so compaction needs no snapshot file. */
   readonly isStored: boolean;
-  /** Parts of a restore are applied, and its end is not: a store without them could never take the rest. */
+  /** True during a restore. A snapshot taken now would lack the parts applied so far, which the rest depend on. */
   isRestoring(): boolean;
-  /** A snapshot is durable. */
+  /** Called once a snapshot is durable. */
   taken(point: SnapshotPoint): void;
 }
 
-/** Takes them. */
+/** Schedules and takes snapshots. */
 export class SnapshotTaker {
   readonly #host: SnapshotTakerHost;
   #busy = false;
-  /** Applied since the last one that succeeded was begun. */
+  /** Bytes applied since the last successful snapshot started. */
   #logBytes = 0;
-  /** What the last one had. */
+  /** The size of the last snapshot. */
   #snapshotBytes = 0;
-  /** The last one found no room, or a broken disk: each try fills the disk that the log needs too, so the timer tries again. */
+  /** After a failure only the timer retries, because each attempt uses disk space that the log needs. */
   #hasFailed = false;
   #timer: Timer | null = null;
 
@@ -68,7 +68,7 @@ export class SnapshotTaker {
     return this.#logBytes > Math.max(LOG_BYTES_MIN, this.#snapshotBytes);
   }
 
-  /** An entry with so many bytes was applied. */
+  /** Called with the size of each applied entry. */
   applied(bytes: number): void {
     const { isStored, options } = this.#host;
     const factor = isStored ? 1 : THRESHOLD_FACTOR_MAX;
@@ -77,7 +77,7 @@ export class SnapshotTaker {
     if (this.#isLarge || this.#host.grown() >= options.snapshotThreshold * factor) void this.take();
   }
 
-  /** Takes one now, unless one is being taken. Failures are logged. */
+  /** Takes a snapshot now, unless one is in progress. Failures are logged. */
   async take(): Promise<void> {
     if (this.#busy) return;
     const logBytes = this.#logBytes;

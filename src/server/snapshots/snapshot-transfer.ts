@@ -1,6 +1,6 @@
-// Snapshots on their way from a leader to a server whose log is too short for entries to help (thesis §5): the blob of
-// the newest snapshot in parts, one after the other. Each part names its place and has a checksum; the whole has the
-// SHA-256 of codec/frame.ts. The receiver says what it wants next, so a transfer that was broken off goes on where it was.
+// Transfers the leader's newest snapshot to a server that is too far behind to catch up from the log (thesis §5). The
+// blob is sent in sequential parts, each with an offset and a checksum. The SHA-256 of codec/frame.ts covers the whole
+// file. The receiver replies with the next offset that it wants, so an interrupted transfer can resume.
 import { decode, encode } from "../../codec/value.ts";
 import type { Timers } from "../../host/timers.ts";
 import type { BlobWriter, Blobs } from "../../platform.ts";
@@ -11,26 +11,26 @@ import { concat } from "../../util/bytes.ts";
 import { crc32c } from "../../util/crc32c.ts";
 import { newestSnapshot, placeOf } from "./snapshot-store.ts";
 
-/** The path of the parts of snapshots. */
+/** The path for snapshot parts. */
 export const SNAPSHOT_PATH = "/raft/1/snapshot";
 
 const PART_BYTES = 1024 * 1024;
 /**
- * A part that a cut of the network has swallowed is sent again soon: it may be for the one server that the quorum lacks. On a
- * slow way each call is given more time, up to 8 s: a megabit a second.
+ * Resend a lost part quickly, because the quorum may depend on the receiver. On a slow link the timeout grows to 8 s,
+ * which is enough for 1 Mbit/s.
  */
 const PART_TIMEOUT_MS = { first: 2000, max: 8000 };
-/** How often one part may fail before the transfer is given up: after a minute when it is the last, which has the receiver write down the whole. */
+/** Attempts per part. They allow about a minute, since the last part makes the receiver commit the whole file. */
 const FAILURES_MAX = 10;
 const RETRY_MS = 200;
 
 /** A piece of a snapshot. */
 export interface Part {
-  /** The blob's name, which says index and term. */
+  /** The blob's name, which contains the index and term. */
   name: string;
-  /** The sender's term, of which the machine told. */
+  /** The sender's term, as given by the Raft machine. */
   term: number;
-  /** The receiver has a vote, so it holds something, or has lost it. */
+  /** The receiver is a voter, so an empty log there means that it has lost its data. */
   toVoter: boolean;
   offset: number;
   isLast: boolean;
@@ -38,7 +38,7 @@ export interface Part {
   data: Uint8Array;
 }
 
-/** What the receiver wants next. */
+/** The next offset that the receiver wants. */
 interface PartReply {
   offset: number;
 }
@@ -47,7 +47,7 @@ export interface SnapshotSenderOptions {
   readonly client: PeerClient;
   readonly blobs: Blobs;
   readonly timers: Timers;
-  /** Where a server takes calls; null when nobody knows. */
+  /** Returns a server's address, or null if it is unknown. */
   address(id: string): string | null;
   isVoter(id: string): boolean;
   /** Called once at the end of each transfer; `index` is the snapshot's. */
@@ -58,7 +58,7 @@ export interface SnapshotSenderOptions {
 /** The leader's side. */
 export class SnapshotSender {
   readonly #options: SnapshotSenderOptions;
-  /** To whom one is on its way. */
+  /** Servers with a transfer in progress. */
   readonly #receivers = new Set<string>();
   #stopped = false;
 
@@ -67,8 +67,8 @@ export class SnapshotSender {
   }
 
   /**
-   * Sends the newest snapshot to a server, in the name of `term`. One that is on its way there is let come first: the
-   * receiver would begin anew with each part of the other one.
+   * Sends the newest snapshot to a server in `term`. Does nothing if a transfer to it is in progress, because
+   * interleaved parts would keep restarting the receiver.
    */
   send(to: string, term: number): void {
     if (this.#receivers.has(to)) return;
@@ -140,11 +140,11 @@ export class SnapshotSender {
   async #call(to: string, part: Part, timeoutMs: number): Promise<number> {
     const { client, address } = this.#options;
     const at = address(to);
-    if (at === null) throw new OperationalError("unreachable", `nobody knows where ${to} is`);
+    if (at === null) throw new OperationalError("unreachable", `the address of ${to} is unknown`);
     const peer: Peer = { id: to, address: at };
     const { offset } = decode(await client.call(peer, SNAPSHOT_PATH, encode(part), timeoutMs)) as PartReply;
     if (!Number.isSafeInteger(offset) || offset < 0)
-      throw new OperationalError("invalid-request", "a snapshot's receiver answered nonsense");
+      throw new OperationalError("invalid-request", "a snapshot's receiver returned an invalid offset");
     return offset;
   }
 
@@ -171,7 +171,7 @@ export async function* readParts(
       skip -= chunk.length - rest.length;
     }
     while (rest.length > 0) {
-      // A part is given away when there is more after it: only then is it known not to be the last.
+      // Yield a full part only when more data follows, so that `isLast` is correct.
       if (heldBytes === PART_BYTES) {
         yield { data: concat(held), isLast: false };
         held = [];
@@ -186,7 +186,7 @@ export async function* readParts(
   yield { data: concat(held), isLast: true };
 }
 
-/** Takes the bytes of a snapshot as they come, and checks them. Its methods throw OperationalError. */
+/** Decodes and verifies a snapshot incrementally. Its methods throw OperationalError. */
 interface Decoder<Store> {
   push(chunk: Uint8Array): void;
   finish(): { point: SnapshotPoint; store: Store };
@@ -194,10 +194,10 @@ interface Decoder<Store> {
 
 export interface SnapshotReceiverOptions<Store> {
   readonly blobs: Blobs;
-  /** The log holds nothing. */
+  /** True if the log is empty. */
   isEmpty(): boolean;
   decoder(): Decoder<Store>;
-  /** A snapshot is whole, checked and durable; `term` is its sender's. */
+  /** Called once a snapshot is complete, verified and durable. `term` is the sender's. */
   received(from: string, term: number, point: SnapshotPoint, store: Store): void;
 }
 
@@ -205,15 +205,15 @@ interface Transfer<Store> {
   readonly name: string;
   readonly writer: BlobWriter;
   readonly decoder: Decoder<Store>;
-  /** Bytes taken. */
+  /** Bytes received so far. */
   offset: number;
 }
 
-/** Senders that are heard at a time: a group has one leader, and now and then another one. */
+/** The maximum number of concurrent senders. There is normally one, and more only after leader changes. */
 const TRANSFERS_MAX = 8;
 const ENDED_MAX = 64;
 
-/** @throws OperationalError when it is no part. */
+/** @throws OperationalError if the part is malformed. */
 function readPart(bytes: Uint8Array): Part {
   const value = decode(bytes, { views: true });
   const part = (typeof value === "object" && value !== null ? value : {}) as Partial<Part>;
@@ -229,12 +229,12 @@ function readPart(bytes: Uint8Array): Part {
   return part as Part;
 }
 
-/** The other side. */
+/** The follower's side. */
 export class SnapshotReceiver<Store> {
   readonly #options: SnapshotReceiverOptions<Store>;
   /** At most one from each sender. */
   readonly #transfers = new Map<string, Transfer<Store>>();
-  /** The last one that each sender ended: its last part may come again. */
+  /** Each sender's last completed transfer, in case its final part is resent. */
   readonly #ended = new Map<string, { name: string; offset: number }>();
   #turn: Promise<unknown> = Promise.resolve();
 
@@ -242,7 +242,7 @@ export class SnapshotReceiver<Store> {
     this.#options = options;
   }
 
-  /** Takes a part; gives back what is wanted next. @throws OperationalError when the part, or the whole, is damaged. */
+  /** Accepts a part and returns the next offset. @throws OperationalError if the part or snapshot is damaged. */
   handle(from: string, bytes: Uint8Array): Promise<Uint8Array> {
     const turn = this.#turn.then(async () => encode({ offset: await this.#take(from, bytes) }));
     this.#turn = turn.catch(() => {});
@@ -256,11 +256,11 @@ export class SnapshotReceiver<Store> {
 
   async #take(from: string, bytes: Uint8Array): Promise<number> {
     const { name, term, toVoter, offset, isLast, checksum, data } = readPart(bytes);
-    // It was on its way when the disk was lost. With it this server would vote again, having forgotten its votes.
+    // The disk was lost during the transfer. Accepting would let this server vote again without its earlier votes.
     if (toVoter && this.#options.isEmpty())
       throw new OperationalError(
         "refused",
-        "this server has a vote and has lost its data: take it out of the group first",
+        "this server has a vote and has lost its data: remove it from the group first",
       );
     const { index } = placeOf(name);
     if (crc32c(data) !== checksum)
@@ -271,7 +271,7 @@ export class SnapshotReceiver<Store> {
       if (ended?.name === name && offset > 0 && offset + data.length === ended.offset) return ended.offset;
       await this.#drop(from);
       if (offset !== 0) return 0;
-      // The oldest is begun anew if its sender is still there.
+      // Evict the oldest transfer. Its sender will restart it if it is still alive.
       for (const oldest of this.#transfers.keys()) if (this.#transfers.size >= TRANSFERS_MAX) await this.#drop(oldest);
       const { blobs, decoder } = this.#options;
       transfer = { name, writer: await blobs.create(name), decoder: decoder(), offset: 0 };
@@ -279,7 +279,7 @@ export class SnapshotReceiver<Store> {
     }
     if (offset !== transfer.offset) return transfer.offset;
     try {
-      // Frames that are still open keep views of what was given.
+      // Copy, because the decoder keeps views into incomplete frames.
       const own = data.slice();
       transfer.decoder.push(own);
       await transfer.writer.write(own);
@@ -296,12 +296,12 @@ export class SnapshotReceiver<Store> {
     const { point, store } = decoder.finish();
     const place = placeOf(name);
     if (point.index !== place.index || point.term !== place.term)
-      throw new OperationalError("invalid-request", "a snapshot is not what its name says");
+      throw new OperationalError("invalid-request", "a snapshot's index or term does not match its name");
     await writer.commit();
     this.#transfers.delete(from);
     if (this.#ended.size >= ENDED_MAX) this.#ended.clear();
     this.#ended.set(from, { name, offset });
-    // Who sent an older one may be gone for good, and half a state and its file would stay.
+    // Drop obsolete transfers. If their sender is gone, the partial state and file would leak.
     for (const [other, transfer] of this.#transfers)
       if (placeOf(transfer.name).index <= place.index) await this.#drop(other);
     this.#options.received(from, term, point, store);

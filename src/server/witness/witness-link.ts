@@ -1,5 +1,5 @@
-// A server's side of a witness that leads: it can call nobody, so while it leads this server asks it all the time what it has to say,
-// and reads the snapshot that it would send. That lasts until this server, or another, holds what the witness holds.
+// Lets a server follow a witness that is leader. A witness cannot make calls, so this server polls it for messages and
+// pulls its snapshot if needed. This lasts until some server has caught up with the witness.
 import { decodeBatch, encodeBatch } from "../../codec/raft-message.ts";
 import { decode, encode } from "../../codec/value.ts";
 import type { Timer, Timers } from "../../host/timers.ts";
@@ -8,27 +8,27 @@ import { MESSAGE_PATH } from "../../rpc/message-sender.ts";
 import type { Peer, PeerClient } from "../../rpc/peer-door.ts";
 import { type WitnessAnswer, type WitnessOrder, WITNESS_PATH } from "./witness-orders.ts";
 
-/** What it works with. */
+/** Dependencies of `WitnessLink`. */
 export interface WitnessLinkOptions {
   readonly client: PeerClient;
   readonly timers: Timers;
-  /** The witness has said something. */
+  /** Called with messages from the witness. */
   received(from: string, messages: readonly Message[]): void;
-  /** Takes a part of a snapshot, as `SnapshotReceiver` does. */
+  /** Handles a snapshot part, like `SnapshotReceiver.handle`. */
   taken(from: string, part: Uint8Array): Promise<Uint8Array>;
   log(level: "info" | "warn", message: string, fields: Record<string, unknown>): void;
 }
 
 const POLL_MS = 100;
 const TIMEOUT_MS = 2000;
-/** A call that was lost holds up the group for so long; a part of a snapshot then needs a megabit a second. */
+/** A lost call stalls the group for this long. It is enough for one part at 1 Mbit/s. */
 const PART_TIMEOUT_MS = 8000;
 const NO_MESSAGES = encodeBatch([]);
 
-/** One server's. */
+/** Polls a witness while it is leader. */
 export class WitnessLink {
   readonly #options: WitnessLinkOptions;
-  /** Who leads, if it is a witness. */
+  /** The leader, if it is a witness. */
   #leader: Peer | null = null;
   #timer: Timer | null = null;
   #isReading = false;
@@ -37,7 +37,7 @@ export class WitnessLink {
     this.#options = options;
   }
 
-  /** A witness leads from now on; null: it does not. */
+  /** Starts polling a witness that became leader. Null stops polling. */
   follow(leader: Peer | null): void {
     if (leader?.id === this.#leader?.id) return;
     this.#options.timers.cancel(this.#timer);
@@ -60,7 +60,7 @@ export class WitnessLink {
       const messages = decodeBatch(await client.call(leader, MESSAGE_PATH, NO_MESSAGES, TIMEOUT_MS)) ?? [];
       if (this.#leader === leader && messages.length > 0) received(leader.id, messages);
     } catch {
-      // Asked again soon, or its time is over.
+      // The next poll retries, unless the witness is no longer leader.
     }
   }
 

@@ -1,19 +1,19 @@
-// What servers ask of a witness besides Raft's messages.
+// Calls from servers to a witness, other than Raft messages.
 import type { Part } from "../snapshots/snapshot-transfer.ts";
 
 /** The path of these calls. */
 export const WITNESS_PATH = "/raft/1/witness";
 
-/** One of them. */
+/** A request to a witness. */
 export type WitnessOrder =
-  /** Be the witness of this cluster; the answer says by which id. */
+  /** Become this cluster's witness. Returns the witness's id. */
   | { readonly type: "enlist"; readonly cluster: string }
-  /** Which snapshot is the caller to read? */
+  /** Returns the snapshot that the caller needs. */
   | { readonly type: "wanted" }
-  /** A part of that snapshot. */
+  /** Reads a part of that snapshot. */
   | { readonly type: "read"; readonly name: string; readonly offset: number };
 
-/** What comes back, in the order of the above. */
+/** The replies, in the same order as the requests above. */
 export type WitnessAnswer =
   | { readonly id: string }
   /** A name, or null when the caller needs none. */

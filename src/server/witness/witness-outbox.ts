@@ -1,11 +1,11 @@
-// What a server that can call nobody has to say to the others: each takes its own when it calls. Late is as good as lost to Raft,
-// so little is kept, and not for long.
+// A witness cannot make calls, so its messages wait here until their recipient calls. Raft tolerates lost messages and
+// has little use for late ones, so only a few are kept, and only briefly.
 import type { Message } from "../../raft/types.ts";
 
 const KEPT_MS = 2000;
 const KEPT = 64;
 
-/** Messages by the server that they are for. */
+/** Queued messages by recipient. */
 export class WitnessOutbox {
   readonly #now: () => number;
   readonly #letters = new Map<string, { message: Message; atMs: number }[]>();
@@ -18,14 +18,14 @@ export class WitnessOutbox {
   add(to: string, message: Message): void {
     let letters = this.#letters.get(to);
     if (letters === undefined) this.#letters.set(to, (letters = []));
-    // Of heartbeats the newest says all.
+    // A heartbeat supersedes older ones.
     if (isHeartbeat(message))
       this.#letters.set(to, (letters = letters.filter((letter) => !isHeartbeat(letter.message))));
     letters.push({ message, atMs: this.#now() });
     if (letters.length > KEPT) letters.shift();
   }
 
-  /** Gives out what there is for a server, oldest first. */
+  /** Removes and returns a server's messages, oldest first. */
   take(id: string): Message[] {
     const letters = this.#letters.get(id) ?? [];
     this.#letters.delete(id);

@@ -1,8 +1,8 @@
-// A witness of a datacenter's servers (raft/witness.ts), as a place runs it that can be called and can call nobody: votes, log and
-// the newest snapshot as opaque bytes, and no state. What it has to say to a server that is not the one who asks waits until
-// that one calls; a server whose leader it is calls all the time (witness-link.ts).
+// Runs a witness (raft/witness.ts) on a host that can receive calls but not make them. It stores votes, the log and the
+// newest snapshot as opaque bytes, and has no store. Outgoing messages wait until their recipient calls. While the
+// witness is leader, servers poll it (witness-link.ts).
 //
-// The place must keep what is written before it lets an answer out, as a Durable Object does: the log's `append` is done when it returns.
+// The log's `append` counts as durable on return, so the host must hold replies until it is, as a Durable Object does.
 import { decodeBatch, encodeBatch, encodeMessage } from "../../codec/raft-message.ts";
 import { decode, encode } from "../../codec/value.ts";
 import type { Timers } from "../../host/timers.ts";
@@ -30,21 +30,21 @@ import {
 import { type Part, readParts, SNAPSHOT_PATH, SnapshotReceiver } from "../snapshots/snapshot-transfer.ts";
 import { type WitnessAnswer, type WitnessOrder, WITNESS_PATH } from "./witness-orders.ts";
 
-/** What it works with. */
+/** Options of `Witness`. */
 export interface WitnessOptions {
   readonly platform: Pick<Platform, "now" | "log" | "blobs" | "random">;
   readonly timers: Timers;
   readonly datacenter: string;
-  /** Entries kept below a snapshot, so that a server slightly behind needs none. */
+  /** Entries retained below a snapshot, so that a slightly lagging server can catch up from the log. */
   readonly trailingEntries: number;
-  /** Deletes all that is kept, and ends this life: the next one is another witness. */
+  /** Deletes all stored data and ends this run. The next run has a new id. */
   forget(): Promise<void>;
   log(level: LogLevel, message: string, fields?: Record<string, unknown>): void;
-  /** It cannot go on, and must be started anew. */
+  /** Called on a fatal error. The witness must be restarted. */
   failed(error: unknown): void;
 }
 
-/** Who it is, and whose: kept as long as its log. */
+/** The witness's id and cluster, stored for as long as its log. */
 interface Identity {
   id: string;
   /** "" until a leader has enlisted it. */
@@ -53,12 +53,12 @@ interface Identity {
 
 const BLOB = "witness";
 const NOTHING = encode(true);
-/** The shortest that servers have (agent/serving/server-role.ts): where theirs are longer, a leader's lease says so. */
+/** The shortest timings that servers use (agent/serving/server-role.ts). A leader's lease announces longer ones. */
 const TIMINGS = { heartbeatMs: 100, electionTimeoutMs: 500, leaseMs: 0, commitNotifyMs: 0 };
-/** The memory of the place is small. */
+/** The host has little memory. */
 const LIMITS = { maxInflight: 4, maxInflightBytes: 4 * 1024 * 1024, trailingBytes: 4 * 1024 * 1024 };
 
-/** One life of it. */
+/** One run of a witness. */
 export class Witness {
   readonly #options: WitnessOptions;
   readonly #identity: Identity;
@@ -66,15 +66,15 @@ export class Witness {
   readonly #consensus: Consensus;
   readonly #letters: WitnessOutbox;
   readonly #receiver: SnapshotReceiver<null>;
-  /** The newest snapshot that came, until the machine has decided about it. */
+  /** The latest received snapshot, for the machine to accept or refuse. */
   #received: SnapshotPoint | null = null;
   /** The servers that need the snapshot. */
   readonly #wanting = new Set<string>();
-  /** The snapshot that is being read by a server, and from where on. */
+  /** The snapshot that a server is reading, and the next offset. */
   #reading: { name: string; offset: number; parts: AsyncGenerator<{ data: Uint8Array; isLast: boolean }> } | null =
     null;
 
-  /** Reads what is kept. @throws OperationalError when it is damaged. */
+  /** Starts from the stored data. @throws OperationalError if it is damaged. */
   static async start(options: WitnessOptions): Promise<Witness> {
     const { log, blobs, random } = options.platform;
     const kept = await blobs.read(BLOB);
@@ -133,17 +133,17 @@ export class Witness {
     this.#consensus.start(null);
   }
 
-  /** Answers a call of a server. Never rejects. */
+  /** Handles a call from a server. Never rejects. */
   handle(path: string, bytes: Uint8Array, from: string): Promise<Uint8Array> {
     return this.#door.handle(path, bytes, from);
   }
 
-  /** Ends this life. */
+  /** Stops the witness. */
   stop(): void {
     this.#consensus.stop();
   }
 
-  /** The machine's getters. */
+  /** Read-only access to the Raft machine. */
   get raft(): Consensus["raft"] {
     return this.#consensus.raft;
   }
@@ -170,14 +170,14 @@ export class Witness {
       const isFellow = this.raft.configuration.servers.some((server) => server.id === id);
       if (type !== "dropped" || !isFellow)
         throw new OperationalError("unsupported", "a witness takes no part in recoveries");
-      // The group goes on without it. It may come in again, but as another one.
+      // The group dropped this witness. It can rejoin only with a new id.
       await this.#options.forget();
       return NOTHING;
     });
     door.serve(WITNESS_PATH, async (from, body) => encode(await this.#obey(from, orderOf(body) as WitnessOrder)));
   }
 
-  /** Nobody has a vote here who was not told the id by this very witness; another cluster may have the datacenter's name. */
+  /** A cluster must enlist the witness first, because another cluster may use the same datacenter name. */
   #requireEnlisted(): void {
     if (this.#identity.cluster === "") throw new OperationalError("refused", "this witness is not enlisted yet");
   }
@@ -191,7 +191,7 @@ export class Witness {
       case "read":
         return { part: await this.#read(from, order.name, order.offset) };
       default:
-        throw new OperationalError("unsupported", "a witness of this version knows no such order");
+        throw new OperationalError("unsupported", "this witness's version does not support this request");
     }
   }
 
@@ -199,11 +199,11 @@ export class Witness {
     const { id, cluster: own } = this.#identity;
     const isFellow = this.raft.configuration.servers.some((server) => server.id === from.id);
     if (typeof cluster !== "string" || cluster === "")
-      throw new OperationalError("invalid-request", "a witness is enlisted for a cluster");
+      throw new OperationalError("invalid-request", "enlisting a witness requires a cluster id");
     if (own !== "" && own !== cluster && !isFellow)
       throw new OperationalError(
         "refused",
-        `this witness is that of another cluster (${own}) with a datacenter of the same name: have it forget that one first, with a DELETE request to its address`,
+        `this witness belongs to another cluster (${own}) with a datacenter of the same name: reset it first with a DELETE request to its address`,
       );
     if (own !== cluster) {
       await this.#options.platform.blobs.write(BLOB, encode({ id, cluster } satisfies Identity));
@@ -212,7 +212,7 @@ export class Witness {
     return id;
   }
 
-  /** A part of a snapshot, for a server that this witness leads; most ask for the next one. */
+  /** Reads a snapshot part for a follower. The reader stays open, since most reads are sequential. */
   async #read({ id }: Peer, name: string, offset: number): Promise<Part> {
     placeOf(name);
     if (!Number.isSafeInteger(offset) || offset < 0)
@@ -231,7 +231,7 @@ export class Witness {
     return { name, term, toVoter: isVoter(configuration, id), offset, checksum: crc32c(value.data), ...value };
   }
 
-  /** The log leads up to a snapshot that came: what the snapshot covers may go from the log (Raft paper §7). */
+  /** Compacts the log with a received snapshot that covers a prefix of it (Raft paper §7). */
   #compact(index: number): void {
     const { raft } = this.#consensus;
     const point = this.#received;
@@ -247,7 +247,7 @@ export class Witness {
   }
 }
 
-/** What a caller sent, which may be anything. */
+/** Decodes an untrusted request. */
 function orderOf(body: Uint8Array): { type?: unknown } {
   const order = decode(body);
   return typeof order === "object" && order !== null ? order : {};

@@ -62,7 +62,7 @@ test("a Worker is the witness of the datacenters that it names, for who has its 
 
   const first = await enlist("one");
   assert.equal(await enlist("one"), first);
-  await assert.rejects(enlist("two"), /that of another cluster \(one\)/);
+  await assert.rejects(enlist("two"), /belongs to another cluster \(one\)/);
   assert.equal((await worker.fetch("/witness/dc1", { method: "DELETE" })).status, 403);
   assert.match(await worker.text("/witness/dc1", { method: "DELETE", headers }), /^forgotten/);
   assert.notEqual(await enlist("two"), first);
