@@ -1,0 +1,64 @@
+// What a request needs, and what an asker is allowed to do, in the terms of Consul's rule language:
+// https://developer.hashicorp.com/consul/docs/reference/acl/rule
+import { OperationalError } from "../types/error.ts";
+
+/** The token of a request, as it was given. The empty string is the anonymous token. */
+export type Asker = string;
+
+/** A kind of thing that rules protect. */
+export type Resource =
+  | "acl"
+  | "agent"
+  | "event"
+  | "intention"
+  | "key"
+  | "keyring"
+  | "mesh"
+  | "node"
+  | "operator"
+  | "peering"
+  | "query"
+  | "service"
+  | "session";
+
+/** `list` applies to keys only. */
+export type Access = "read" | "list" | "write";
+
+/** One permission that a request needs. */
+export interface Need {
+  readonly resource: Resource;
+  /** Empty for resources without names, such as `operator`. */
+  readonly name: string;
+  readonly access: Access;
+  /** `prefix`: the access is needed on every name that starts with `name`. `any`: on at least one name. */
+  readonly scope?: "prefix" | "any";
+  /** Another permission that is enough instead. */
+  readonly or?: Need;
+}
+
+/** What one asker may do. It never changes: a changed token, role or policy gives new rights. */
+export interface Rights {
+  /** Identifies the token without revealing it. Empty while ACLs are off. */
+  readonly accessorId: string;
+  /** False once the token has expired, or once it or its rules have changed. */
+  readonly isCurrent: boolean;
+  allows(resource: Resource, name: string, access: Access): boolean;
+  meets(need: Need): boolean;
+  /** The error for a need that these rights do not meet. */
+  refusal(need: Need): OperationalError;
+}
+
+/** The rights of every asker while ACLs are off. */
+export const ALL_RIGHTS: Rights = {
+  accessorId: "",
+  isCurrent: true,
+  allows: () => true,
+  meets: () => true,
+  refusal: () => new OperationalError("permission-denied", "Permission denied"),
+};
+
+/** The need to read a resource. */
+export const toRead = (resource: Resource, name = ""): Need => ({ resource, name, access: "read" });
+
+/** The need to write a resource. */
+export const toWrite = (resource: Resource, name = ""): Need => ({ resource, name, access: "write" });
