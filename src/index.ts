@@ -1,5 +1,5 @@
-// Proconsul's public surface: an agent for a platform of one's own, and the types that it takes. Ready platforms are in
-// `proconsul/node`, `proconsul/bun` and `proconsul/deno`; the typed client is `proconsul/client`.
+// Proconsul's public API: an agent for a custom platform, and its types. Ready-made platforms are in `proconsul/node`,
+// `proconsul/bun` and `proconsul/deno`. The typed client is `proconsul/client`.
 import type { AgentOptions } from "./agent/agent.ts";
 import { poolConstructors } from "./agent/pool/pool-constructors.ts";
 import { type RunningAgent, startAgent } from "./http/running-agent.ts";
@@ -14,7 +14,7 @@ export type { Reply } from "./http/reply.ts";
 export { toResponse } from "./http/reply.ts";
 export type { RunningAgent } from "./http/running-agent.ts";
 
-/** Makes an agent and starts it. @throws OperationalError that says what is wrong and what to do. */
+/** Creates and starts an agent. @throws OperationalError that explains the problem and the fix. */
 export function createAgent(options: AgentOptions): Promise<RunningAgent> {
   return startAgent(options, poolConstructors);
 }

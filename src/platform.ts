@@ -1,5 +1,5 @@
-// What an agent asks of the place it runs in: interfaces only. Each runtime in `runtimes/` gives one `Platform`, and so
-// does the simulator. `src` reaches the outside through nothing else: no global clock, timer, fetch or randomness.
+// The interfaces that an agent needs from its environment. Each runtime in `runtimes/` implements `Platform`, as does
+// the simulator. Agent code uses no global clock, timer, fetch or randomness.
 import type { CheckerAnswer, CheckerOrder } from "./check/checker-orders.ts";
 import type { CheckSpec, CheckTls } from "./check/spec.ts";
 import type { Entry, HardState } from "./raft/types.ts";
@@ -11,128 +11,129 @@ export type { StoredTable, TableStorage } from "./state/stored-tables.ts";
 export interface Platform {
   /** Monotonic milliseconds; the only clock that protocols use. */
   now(): number;
-  /** Milliseconds since the epoch; for what people read and for lock delays. */
+  /** Milliseconds since the epoch, for displayed times and lock delays. */
   wall(): number;
   /** Sets the one timer: the host's `wake` is called at `at` (monotonic ms) or soon after; null clears it. */
   wakeAt(at: number | null): void;
   /**
-   * Where an idle agent is put to sleep and its memory lost: it is started again at `at` (monotonic ms), or earlier, whatever
-   * became of the timer; null when nothing is waited for. Missing where an agent runs until it is stopped.
+   * Restarts a sleeping agent at `at` (monotonic ms) or earlier, even though its memory and timer are gone. Null means
+   * that no alarm is needed. Absent on platforms that never put idle agents to sleep.
    */
   alarmAt?(at: number | null): void;
   /** Cryptographically random bytes. */
   random(length: number): Uint8Array<ArrayBuffer>;
-  /** Calls to other agents, bytes to bytes. */
+  /** The transport for calls to other agents. */
   readonly peers: Peers;
-  /** Requests to the rest of the world: HTTP checks, handlers of watches. */
+  /** Sends outbound HTTP requests, for HTTP checks and watch handlers. */
   fetch(request: Request): Promise<Response>;
   readonly log: LogStore;
   readonly blobs: Blobs;
   /**
-   * Tables in which the state stands: what is written to them and to `log` without a wait between is durable together. Missing
-   * where the state is in memory, and made anew from the newest snapshot and the log.
+   * Durable tables for the store. Writes to them and to `log` are atomic if there is no await in between. Absent if the
+   * store lives in memory and is rebuilt from the newest snapshot and the log.
    */
   readonly tables?: TableStorage;
   /**
-   * Called for each consistent read: what is answered from now on leaves only if no other instance of this agent has taken over. Missing
-   * where there can be no other.
+   * Called for each consistent read. Later replies are sent only if no other instance of this agent has taken over.
+   * Absent if a second instance cannot exist.
    */
   barrier?(): void;
-  /** The files that an operator puts beside the log, by name: `peers.json`. Missing where there is no such directory. */
+  /** Files that an operator puts next to the log, such as `peers.json`. Absent if there is no such directory. */
   readonly raftFiles?: Pick<Blobs, "read" | "write" | "delete">;
-  /** Takes one log line or metric event; never throws. */
+  /** Records a log line or a metric. Never throws. */
   report(event: ReportEvent): void;
-  /** Opens a TCP connection and closes it again: TCP checks. Missing where the runtime has no sockets. */
+  /** Opens and closes a connection, for TCP checks. Absent if the runtime has no sockets. */
   readonly tcp?: TcpProbe;
-  /** HTTP/2 without a way by HTTP/1: gRPC and H2PING checks. Missing where the runtime has none. */
+  /** HTTP/2 without an upgrade from HTTP/1, for gRPC and H2PING checks. Absent if the runtime lacks it. */
   readonly http2?: Http2Probe;
-  /** Sends the requests of HTTP checks better than `fetch` can. Missing where `fetch` is all there is. */
+  /** An HTTP client for checks, without the limits of `fetch`. Absent if the runtime has only `fetch`. */
   readonly http?: HttpProbe;
   /**
-   * Those who run HTTP and TCP checks in the agent's stead, so that it may sleep; it needs `tables`. Missing where an agent runs
-   * its checks itself.
+   * Checkers that run HTTP and TCP checks for the agent, so that it can sleep. Requires `tables`. Absent if the agent
+   * runs its own checks.
    */
   readonly checkers?: Checkers;
-  /** Why a check can never run here; null when it can. Missing where what cannot run is accepted, and critical. */
+  /** Returns why a check can never run here, or null. If absent, such checks are accepted and turn critical. */
   checkRefusal?(spec: CheckSpec): string | null;
-  /** Asks another DNS server: names outside the agent's domain. Missing where the runtime has no UDP. */
+  /** Forwards DNS questions for names outside the agent's domain. Absent if the runtime has no UDP. */
   readonly dns?: DnsClient;
-  /** Runs a program: script checks, handlers of watches. Missing where the runtime cannot. */
+  /** Runs programs for script checks and watch handlers. Absent if the runtime cannot. */
   readonly exec?: Exec;
-  /** The IP addresses that a name has. Missing where names are resolved only as they are called. Rejects when it has none. */
+  /** Resolves a name to IP addresses, and rejects if it has none. Absent if names resolve only on connect. */
   resolve?(name: string): Promise<readonly string[]>;
-  /** Facts of the machine for `/v1/agent/host` and the metrics. */
+  /** Host information for `/v1/agent/host` and the metrics. */
   readonly host?: HostFacts;
-  /** Opens a WebSocket whose request carries headers: how a client holds on to its anchor. Missing where the runtime cannot. */
+  /** Opens a WebSocket with request headers, to attach a leaf to its anchor. Absent if the runtime cannot. */
   webSocket?(url: string, headers: Readonly<Record<string, string>>, listener: SocketListener): Socket;
-  /** The WebSockets by which leaves hold on to this agent while it sleeps. Missing where the agent is found by gossip. */
+  /** The WebSockets of leaves, which stay open while this agent sleeps. Absent if the agent uses gossip. */
   readonly anchor?: Anchor;
-  /** Encrypts what agents say to each other (`encrypt`). Missing where the runtime has no AES. */
+  /** Encrypts traffic between agents (`encrypt`). Absent if the runtime has no AES. */
   readonly cipher?: Cipher;
 }
 
-/** One call to another agent. The same bytes arrive at that agent's `peer(path, bytes)`, and what it returns comes back. */
+/** Calls another agent: delivers the bytes to its `peer(path, bytes)` and returns the result. */
 export interface Peers {
   /**
-   * @param sending called when the connection stands and the bytes go out; who cannot tell does not call it.
-   * @throws OperationalError `unreachable` when the call certainly did not arrive (`isRefused`: nobody listens there),
-   * `timeout` when no answer came in time, `outcome-unknown` when it was sent and the connection ended before an answer
-   * came, `unsupported` when who is there takes no calls to this path.
+   * @param sending called when the connection is up and the bytes are being sent, if the transport can detect that.
+   * @throws OperationalError `unreachable` if the call definitely did not arrive (`isRefused`: connection refused),
+   * `timeout` if no reply came in time, `outcome-unknown` if the connection closed between call and reply,
+   * `unsupported` if the peer does not serve this path.
    */
   call(address: string, path: string, body: Uint8Array, timeoutMs: number, sending?: () => void): Promise<Uint8Array>;
 }
 
-/** What one durable step writes. All of it is durable together, or none of it is. */
+/** One atomic write to the log store. */
 export interface LogBatch {
-  /** Entries to append, contiguous. When the first one's index is not after the last stored, the stored tail from it on is replaced. */
+  /** Contiguous entries to append. If they overlap the stored log, they replace its tail from their first index. */
   entries: readonly Entry[];
-  /** Term and vote, one record; null leaves the stored one. */
+  /** Term and vote, as one record. Null leaves them unchanged. */
   hardState: HardState | null;
 }
 
-/** What `LogStore.load` found. `entries` are contiguous and start at `base.index + 1`. */
+/** The result of `LogStore.load`. `entries` are contiguous and start at `base.index + 1`. */
 export interface LoadedLog {
   hardState: HardState | null;
-  /** The last entry that compaction removed: index and term of the snapshot below the log; zeros when there is none. */
+  /** Index and term of the last entry that compaction removed. Zeros if there is none. */
   base: { index: number; term: number };
   entries: Entry[];
 }
 
 /**
- * The Raft log and hard state on stable storage: read once at boot, only written while running.
+ * The Raft log and hard state on stable storage. It is read once at boot, and only written after that.
  *
- * Contract. (1) A method has finished only when its effect would survive a power cut; a returned promise means later,
- * `undefined` means now. (2) A batch is atomic: after a crash it is there whole or not at all, and a batch that was said
- * to be durable is there whole. (3) Batches become durable in the order of the calls; those of one turn of the event loop
- * may share one sync. (4) A torn tail is cut at load. Damage anywhere else makes `load` throw `LogDamaged`, which names the
- * place and what to do; nothing is repaired by guessing. (5) After a failed write or sync every later call fails too:
- * the server must stop, since what is on disk is unknown. (6) A full disk, met before anything was written of a
- * batch, rejects that batch with an OperationalError `disk-full`, and the store stays usable with all it had.
+ * Contract:
+ * 1. A method completes only once its effect would survive a power cut. It returns `undefined` if it is already done.
+ * 2. A batch is atomic. After a crash it is either complete or absent, and complete if it was reported durable.
+ * 3. Batches become durable in call order. Batches from one turn of the event loop may share a sync.
+ * 4. `load` truncates a torn tail. For other damage it throws `LogDamaged` with location and remedy; it never guesses.
+ * 5. After a failed write or sync, all later calls fail. The server must stop, because the state on disk is unknown.
+ * 6. If the disk is full before any of a batch is written, the batch is rejected with OperationalError `disk-full`.
+ *    The store stays intact and usable.
  */
 export interface LogStore {
   load(): Promise<LoadedLog>;
   append(batch: LogBatch): void | Promise<void>;
-  /** Forgets entries up to and including `index`, which a durable snapshot holds. */
+  /** Discards entries up to and including `index`. A durable snapshot must cover them. */
   compact(index: number, term: number): void | Promise<void>;
-  /** Forgets every entry and starts after `index`: a snapshot from the leader took the log's place. */
+  /** Discards all entries and continues after `index`. Used when a snapshot from the leader replaces the log. */
   reset(index: number, term: number): void | Promise<void>;
   close(): Promise<void>;
 }
 
 /**
- * Named byte strings: snapshots, node id, persisted services and checks. A name is made of `[A-Za-z0-9._-]` and `/`.
- * `write` and `commit` are atomic and durable: after a crash the old bytes are there or the new ones, whole.
+ * Named byte strings: snapshots, node id, persisted services and checks. Names consist of `[A-Za-z0-9._-]` and `/`.
+ * `write` and `commit` are atomic and durable: a crash leaves either the old content or the new.
  */
 export interface Blobs {
   read(name: string): Promise<Uint8Array<ArrayBuffer> | null>;
   write(name: string, bytes: Uint8Array): Promise<void>;
   /** Names that begin with `prefix`, sorted. */
   list(prefix: string): Promise<string[]>;
-  /** Deleting what is not there is no error. */
+  /** Does nothing if the blob does not exist. */
   delete(name: string): Promise<void>;
-  /** Reads a large blob piece by piece; null when absent. */
+  /** Reads a large blob in chunks. Null if it does not exist. */
   open(name: string): Promise<AsyncIterable<Uint8Array> | null>;
-  /** Writes a large blob piece by piece; nothing is visible before `commit`. */
+  /** Writes a large blob in chunks. Nothing is visible before `commit`. */
   create(name: string): Promise<BlobWriter>;
 }
 
@@ -142,27 +143,24 @@ export interface BlobWriter {
   abort(): Promise<void>;
 }
 
-/** One checker for each region and each 200 checks; it reports by the agent's `local.checks.report`. */
+/** One checker per region and per 200 checks. Each reports through the agent's `local.checks.report`. */
 export interface Checkers {
-  /** Where every check is run from. None: the agent runs them itself, and what was given to checkers before is taken back. */
+  /** The regions that run every check. If empty, the agent takes its checks back and runs them itself. */
   readonly regions: readonly string[];
-  /** Tells one checker what to do. Rejects when it cannot be reached, or did not take it. */
+  /** Sends an order to one checker. Rejects if the checker is unreachable or refuses the order. */
   call(region: string, shard: number, order: CheckerOrder): Promise<CheckerAnswer>;
 }
 
 export interface TcpProbe {
-  /**
-   * Resolves when connected; rejects with a readable message otherwise.
-   * @param tls has it shake hands too.
-   */
+  /** Resolves once connected, or rejects with a readable message. @param tls if set, also performs a TLS handshake. */
   connect(host: string, port: number, timeoutMs: number, tls?: CheckTls): Promise<void>;
 }
 
-/** Each call takes a connection of its own, and closes it. Both reject with a readable message. */
+/** Each call opens and closes its own connection. Both methods reject with a readable message. */
 export interface Http2Probe {
   /** Resolves when a PING frame is answered. */
   ping(to: Http2Place): Promise<void>;
-  /** Posts a body. Gives the answer's headers and trailers, their names in lower case, and its body. */
+  /** Posts a body. Returns the reply's body, headers and trailers, with names in lower case. */
   post(
     to: Http2Place,
     path: string,
@@ -170,22 +168,22 @@ export interface Http2Probe {
     body: Uint8Array,
   ): Promise<{ headers: Readonly<Record<string, string>>; body: Uint8Array }>;
 }
-/** Whom to ask, and how. */
+/** The target and options of an HTTP/2 probe. */
 export interface Http2Place {
   /** "host:port". */
   address: string;
-  /** Null for none. */
+  /** Null for plaintext. */
   tls: CheckTls | null;
-  /** Ends it. */
+  /** Aborts the probe. */
   signal: AbortSignal;
 }
 
 /**
- * HTTP as checks want it. `fetch` drops the Host header on some runtimes, refuses a body with GET and a list of ports, and
- * cannot be told about TLS; a runtime that can do better gives one of these.
+ * An HTTP client for checks, on runtimes that can do better than `fetch`. `fetch` drops the Host header on some
+ * runtimes, refuses a GET with a body, blocks certain ports and has no TLS options.
  */
 export interface HttpProbe {
-  /** Resolves with the head of the answer, the body still to be read; rejects with a readable message. */
+  /** Resolves once the headers arrive, with the body unread. Rejects with a readable message. */
   request(request: HttpProbeRequest): Promise<HttpProbeAnswer>;
 }
 export interface HttpProbeRequest extends CheckTls {
@@ -194,7 +192,7 @@ export interface HttpProbeRequest extends CheckTls {
   headers: [string, string][];
   body: string;
   followRedirects: boolean;
-  /** Ends the request, or the reading of the answer. */
+  /** Aborts the request, including the reading of the reply. */
   signal: AbortSignal;
 }
 export interface HttpProbeAnswer {
@@ -203,65 +201,65 @@ export interface HttpProbeAnswer {
   body: ReadableStream<Uint8Array> | null;
 }
 
-/** AES-256-GCM (NIST SP 800-38D) with nonces of 12 bytes, and tags of 16 behind what they vouch for. */
+/** AES-256-GCM (NIST SP 800-38D) with 12-byte nonces. A 16-byte tag follows the ciphertext. */
 export interface Cipher {
-  /** @param bytes 32 of them. */
+  /** @param bytes a 32-byte key. */
   key(bytes: Uint8Array): CipherKey;
 }
-/** One key. A promise means later; small messages are best sealed and opened at once. */
+/** A cipher key. Its methods may return promises, but should handle small messages synchronously. */
 export interface CipherKey {
-  /** `headBytes` bytes that are the caller's to fill, then the ciphertext and its tag. */
+  /** Returns `headBytes` bytes for the caller to fill, followed by the ciphertext and its tag. */
   seal(
     nonce: Uint8Array,
     aad: Uint8Array,
     plain: Uint8Array,
     headBytes: number,
   ): Uint8Array<ArrayBuffer> | Promise<Uint8Array<ArrayBuffer>>;
-  /** The plaintext of ciphertext and tag; null when the tag does not fit. */
+  /** Decrypts a ciphertext with its tag. Returns null if authentication fails. */
   open(nonce: Uint8Array, aad: Uint8Array, sealed: Uint8Array): Uint8Array | null | Promise<Uint8Array | null>;
 }
 
 /** A WebSocket that this agent has opened: text frames only. */
 export interface Socket {
-  /** Sends nothing when the socket is not open any more. */
+  /** Does nothing if the socket is closed. */
   send(text: string): void;
   close(code: number, reason: string): void;
 }
-/** Told what becomes of such a WebSocket. */
+/** Receives the events of a `Socket`. */
 export interface SocketListener {
   opened(): void;
   message(text: string): void;
-  /** Called once, also when it could not be opened. @param reason readable; "" when nobody said why. */
+  /** Called once, even if the socket never opened. @param reason readable text, or "" if none was given. */
   closed(code: number, reason: string): void;
 }
 
-/** WebSockets that the runtime keeps open, and whose pings it answers, while the agent is not there. */
+/** WebSockets that the runtime keeps open while the agent sleeps. The runtime answers their pings. */
 export interface Anchor {
-  /** Those that are open now. */
+  /** Returns the open links. */
   links(): readonly AnchorLink[];
 }
-/** One such WebSocket. */
+/** The WebSocket of one leaf. */
 export interface AnchorLink {
-  /** The same for one WebSocket all its life, and unlike any other's. */
+  /** Unique, and stable for the lifetime of the WebSocket. */
   readonly id: string;
-  /** What was kept of it last, also by an agent that has slept since; "" before. */
+  /** The value last passed to `keep`, or "". It survives the agent's sleep. */
   readonly record: string;
-  /** When it last showed a sign of life, in epoch milliseconds: it was opened, or a ping was answered. */
+  /** When the socket was opened or a ping was last answered, in epoch milliseconds. */
   readonly heardAtMs: number;
-  /** @param record some thousand characters at most */
+  /** @param record at most a few thousand characters */
   keep(record: string): void;
-  /** Sends nothing when the socket is not open any more. */
+  /** Does nothing if the socket is closed. */
   send(text: string): void;
   close(code: number, reason: string): void;
 }
 
 export interface DnsClient {
-  /** Sends a query to `server` (`address:port`) and gives its answer. Rejects at the timeout. */
+  /** Sends a query to `server` (`address:port`) and returns the answer. Rejects on timeout. */
   recurse(packet: Uint8Array, transport: "udp" | "tcp", server: string, timeoutMs: number): Promise<Uint8Array>;
 }
 
 export interface Exec {
-  /** Runs `args[0]` with the rest as arguments, no shell. Output is stdout and stderr together, its last `outputBytes` bytes. */
+  /** Runs `args` without a shell. The output is the last `outputBytes` bytes of stdout and stderr combined. */
   run(args: readonly string[], options: ExecOptions): Promise<ExecResult>;
 }
 export interface ExecOptions {
@@ -277,11 +275,11 @@ export interface ExecResult {
   exitCode: number | null;
   timedOut: boolean;
   output: Uint8Array;
-  /** All bytes written, also those cut off `output`. */
+  /** Total bytes written, including those cut from `output`. */
   outputTotal: number;
 }
 
-/** Facts of the machine, read afresh at each call. */
+/** Host information. Each call reads the current values. */
 export interface HostFacts {
   readonly hostname: string;
   facts(): Record<string, unknown>;

@@ -1,29 +1,32 @@
-// What this build says of itself, and what it can do together with others.
+// The version of this build, and the levels that it supports.
 import { OperationalError } from "./types/error.ts";
 
 /** Proconsul's own version. */
 export const VERSION = "0.2.0";
-/** The version of Consul whose interfaces this build serves: what clients that ask for Consul's version are told. */
+/** The Consul version whose interfaces this build implements. Reported to clients as Consul's version. */
 export const CONSUL_VERSION = "1.22.0";
 
-/** Levels that a build speaks, from the lowest to the highest. */
+/** The range of levels that a build supports. */
 export interface Levels {
   min: number;
   max: number;
 }
 
 /**
- * The levels of this build. All servers of a datacenter work at one level, the highest that each of them speaks: it says which entries the
- * log may have, and what a snapshot holds (docs/operating/upgrading.md). Level 1 is what version 0.1.0 does. Tests raise `max` to play a
- * later version; nothing else writes to it.
+ * The levels of this build. A datacenter's servers run at the highest level that they all support. The level defines
+ * the content of log entries and snapshots (docs/operating/upgrading.md). Version 0.1.0 uses level 1. Only tests write
+ * to this object: they raise `max` to simulate a later version.
  */
 export const LEVELS: Levels = { min: 1, max: 1 };
 
-/** The same for people and for tags: "1", or "1-2". */
+/** Formats `LEVELS` for display and for tags: "1" or "1-2". */
 export const levelsText = (): string =>
   LEVELS.min === LEVELS.max ? String(LEVELS.max) : `${LEVELS.min}-${LEVELS.max}`;
 
-/** The error for what a newer version has written or said. It shows none of the content. @param what names it: "an entry of the log" */
+/**
+ * The error for data from a newer version. It reveals none of the content.
+ * @param what names the data, such as "an entry of the log"
+ */
 export function fromNewerVersion(what: string): OperationalError {
   return new OperationalError(
     "unsupported",
@@ -31,7 +34,7 @@ export function fromNewerVersion(what: string): OperationalError {
   );
 }
 
-/** The level of what somebody has written. @throws OperationalError when this build does not speak it. */
+/** Returns `level` if this build can read it. @throws OperationalError otherwise. */
 export function readableLevel(level: number, what: string): number {
   if (level > LEVELS.max) throw fromNewerVersion(what);
   return level;

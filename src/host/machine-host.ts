@@ -1,13 +1,13 @@
-// Drives one machine (architecture: a class with `step(now, input) → effects` and `deadline`): feeds it inputs in order,
-// hands out its effects, and keeps the one timer set for its deadline. A machine that throws is a bug: the host stops it
-// and says so, and never calls it again.
+// Drives one machine (a class with `step(now, input) → effects` and `deadline`): feeds it inputs in order, performs its
+// effects, and sets a timer for its deadline. A machine that throws has a bug, so the host stops it permanently and
+// reports the error.
 import type { Platform } from "../platform.ts";
 import type { Timer, Timers } from "./timers.ts";
 
-/** The contract every machine keeps: synchronous, no I/O, no clock, no global randomness. */
+/** The contract of every machine: synchronous, no I/O, no clock, no global randomness. */
 export interface Machine<Input, Effect> {
   step(now: number, input: Input): Effect[];
-  /** When it next wants `timeout` as an input; null means only when there is input. */
+  /** When the next `timeout` input is due. Null if none is needed. */
   readonly deadline: number | null;
 }
 
@@ -15,13 +15,13 @@ export interface MachineHostOptions<Input, Effect> {
   machine: Machine<Input, Effect>;
   platform: Pick<Platform, "now">;
   timers: Timers;
-  /** The input that tells the machine its deadline has come. */
+  /** The input to dispatch at the deadline. */
   timeout: Input;
-  /** Its deadline outlasts a sleep of the agent: the machine is given it again by who starts it. */
+  /** The deadline wakes a sleeping agent. The code that restarts the machine must restore the deadline. */
   lasting?: boolean;
-  /** Carries out one effect. What it dispatches meanwhile is queued, so effects of one step stay together. */
+  /** Performs one effect. Inputs that it dispatches are queued, so the effects of one step stay together. */
   perform(effect: Effect): void;
-  /** Called once, when the machine threw. */
+  /** Called once if the machine throws. */
   failed(error: unknown): void;
 }
 
@@ -40,7 +40,7 @@ export class MachineHost<Input, Effect> {
     return this.#stopped;
   }
 
-  /** Feeds one input; its effects have been handed out when this returns, unless called from within an effect. */
+  /** Feeds one input and performs its effects. If called from within an effect, it only queues the input. */
   dispatch(input: Input): void {
     if (this.#stopped) return;
     if (this.#running) {
@@ -58,7 +58,7 @@ export class MachineHost<Input, Effect> {
     this.#schedule();
   }
 
-  /** Stops for good: no further input is taken and no timer is left. */
+  /** Stops permanently: ignores further input and cancels the timer. */
   stop(): void {
     this.#stopped = true;
     this.#queue.length = 0;

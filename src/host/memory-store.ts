@@ -1,11 +1,11 @@
-// `LogStore` and `Blobs` in memory: for `-dev`, where a restart begins anew, and for tests, where the same store is
-// handed to the next agent as if it were the disk of a restarted one. Nothing here survives the process.
+// In-memory `LogStore` and `Blobs`, for `-dev` and for tests. Tests simulate a restart by passing the same store to a
+// new agent. Nothing here survives the process.
 import type { BlobWriter, Blobs, LoadedLog, LogBatch, LogStore } from "../platform.ts";
 import type { Entry, HardState } from "../raft/types.ts";
 import { OperationalError } from "../types/error.ts";
 import { assert } from "../util/assert.ts";
 
-/** The log in memory. Its methods return `undefined`: what they did is as durable as it gets. `close` keeps everything for the next `load`. */
+/** An in-memory log. Writes complete synchronously. `close` preserves everything for the next `load`. */
 export class MemoryLogStore implements LogStore {
   #hardState: HardState | null = null;
   #base: { index: number; term: number } = { index: 0, term: 0 };
@@ -53,7 +53,7 @@ export class MemoryLogStore implements LogStore {
   }
 }
 
-/** Named byte strings in memory. Bytes are copied on the way in and on the way out. */
+/** In-memory blobs. Bytes are copied on both write and read. */
 export class MemoryBlobs implements Blobs {
   readonly #blobs = new Map<string, Uint8Array<ArrayBuffer>>();
 
@@ -115,7 +115,7 @@ class MemoryBlobWriter implements BlobWriter {
     this.#commit(bytes);
   }
 
-  /** After `commit` it does nothing, so that it may stand in a `finally`. */
+  /** Does nothing after `commit`, so it is safe in a `finally`. */
   async abort(): Promise<void> {
     this.#chunks = null;
   }
@@ -131,9 +131,9 @@ const BLOB_NAME = /^[A-Za-z0-9._-]+(\/[A-Za-z0-9._-]+)*$/;
 const BLOB_NAME_LENGTH_MAX = 240;
 
 /**
- * Checks a name of `Blobs`: parts of `[A-Za-z0-9._-]` between `/`, none of them empty, `.` or `..`, and none that ends in
- * `.tmp`, which stores keep for blobs that are being written. It has at most 240 characters, a `/` counting three, so
- * that it can be the name of a file.
+ * Validates a blob name: segments of `[A-Za-z0-9._-]`, separated by `/`. No segment may be empty, `.` or `..`, or end
+ * in `.tmp`, which is reserved for writes in progress. To fit in a file name, the name is limited to 240 characters,
+ * with `/` counting as three.
  * @throws OperationalError `invalid-request`.
  */
 export function assertBlobName(name: string): void {

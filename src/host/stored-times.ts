@@ -1,5 +1,5 @@
-// Times that outlast this agent, where the platform puts idle agents to sleep and starts them again: kept by the wall clock,
-// since the monotonic one begins anew, and given by the monotonic one, which all else goes by.
+// Timestamps that survive an idle agent's sleep and restart. They are stored as wall-clock time, because the monotonic
+// clock resets. Callers see monotonic time, as everywhere else.
 import type { Platform, StoredTable } from "../platform.ts";
 
 type Clocks = Pick<Platform, "now" | "wall" | "tables">;
@@ -14,12 +14,12 @@ export class StoredTimes {
     this.#table = table;
   }
 
-  /** Those of one kind; null where nothing is kept, since an agent runs until it is stopped. */
+  /** Opens the times of one kind. Returns null on platforms without tables, where agents never sleep. */
   static of(platform: Clocks, kind: string): StoredTimes | null {
     return platform.tables === undefined ? null : new StoredTimes(platform, platform.tables.table(kind));
   }
 
-  /** In monotonic milliseconds: before the start of the clock for what is long past. */
+  /** Returns monotonic milliseconds. An old time may lie before the clock's start. */
   get(name: string): number | null {
     const bytes = this.#table.get(name);
     return bytes === undefined ? null : this.#read(bytes);

@@ -1,9 +1,9 @@
-// Timers over the platform's one timer: a heap of deadlines, of which the earliest is what the platform is asked to wake
-// the agent for. Machines and the shell share it, so an agent owns exactly one timer wherever it runs.
+// Multiplexes timers onto the platform's single timer, which is set to the earliest deadline in a heap. Machines and
+// the rest of the agent share it, so an agent owns exactly one real timer on any runtime.
 import type { Platform } from "../platform.ts";
 import { Heap, type HeapEntry } from "../util/heap.ts";
 
-/** A timer; cancel it by `Timers.cancel`. */
+/** A timer handle, for `Timers.cancel`. */
 export interface Timer {
   /** Monotonic milliseconds. */
   readonly at: number;
@@ -15,7 +15,7 @@ class PendingTimer implements Timer {
   readonly at: number;
   fire: (() => void) | null;
   entry: HeapEntry<PendingTimer> | null = null;
-  /** Its place among those that must go off even if the agent is put to sleep. */
+  /** Its entry in the heap of timers that must wake a sleeping agent. */
   lasting: HeapEntry<PendingTimer> | null = null;
 
   constructor(at: number, fire: () => void) {
@@ -31,7 +31,7 @@ class PendingTimer implements Timer {
 export class Timers {
   readonly #platform: Pick<Platform, "now" | "wakeAt" | "alarmAt">;
   readonly #heap = new Heap<PendingTimer>();
-  /** Those that outlast a sleep; empty where there is none. */
+  /** Timers that must wake a sleeping agent. Empty on platforms where agents never sleep. */
   readonly #lasting = new Heap<PendingTimer>();
   #armed: number | null = null;
   #firing = false;
@@ -56,8 +56,8 @@ export class Timers {
   }
 
   /**
-   * Calls `fire` once, `delayMs` from now or later.
-   * @param lasting a platform that puts idle agents to sleep starts this one again for it; who starts sets the timer anew.
+   * Calls `fire` once, after at least `delayMs`.
+   * @param lasting restarts a sleeping agent for this timer. The start-up code must then set the timer again.
    */
   after(delayMs: number, fire: () => void, lasting = false): Timer {
     return this.at(this.#platform.now() + Math.max(0, delayMs), fire, lasting);
@@ -75,12 +75,12 @@ export class Timers {
     return timer;
   }
 
-  /** Tells a platform that puts idle agents to sleep when this one must be there again: by the first lasting timer. */
+  /** Sets the platform's alarm, if it has one, to the earliest lasting timer. */
   setAlarm(): void {
     this.#platform.alarmAt?.(this.#lasting.peek()?.at ?? null);
   }
 
-  /** Cancelling a timer that has fired is no error. */
+  /** Does nothing if the timer has already fired. */
   cancel(timer: Timer | null): void {
     if (!(timer instanceof PendingTimer)) return;
     timer.fire = null;
@@ -91,12 +91,12 @@ export class Timers {
     this.#arm();
   }
 
-  /** Fires what is due; the runtime calls this (through the agent) when the platform's timer goes off. */
+  /** Fires all due timers. The runtime calls this, through the agent, when the platform's timer fires. */
   wake(): void {
     this.#armed = null;
     this.#firing = true;
     try {
-      // Only what is due now: a timer set for "now" while firing waits for the next wake-up.
+      // A timer that a callback sets for "now" waits for the next wake-up.
       for (const timer of this.#due(this.#platform.now())) {
         const { fire } = timer;
         timer.fire = null;

@@ -1,8 +1,8 @@
-// Waits that an abort ends, whether or not what is waited for listens to it, or the time.
+// Helpers that end a wait on an abort signal or a timeout.
 import type { Timers } from "./timers.ts";
 import { formatDuration, nsPerMs } from "../util/duration.ts";
 
-/** The promise's outcome, or a rejection as soon as the signal aborts; what it gives later is let go of. */
+/** Settles like `promise`, but rejects as soon as the signal aborts. A later result is discarded. */
 export function unlessAborted<T>(promise: Promise<T>, signal: AbortSignal): Promise<T> {
   return new Promise((resolve, reject) => {
     const aborted = (): void => reject(new Error("aborted"));
@@ -16,8 +16,8 @@ export function unlessAborted<T>(promise: Promise<T>, signal: AbortSignal): Prom
 }
 
 /**
- * What `attempt` gives; the signal that it gets aborts after `timeoutMs`, and when `signal` does.
- * @throws what it throws; once the time is up, an Error that says so.
+ * Runs `attempt` with a signal that aborts after `timeoutMs` or when `signal` does.
+ * @throws the error of `attempt`, or a timeout Error if the time ran out.
  */
 export async function inTime<T>(
   timers: Timers,

@@ -1,11 +1,11 @@
-// Work that can come by the thousand in one turn of the event loop is done in portions, with everything else between them: a
-// leader's heartbeats cannot wait for all of it.
+// Splits a burst of thousands of work items into slices, and yields to the event loop between them. Otherwise the burst
+// would delay a leader's heartbeats.
 import type { Timers } from "./timers.ts";
 
-/** A portion ends after this time, however little of it was done. */
+/** A slice ends after this time, even if it has budget left. */
 const PORTION_MS = 10;
 
-/** What is done with each item says how much of a portion it was. */
+/** Processes items in slices of limited cost. */
 export class WorkSlicer<T> {
   readonly #host: { readonly timers: Timers };
   readonly #size: number;
@@ -13,10 +13,7 @@ export class WorkSlicer<T> {
   #left: number;
   readonly #waiting: T[] = [];
 
-  /**
-   * @param size how much is done in one go.
-   * @param work does one, and gives how much that was.
-   */
+  /** @param size the budget of one slice. @param work processes one item and returns its cost. */
   constructor(host: { readonly timers: Timers }, size: number, work: (item: T) => number) {
     this.#host = host;
     this.#size = size;
@@ -24,7 +21,7 @@ export class WorkSlicer<T> {
     this.#left = size;
   }
 
-  /** Does it at once, unless a portion is full: then in a later turn, the first of which begins within microseconds. */
+  /** Processes the item now if the budget allows, or else queues it. The next slice starts within microseconds. */
   add(item: T): void {
     if (this.#left > 0) this.#left -= this.#work(item);
     else if (this.#waiting.push(item) === 1) this.#goOn();

@@ -1,10 +1,10 @@
-// The one class of operational errors. They cross agents by `code`, never by their text; `http/errors` alone decides how
-// Consul would have said it. Bugs are not errors of this class: they are failed assertions.
+// The class of all operational errors. Agents identify each other's errors by `code`, never by text. Only `http/errors`
+// maps them to Consul's replies. Bugs raise failed assertions instead.
 
 export type ErrorCode =
-  /** The request is malformed or refused for what it says: Consul's 400. */
+  /** The request is malformed or has invalid content: Consul's 400. */
   | "invalid-request"
-  /** Consul answers 500 with this message where others would say 400 (bad KV key, unknown node, bad session). */
+  /** A client error for which Consul returns 500 rather than 400 (bad KV key, unknown node, bad session). */
   | "refused"
   | "not-found"
   | "method-not-allowed"
@@ -12,15 +12,15 @@ export type ErrorCode =
   | "permission-denied"
   | "rate-limited"
   | "conflict"
-  /** Something this build or this runtime does not have; the message names it. */
+  /** This build or runtime lacks the feature named in the message. */
   | "unsupported"
   | "no-leader"
   | "not-leader"
-  /** What only the primary datacenter takes came to another one: nothing was done. */
+  /** A request for the primary reached another datacenter. It had no effect. */
   | "not-primary"
-  /** Nobody here knows a datacenter of that name. */
+  /** The datacenter is unknown. */
   | "no-path-to-datacenter"
-  /** The datacenter is known, but none of its servers answers: nothing was done there. */
+  /** The datacenter is known, but none of its servers replies. The request had no effect. */
   | "datacenter-unreachable"
   | "unreachable"
   | "timeout"
@@ -32,11 +32,11 @@ export type ErrorCode =
 
 export interface ErrorOptions {
   cause?: unknown;
-  /** The exact HTTP status when it is not the code's own. */
+  /** Overrides the code's default HTTP status. */
   status?: number;
-  /** Of `unreachable`: the other side said at once that nobody listens there. */
+  /** With `unreachable`: the connection was refused. */
   isRefused?: boolean;
-  /** The agent that was asked said so: it is no fault of the way to it. */
+  /** The remote agent returned this error; it is not a transport failure. */
   isAnswer?: boolean;
 }
 

@@ -1,5 +1,5 @@
-// Consul's nouns, with Consul's own field names: what is stored is what is returned. Indexes are Raft indexes (numbers,
-// below 2^53); `Flags` and `LockIndex` are the user's uint64 and are a bigint once they pass 2^53.
+// Consul's record types. They use Consul's field names, so they are returned as stored. Indexes are Raft indexes
+// (numbers below 2^53). `Flags` and `LockIndex` are user-supplied uint64 values, and become bigints above 2^53.
 
 /** Fields every stored record has. */
 export interface Indexed {
@@ -10,7 +10,7 @@ export interface Indexed {
 /** An unsigned 64-bit integer: a number while it is exact, a bigint above `Number.MAX_SAFE_INTEGER`. */
 export type Uint64 = number | bigint;
 
-/** A map keyed by what users send: made with a null prototype, never by `{}`. */
+/** A map with user-supplied keys. Create it with a null prototype, never with `{}`. */
 export type UserMap<V = string> = Record<string, V>;
 
 /** https://developer.hashicorp.com/consul/api-docs/kv */
@@ -49,7 +49,7 @@ export interface ServicePort {
 
 /** A service instance as the catalog stores it, under its node. */
 export interface NodeService extends Indexed {
-  /** The node's name; not part of what is shown under a node. */
+  /** The node's name. Omitted when the service is listed under its node. */
   Node: string;
   Kind: string;
   ID: string;
@@ -97,7 +97,7 @@ export interface Session extends Indexed {
   LockDelay: number;
   Behavior: "release" | "delete";
   TTL: string;
-  /** The checks given in the old way, when they differ from NodeChecks; they bind the session as NodeChecks do. */
+  /** The legacy list of checks, if it differs from NodeChecks. It binds the session just as NodeChecks does. */
   Checks?: string[];
   NodeChecks: string[] | null;
   ServiceChecks: { ID: string; Namespace: string }[] | null;
@@ -144,7 +144,7 @@ export interface NodeCoordinate {
   Coord: Coordinate;
 }
 
-/** A configuration entry: `Kind` and `Name` name it, the rest is the kind's own. */
+/** A configuration entry, identified by `Kind` and `Name`. The other fields depend on the kind. */
 export interface ConfigEntry extends Indexed {
   Kind: string;
   Name: string;
@@ -160,59 +160,59 @@ export interface AutopilotConfig extends Indexed {
   ServerStabilizationTime: number;
 }
 
-/** The datacenter that takes the writes that are for all datacenters. */
+/** The datacenter that accepts writes that apply to all datacenters. */
 export interface Primary {
   Datacenter: string;
-  /** Counts the moves: of two that are said to be the primary the one with the higher epoch is. 0 is what files say. */
+  /** Counts the moves of the primary; 0 is the configured one. Of two claims, the higher epoch wins. */
   Epoch: number;
-  /** Who stepped down in favour of it: it takes over what that had. "" when nobody did. */
+  /** The datacenter that stepped down and whose data this one takes over, or "". */
   From: string;
-  /** The first primary: who follows another one is not concerned by these moves. */
+  /** The original primary. Datacenters with a different original primary ignore these moves. */
   Family: string;
 }
 
-/** A prefix of keys that is taken over from another datacenter. */
+/** A key prefix that is replicated from another datacenter. */
 export interface KVRule {
   From: string;
   Prefix: string;
   ToPrefix: string;
   Mode: "one-way" | "two-way";
-  /** The index at which the rule began: changes before it carry no stamps. */
+  /** The index at which the rule took effect. Earlier changes have no stamps. */
   Since: number;
 }
 
-/** A rule as files give it. */
+/** A rule as written in configuration files. */
 export type KVRuleInput = Omit<KVRule, "Since">;
 
-/** What a datacenter knows of itself among others. There is one record at most. */
+/** A datacenter's federation state. There is at most one record. */
 export interface Federation extends Indexed {
   /** This datacenter's name. */
   Datacenter: string;
-  /** Names this history of the store, "" until somebody asks. */
+  /** Identifies this history of the store. "" until first requested. */
   StoreID: string;
   /** The index of the last restore, 0 when there was none. */
   RestoredIndex: number;
-  /** Null until the primary was moved for the first time. */
+  /** Null until the primary first moves. */
   Primary: Primary | null;
   Rules: KVRule[];
-  /** The greatest index among the deletions whose stamps were forgotten. */
+  /** The highest index of any deletion whose stamp has been discarded. */
   ForgottenIndex: number;
 }
 
-/** How far one rule's replication has come. */
+/** The replication progress of one rule. */
 export interface ReplicationLink extends Indexed {
   Link: string;
-  /** Of the source's history: another one means that nothing is known of it. */
+  /** Identifies the source's history. If it changes, the recorded progress is void. */
   Identity: string;
-  /** `compare` walks all keys in order, `follow` the changes by their index. */
+  /** `compare` scans all keys in order. `follow` reads changes by index. */
   Phase: "compare" | "follow";
-  /** The source's index up to which its changes are here, or are when the walk has ended. */
+  /** The source index up to which changes are replicated, or will be once the scan ends. */
   Index: number;
-  /** The last key that is done: of the walk, or among the changes of `Index` + 1; "" for none. */
+  /** The last key processed, in the scan or among the changes at `Index` + 1. "" for none. */
   After: string;
-  /** The datacenters that the source itself takes these keys from. */
+  /** The datacenters from which the source itself replicates these keys. */
   Via: string[];
-  /** The local index after which only others can have written here. */
+  /** Any local write after this index came from something other than this link. */
   LocalIndex: number;
   /** Counts since the rule began. */
   Written: number;
@@ -220,16 +220,16 @@ export interface ReplicationLink extends Indexed {
   Conflicts: number;
 }
 
-/** Who wrote a key when, among datacenters that all write it. */
+/** Records where and when a key was written, for keys that several datacenters write. */
 export interface KVStamp {
   Key: string;
-  /** Epoch milliseconds by the writer's clock, but above every version that it replaced. */
+  /** Epoch milliseconds on the writer's clock, raised above every version that this one replaced. */
   Ms: number;
   /** The datacenter of the write. */
   Origin: string;
-  /** By datacenter the latest of its versions that this one has taken into account. */
+  /** For each datacenter, its latest version that this version takes into account. */
   Seen: UserMap<number>;
-  /** The local index at which this version came here. */
+  /** The local index at which this version was stored. */
   Index: number;
   Deleted: boolean;
 }
