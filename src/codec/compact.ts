@@ -1,6 +1,6 @@
-// Bytes as gossip writes them: integers in groups of seven bits (LEB128), numbers as float 64, and each text once: the
-// second time a text comes it is the number of its place among those before. There is one spelling only, so equal values
-// have equal bytes, and the reader takes no other. It trusts nothing, never throws, and allocates for what is there.
+// Gossip's binary encoding. Integers are LEB128 and other numbers are float 64. A repeated string is written as the
+// position of its first occurrence. The encoding is canonical: equal values have equal bytes, and the reader rejects
+// any other form. The reader validates all input, never throws, and allocates only in proportion to the input.
 import { utf8 } from "../util/bytes.ts";
 import { allocate } from "../util/byte-pool.ts";
 
@@ -12,7 +12,7 @@ const GROUPS_MAX = 8;
 const FLOAT_BYTES = 8;
 const NOTHING = new Uint8Array(0);
 
-/** Up to here a loop over the characters beats a call of the engine's encoder. */
+/** Up to this length, a loop is faster than the engine's encoder. */
 const LOOP_CHARS_MAX = 48;
 
 const floatBytes = new Uint8Array(FLOAT_BYTES);
@@ -20,7 +20,7 @@ const floatView = new DataView(floatBytes.buffer);
 
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
-/** Writes values one after another into room that grows. */
+/** Appends values to a growing buffer. */
 export class CompactWriter {
   readonly #texts = new Map<string, number>();
   #bytes: Uint8Array<ArrayBuffer> = allocate(CAPACITY_MIN);
@@ -31,7 +31,7 @@ export class CompactWriter {
     this.#bytes[this.#at++] = value;
   }
 
-  /** An integer of 0 or more, up to 2^53 - 1. */
+  /** Writes an integer from 0 to 2^53 - 1. */
   count(value: number): void {
     let rest = value;
     while (rest > SEVEN_BITS) {
@@ -63,14 +63,14 @@ export class CompactWriter {
     if (!this.#ascii(value)) this.bytes(utf8(value));
   }
 
-  /** Writes a short text that is all ASCII; false, and nothing written, when it is not. */
+  /** Writes a short ASCII string. For any other string, writes nothing and returns false. */
   #ascii(value: string): boolean {
     const { length } = value;
     if (length > LOOP_CHARS_MAX) return false;
     this.#grow(1 + length);
     const bytes = this.#bytes;
     let at = this.#at;
-    // One group of seven bits holds the length.
+    // The length fits in one byte.
     bytes[at++] = length;
     for (let i = 0; i < length; i += 1) {
       const code = value.charCodeAt(i);
@@ -81,7 +81,7 @@ export class CompactWriter {
     return true;
   }
 
-  /** What was written; valid until the next write. */
+  /** The bytes written so far. Valid until the next write. */
   written(): Uint8Array<ArrayBuffer> {
     return this.#bytes.subarray(0, this.#at);
   }
@@ -94,7 +94,7 @@ export class CompactWriter {
   }
 }
 
-/** Reads from the front. After anything wrong it gives zeros and empty texts, and says so in `isBad`. */
+/** Reads values in order. After an error it sets `isBad` and returns zeros and empty strings. */
 export class CompactReader {
   readonly #bytes: Uint8Array;
   readonly #texts: string[] = [];
@@ -114,7 +114,7 @@ export class CompactReader {
     return this.#has(1) ? this.#bytes[this.#at++]! : 0;
   }
 
-  /** A byte with no other bits than those of `mask`. */
+  /** Reads a byte in which only the bits of `mask` may be set. */
   flags(mask: number): number {
     const flags = this.byte();
     if ((flags & ~mask) === 0) return flags;
@@ -130,7 +130,7 @@ export class CompactReader {
       value += (byte & SEVEN_BITS) * scale;
       scale *= MORE;
       if ((byte & MORE) !== 0) continue;
-      // A last group of zeros would be a second spelling.
+      // A trailing zero group is not canonical.
       if ((byte === 0 && group > 0) || value > Number.MAX_SAFE_INTEGER) break;
       return value;
     }
@@ -138,7 +138,7 @@ export class CompactReader {
     return 0;
   }
 
-  /** A count of things that are at least `bytesEach` long: no more than can follow, and no more than `max`. */
+  /** Reads an item count of at most `max`. The remaining input must have at least `bytesEach` bytes per item. */
   length(bytesEach: number, max: number): number {
     const length = this.count();
     if (!this.isBad && length <= max && length * bytesEach <= this.left) return length;
@@ -157,12 +157,12 @@ export class CompactReader {
     return 0;
   }
 
-  /** A copy: what was read may be reused. */
+  /** Returns a copy, so the input buffer can be reused. */
   bytes(max: number): Uint8Array {
     return this.#slice(max).slice();
   }
 
-  /** A text of at most `maxBytes` of UTF-8. */
+  /** Reads a string of at most `maxBytes` UTF-8 bytes. */
   text(maxBytes: number): string {
     const place = this.count();
     if (this.isBad) return "";

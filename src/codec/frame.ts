@@ -1,8 +1,8 @@
-// Snapshots as a stream of frames, so that a file or a transfer that was cut or damaged is told exactly and never restored:
-//   header   "PCSNAP" and two bytes of version
+// Encodes snapshots as a stream of frames, so that truncation or damage is pinpointed and never restored:
+//   header   "PCSNAP" and a two-byte version
 //   frame    u32 length · u32 CRC-32C of the payload · payload
-//   trailer  u32 0xffffffff · u32 CRC-32C of what follows · u64 count of frames · SHA-256 of all payloads in order
-// Integers are big-endian. Both sides work a piece at a time and keep no more than one frame.
+//   trailer  u32 0xffffffff · u32 CRC-32C of the rest · u64 frame count · SHA-256 of all payloads in order
+// Integers are big-endian. Writer and reader both stream, and buffer at most one frame.
 
 import { sha256 } from "@noble/hashes/sha2.js";
 import { OperationalError } from "../types/error.ts";
@@ -11,8 +11,8 @@ import { concat, equal } from "../util/bytes.ts";
 import { crc32c } from "../util/crc32c.ts";
 
 /**
- * Longer payloads are refused by both sides. Records are not cut, and how large they are is for who writes them (`kv_max_value_size`,
- * the output of checks): a store that cannot be written down would keep its log for ever.
+ * Writer and reader refuse longer payloads. The limit is high because records are never split and users control their
+ * size (`kv_max_value_size`, check output). A store that cannot be snapshotted could never compact its log.
  */
 export const framePayloadBytesMax: number = 1024 * 1024 * 1024;
 
@@ -25,21 +25,21 @@ const HASH_BYTES = 32;
 const TRAILER_BODY_BYTES = COUNT_BYTES + HASH_BYTES;
 const NOTHING = new Uint8Array(0);
 
-/** True when `bytes` begin as a stream of frames does, of whatever version. */
+/** True if `bytes` starts with the magic of a frame stream, of any version. */
 export function startsAsFrames(bytes: Uint8Array): boolean {
   return equal(bytes.subarray(0, MAGIC_BYTES), HEADER.subarray(0, MAGIC_BYTES));
 }
 
-/** Writes a stream of frames: the bytes that its methods return, in order, are the stream. */
+/** Writes a frame stream. Concatenate the results of its methods in order. */
 export class FrameWriter {
   readonly #hash = sha256.create();
   #count = 0;
   #started = false;
   #finished = false;
 
-  /** The bytes of one frame, the stream's header before the first. A payload over the limit is a failed assertion. */
+  /** Encodes one frame, prefixing the first with the stream header. Asserts that the payload is within the limit. */
   push(payload: Uint8Array): Uint8Array<ArrayBuffer> {
-    assert(!this.#finished, "a finished stream takes no frames");
+    assert(!this.#finished, "cannot add a frame to a finished stream");
     assert(payload.length <= framePayloadBytesMax, "a frame's payload is over the limit");
     this.#hash.update(payload);
     this.#count += 1;
@@ -50,9 +50,9 @@ export class FrameWriter {
     return concat([this.#header(), header, payload]);
   }
 
-  /** The bytes that end the stream. */
+  /** Returns the trailer. */
   finish(): Uint8Array<ArrayBuffer> {
-    assert(!this.#finished, "a stream is finished once");
+    assert(!this.#finished, "the stream is already finished");
     this.#finished = true;
     const trailer = new Uint8Array(FRAME_HEADER_BYTES + TRAILER_BODY_BYTES);
     const view = new DataView(trailer.buffer);
@@ -72,7 +72,7 @@ export class FrameWriter {
 
 type Expecting = "header" | "frame header" | "payload" | "trailer" | "end";
 
-/** Reads a stream of frames, given in pieces of any size. */
+/** Reads a frame stream from chunks of any size. */
 export class FrameReader {
   readonly #hash = sha256.create();
   #parts: Uint8Array[] = [];
@@ -88,8 +88,8 @@ export class FrameReader {
   }
 
   /**
-   * Takes the next bytes; returns the payloads they complete, each checked. A payload may be a view into a piece given.
-   * @throws OperationalError invalid-request when the stream is damaged, naming the frame; nothing can follow.
+   * Consumes a chunk and returns the verified payloads that it completes. A payload may be a view into a chunk.
+   * @throws OperationalError invalid-request, naming the frame, if the stream is damaged. The reader is then unusable.
    */
   push(bytes: Uint8Array): Uint8Array[] {
     const payloads: Uint8Array[] = [];
@@ -102,18 +102,18 @@ export class FrameReader {
       const payload = this.#read(taken);
       if (payload !== null) payloads.push(payload);
     }
-    if (this.#expecting === "end" && this.#have > 0) throw damaged("bytes follow its end");
+    if (this.#expecting === "end" && this.#have > 0) throw damaged("there is data after its trailer");
     return payloads;
   }
 
-  /** To be called when there are no more bytes. @throws OperationalError invalid-request when the stream is cut short. */
+  /** Call at the end of the input. @throws OperationalError invalid-request if the stream is truncated. */
   finish(): void {
     if (this.#expecting === "end") return;
-    if (this.#expecting === "header") throw damaged("it is cut within its header");
-    throw damaged(`it is cut after ${this.#count} whole frames`);
+    if (this.#expecting === "header") throw damaged("its header is truncated");
+    throw damaged(`it is truncated after ${this.#count} whole frames`);
   }
 
-  /** Reads what was expected; returns the payload if it was one. */
+  /** Parses the next expected part, and returns it if it is a payload. */
   #read(taken: Uint8Array): Uint8Array | null {
     switch (this.#expecting) {
       case "header":
@@ -163,7 +163,7 @@ export class FrameReader {
     this.#need = bytes;
   }
 
-  /** The next `length` bytes of the parts, joined only where they lie in several. */
+  /** Takes the next `length` bytes. Copies only if they span several chunks. */
   #take(length: number): Uint8Array {
     this.#have -= length;
     if (length === 0) return NOTHING;

@@ -1,7 +1,6 @@
-// Gossip's requests and answers to bytes and back, in the compact form of compact.ts. A byte for the type comes first; the
-// types of requests and of answers are different bytes, so one is never taken for the other. Whether what was sent makes
-// sense is for the gossip machine to say (gossip/message-check.ts); here is only the shape, bounded, so that bytes of
-// somebody who means no good cost no more than they are long.
+// Encodes and decodes gossip requests and replies in the format of compact.ts. The first byte is the type. Requests and
+// replies use different type bytes, so they cannot be confused. This file checks only structure and size, so that the
+// cost of hostile input is proportional to its length. gossip/message-check.ts validates the content.
 import type {
   Ack,
   GossipAnswer,
@@ -20,7 +19,7 @@ import type {
 import { userMap } from "../util/user-map.ts";
 import { CompactReader, CompactWriter } from "./compact.ts";
 
-// The place of a word in these lists is its byte: new ones go to the end.
+// A value's position in these lists is its wire code. Add new values at the end.
 const REQUESTS: readonly Request["type"][] = ["ping", "indirect-ping", "rumours", "push-pull", "who-holds"];
 const ANSWERS: readonly GossipAnswer["type"][] = ["ack", "nack", "push-pull-answer", "holder", "refused"];
 const UPDATES: readonly Update["type"][] = ["alive", "suspect", "dead", "join-intent", "leave-intent", "user-event"];
@@ -38,14 +37,14 @@ const UPDATES_MAX = 4096;
 const EVENTS_MAX = 16_384;
 const ROWS_MAX = 65_536;
 const TAGS_MAX = 128;
-/** Of all members of one message together. */
+/** Across all members in one message. */
 const TAGS_TOTAL_MAX = 2_000_000;
 const VECTOR_MAX = 64;
-/** The least that each of these takes. */
+/** Minimum encoded sizes. */
 const UPDATE_BYTES_MIN = 3;
 const ROW_BYTES_MIN = 12;
 
-/** The bytes of a request. */
+/** Encodes a request. */
 export function encodeRequest(message: Request): Uint8Array<ArrayBuffer> {
   const writer = new CompactWriter();
   writer.byte(REQUESTS.indexOf(message.type));
@@ -75,14 +74,14 @@ export function encodeRequest(message: Request): Uint8Array<ArrayBuffer> {
   return writer.written();
 }
 
-/** The request that the bytes are, or null when they are none. */
+/** Decodes a request. Returns null if it is malformed. */
 export function decodeRequest(bytes: Uint8Array): Request | null {
   const reader = new GossipReader(bytes);
   const message = readRequest(reader);
   return message === null || reader.isBad || reader.left > 0 ? null : message;
 }
 
-/** The bytes of an answer. */
+/** Encodes a reply. */
 export function encodeAnswer(message: GossipAnswer): Uint8Array<ArrayBuffer> {
   const writer = new CompactWriter();
   writer.byte(FIRST_ANSWER + ANSWERS.indexOf(message.type));
@@ -112,7 +111,7 @@ export function encodeAnswer(message: GossipAnswer): Uint8Array<ArrayBuffer> {
   return writer.written();
 }
 
-/** The answer that the bytes are, or null when they are none. */
+/** Decodes a reply. Returns null if it is malformed. */
 export function decodeAnswer(bytes: Uint8Array): GossipAnswer | null {
   const reader = new GossipReader(bytes);
   const message = readAnswer(reader);
@@ -193,7 +192,7 @@ function writeState(writer: CompactWriter, { members, time, eventTime, events }:
   writer.count(events.length);
   for (const event of events) writeEvent(writer, event);
 }
-/** A bit beside the state of a row. */
+/** A flag in a row's state byte. */
 const LEAVING = 4;
 
 function writeCoordinate(writer: CompactWriter, coordinate: Coordinate | null): void {

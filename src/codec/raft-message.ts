@@ -1,7 +1,6 @@
-// Raft's messages to bytes and back. One message: a byte for its type, its numbers as unsigned 64-bit integers, flags as
-// bytes; an entry: a byte for its kind, its term, the length of its data, the data. Big-endian. The indexes of entries follow
-// from `prevIndex`. A batch is a sequence of messages, each behind its length. Decoding trusts nothing but the shape of
-// the numbers, which the Raft machine checks itself (raft/message-check.ts).
+// Encodes and decodes Raft messages, big-endian. A message is a type byte, followed by numbers as uint64 and flags as
+// bytes. An entry is a kind byte, the term, the data length and the data; its index follows from `prevIndex`. A batch
+// is a sequence of length-prefixed messages. Decoding checks the structure; raft/message-check.ts checks the values.
 import type { AppendEntries, Entry, EntryKind, Message } from "../raft/types.ts";
 import { allocate } from "../util/byte-pool.ts";
 
@@ -22,7 +21,7 @@ const LENGTH_BYTES = 4;
 const ENTRY_HEADER_BYTES = 1 + NUMBER_BYTES + LENGTH_BYTES;
 /** Type, six numbers and the count of entries. */
 const APPEND_HEADER_BYTES = 1 + 6 * NUMBER_BYTES + LENGTH_BYTES;
-/** Of the messages without entries, by type. */
+/** Encoded sizes of the fixed-size messages. */
 const SIZES: Record<Exclude<Message["type"], "append-entries">, number> = {
   "request-vote": 2 + 3 * NUMBER_BYTES,
   "vote-response": 2 + NUMBER_BYTES,
@@ -32,10 +31,10 @@ const SIZES: Record<Exclude<Message["type"], "append-entries">, number> = {
   "read-index-response": 2 + 3 * NUMBER_BYTES,
 };
 
-/** One message goes to all followers that stand at the same place: its bytes are made once. */
+/** Followers at the same log position share one message, so it is encoded only once. */
 const made = new WeakMap<AppendEntries, Uint8Array>();
 
-/** The bytes of one message. Those of a message with entries are remembered while the message lives: never write to them. */
+/** Encodes a message. Never modify the result: for a message with entries it is cached while the message lives. */
 export function encodeMessage(message: Message): Uint8Array {
   if (message.type !== "append-entries" || message.entries.length === 0) return encodeNew(message);
   let bytes = made.get(message);
@@ -46,12 +45,12 @@ export function encodeMessage(message: Message): Uint8Array {
   return bytes;
 }
 
-/** The message that the bytes are, or null when they are none. Its data is a copy: the bytes may be reused. */
+/** Decodes a message, or returns null if it is malformed. Entry data is copied, so the input can be reused. */
 export function decodeMessage(bytes: Uint8Array): Message | null {
   return readWhole(new RaftReader(bytes, 0, bytes.length));
 }
 
-/** Encoded messages as one sequence of bytes. */
+/** Joins encoded messages into a batch. */
 export function encodeBatch(messages: readonly Uint8Array[]): Uint8Array<ArrayBuffer> {
   let size = 0;
   for (const { length } of messages) size += LENGTH_BYTES + length;
@@ -63,7 +62,7 @@ export function encodeBatch(messages: readonly Uint8Array[]): Uint8Array<ArrayBu
   return writer.written();
 }
 
-/** The messages of a batch; null when any of it is none. */
+/** Decodes a batch. Returns null if any part is malformed. */
 export function decodeBatch(bytes: Uint8Array): Message[] | null {
   const reader = new RaftReader(bytes, 0, bytes.length);
   const messages: Message[] = [];
@@ -125,7 +124,7 @@ function writeAppend(writer: Writer, message: AppendEntries): void {
   writer.number(message.prevTerm);
   writer.number(message.commit);
   writer.number(message.round);
-  // A whole number, rounded up: who takes the message must not be free before the leader's lease is over.
+  // Round up: the follower's promise must not expire before the leader's lease.
   writer.number(Math.ceil(message.leaseMs));
   writer.length(message.entries.length);
   for (const { kind, term, data } of message.entries) {
@@ -136,7 +135,7 @@ function writeAppend(writer: Writer, message: AppendEntries): void {
   }
 }
 
-/** What the reader holds, all of it. */
+/** Reads one message, which must use up the reader's input. */
 function readWhole(reader: RaftReader): Message | null {
   const message = read(reader);
   return message !== null && !reader.isShort && reader.left === 0 ? message : null;
@@ -193,7 +192,7 @@ function readAppend(reader: RaftReader, term: number): AppendEntries | null {
   if (reader.isShort || count * ENTRY_HEADER_BYTES > reader.left) return null;
   const entries: Entry[] = [];
   if (count === 0) return { type: "append-entries", term, prevIndex, prevTerm, commit, round, leaseMs, entries };
-  // One copy for all entries of the message, which the log keeps and lets go of at about the same time.
+  // All entries share one copy, since the log releases them at about the same time.
   const bytes = reader.bytes(reader.left).slice();
   const own = new RaftReader(bytes, 0, bytes.length);
   for (let i = 1; i <= count; i += 1) {
@@ -207,7 +206,7 @@ function readAppend(reader: RaftReader, term: number): AppendEntries | null {
   return { type: "append-entries", term, prevIndex, prevTerm, commit, round, leaseMs, entries };
 }
 
-/** Writes into room that is just enough. */
+/** Writes into a buffer of exactly the required size. */
 class Writer {
   readonly #bytes: Uint8Array<ArrayBuffer>;
   #at = 0;
@@ -247,7 +246,7 @@ class Writer {
 
 const NOTHING = new Uint8Array(0);
 
-/** Reads from the front; past the end, or at a number past 2^53, it gives zeros and says so in `isShort`. */
+/** Reads values in order. Past the end, or on a number above 2^53, it sets `isShort` and returns zeros. */
 class RaftReader {
   readonly #bytes: Uint8Array;
   readonly #end: number;
@@ -268,7 +267,7 @@ class RaftReader {
     return this.#has(1) ? this.#bytes[this.#at++]! : 0;
   }
 
-  /** A byte with no other bits than those of `mask`. */
+  /** Reads a byte in which only the bits of `mask` may be set. */
   flags(mask: number): number {
     const flags = this.byte();
     if ((flags & ~mask) !== 0) this.isShort = true;
@@ -297,7 +296,7 @@ class RaftReader {
     return this.#bytes.subarray(this.#at - length, this.#at);
   }
 
-  /** A reader of the next bytes, which this one passes over. */
+  /** Skips the next `length` bytes and returns a reader for them. */
   part(length: number): RaftReader {
     const from = this.#at;
     if (this.#has(length)) this.#at += length;

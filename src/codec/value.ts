@@ -1,16 +1,15 @@
-// Plain data to bytes and back, for the log, messages between agents and snapshots. The form is MessagePack
-// (https://github.com/msgpack/msgpack/blob/master/spec.md), a subset of it in one spelling each, so that equal values
-// with equal key order have equal bytes:
-//   nil, false, true · integers in the shortest form, past 2^53 as a bigint · other numbers as float 64 (-0 is 0) · str ·
-//   bin · array · map with str keys in the order given. No float 32, no extension types. Undefined fields are left out.
-// Decoding trusts nothing: lengths are checked against what is left, nesting against 80 levels, text against UTF-8.
+// Encodes plain data for the log, messages between agents and snapshots. The format is a canonical subset of
+// MessagePack (https://github.com/msgpack/msgpack/blob/master/spec.md): equal values with equal key order have equal
+// bytes. It has nil, booleans, integers (shortest form; bigint above 2^53), float 64 (-0 becomes 0), str, bin, array,
+// and map (str keys, in the given order). It has no float 32 or extension types. Undefined fields are omitted.
+// The decoder checks that lengths fit the input, that nesting is at most 80 levels, and that strings are valid UTF-8.
 
 import { OperationalError } from "../types/error.ts";
 import { assert, unreachable } from "../util/assert.ts";
 import { allocate } from "../util/byte-pool.ts";
 import { userMap, userMapPrototype } from "../util/user-map.ts";
 
-const DEPTH_MAX = 80; // What the API takes has up to 64; commands, calls and snapshots put some more around it.
+const DEPTH_MAX = 80; // The API accepts 64 levels; commands, calls and snapshots add a few more.
 const TWO_32 = 0x1_0000_0000;
 const INT64_MIN = -(2n ** 63n);
 const UINT64_MAX = 2n ** 64n - 1n;
@@ -42,13 +41,13 @@ const textEncoder = new TextEncoder();
 const textDecoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
 const CAPACITY_MIN = 16_384;
-/** A buffer that one large value has grown past this is let go of on reset. */
+/** A buffer that has grown beyond this is released on reset. */
 const CAPACITY_KEPT = 1_048_576;
-/** Up to here a loop over the characters beats a call of the engine's encoder. */
+/** Up to these lengths, a loop is faster than the engine's encoder and decoder. */
 const LOOP_CHARS_MAX = 48;
 const LOOP_BYTES_MAX = 24;
 
-/** Writes values one after another into one growing buffer, which it reuses. */
+/** Appends values to a growing, reusable buffer. */
 export class Encoder {
   #bytes: Uint8Array = new Uint8Array(CAPACITY_MIN);
   #view: DataView = new DataView(this.#bytes.buffer);
@@ -60,7 +59,7 @@ export class Encoder {
     return this.#at;
   }
 
-  /** What was written since the last reset, without a copy: valid until the next write or reset. */
+  /** A view of the bytes written since the last reset. Valid until the next write or reset. */
   view(): Uint8Array {
     return this.#bytes.subarray(0, this.#at);
   }
@@ -78,7 +77,7 @@ export class Encoder {
     if (this.#bytes.length > CAPACITY_KEPT) this.#resize(CAPACITY_MIN);
   }
 
-  /** Appends one value. A value that has no form here (a function, a Map, a class's instance) is a failed assertion. */
+  /** Appends one value. An unsupported value (a function, a Map, a class instance) fails an assertion. */
   write(value: unknown): void {
     switch (typeof value) {
       case "string":
@@ -134,14 +133,14 @@ export class Encoder {
     const keys = Object.keys(value);
     const start = this.#at;
     if (this.#fields(value, keys, keys.length)) return;
-    // The header counted undefined fields too: again, with the right count.
+    // The header counted undefined fields. Start over with the correct count.
     let count = 0;
     for (const key of keys) if (value[key] !== undefined) count += 1;
     this.#at = start;
     this.#fields(value, keys, count);
   }
 
-  /** Writes a map of the defined fields under the count given; stops with false when that count cannot be right. */
+  /** Writes the defined fields as a map of size `count`. Returns false if `count` included an undefined field. */
   #fields(value: Record<string, unknown>, keys: readonly string[], count: number): boolean {
     this.#header(count, 0x80, 15, MAP16, MAP32);
     const whole = count === keys.length;
@@ -173,7 +172,7 @@ export class Encoder {
 
   #string(value: string): void {
     const length = value.length;
-    // A character takes three bytes at the most.
+    // A UTF-16 unit takes at most three bytes.
     this.#room(5 + length * 3);
     const start = this.#at;
     if (length <= LOOP_CHARS_MAX) {
@@ -192,7 +191,7 @@ export class Encoder {
       }
       this.#at = start;
     }
-    // Written behind a header of the length in characters, then moved if its length in bytes needs a longer one.
+    // Assume one byte per character, then move the bytes if the real length needs a longer header.
     this.#putStringHeader(length);
     const from = this.#at;
     const written = textEncoder.encodeInto(value, this.#bytes.subarray(from)).written;
@@ -245,7 +244,7 @@ export class Encoder {
     const bytes = this.#bytes;
     if (!Number.isSafeInteger(value)) {
       bytes[this.#at] = FLOAT64;
-      // A NaN has many spellings in memory; a literal has one.
+      // NaN has many bit patterns; always write the same one.
       this.#view.setFloat64(this.#at + 1, Number.isNaN(value) ? Number.NaN : value);
       this.#at += 9;
     } else if (value >= 0) {
@@ -288,7 +287,7 @@ export class Encoder {
     }
   }
 
-  /** A bigint that fits a number has the number's form, as they are equal. */
+  /** A bigint in the safe range is encoded like the equal number. */
   #bigint(value: bigint): void {
     const rounded = Number(value);
     if (Number.isSafeInteger(rounded)) {
@@ -342,7 +341,7 @@ function stringHeaderBytes(length: number): number {
 
 const shared = new Encoder();
 
-/** The bytes of one value. What has no form here is a failed assertion (see `Encoder.write`). */
+/** Encodes one value. An unsupported value fails an assertion (see `Encoder.write`). */
 export function encode(value: unknown): Uint8Array<ArrayBuffer> {
   shared.reset();
   shared.write(value);
@@ -350,16 +349,13 @@ export function encode(value: unknown): Uint8Array<ArrayBuffer> {
 }
 
 export interface DecodeOptions {
-  /** Objects are ordinary ones rather than without a prototype: for records whose keys are ours. */
+  /** Creates ordinary objects instead of prototype-less ones. For records whose keys users do not choose. */
   ordinary?: boolean;
-  /** Byte strings are views into the input rather than copies: they keep it in memory, and change as it changes. */
+  /** Returns byte strings as views into the input, not copies. They keep the input alive and change with it. */
   views?: boolean;
 }
 
-/**
- * The one value that the bytes are.
- * @throws OperationalError invalid-request when they are not exactly one value.
- */
+/** Decodes one value. @throws OperationalError invalid-request unless the input is exactly one value. */
 export function decode(bytes: Uint8Array, options?: DecodeOptions): unknown {
   const decoder = new Decoder(bytes, options);
   const value = decoder.read();
@@ -467,7 +463,7 @@ export class Decoder {
     return object;
   }
 
-  /** Opens a level that holds `values` values, of a byte each at the least. */
+  /** Enters a container of `values` values, each of which takes at least one byte. */
   #enter(values: number): void {
     if (values > this.#bytes.length - this.#at) throw malformed("it ends too early");
     this.#depth += 1;
@@ -480,10 +476,10 @@ export class Decoder {
     if (tag === STR8) return this.#string(this.#uint(1));
     if (tag === STR16) return this.#string(this.#uint(2));
     if (tag === STR32) return this.#string(this.#uint(4));
-    throw malformed("a key is not a text");
+    throw malformed("a key is not a string");
   }
 
-  /** Field names come again and again: the last one of each slot is kept as a string, with the bytes it came from. */
+  /** Field names repeat, so each hash slot caches its last name together with the bytes. */
   #keyText(length: number): string {
     if (length === 0) return "";
     const from = this.#take(length);
@@ -537,7 +533,7 @@ export class Decoder {
     return copy;
   }
 
-  /** Passes over `length` bytes; returns where they start. */
+  /** Skips `length` bytes and returns their offset. */
   #take(length: number): number {
     const from = this.#at;
     if (length > this.#bytes.length - from) throw malformed("it ends too early");
@@ -579,7 +575,7 @@ function decodeText(bytes: Uint8Array, from: number, to: number): string {
   try {
     return textDecoder.decode(bytes.subarray(from, to));
   } catch {
-    throw malformed("a text is not UTF-8");
+    throw malformed("a string is not UTF-8");
   }
 }
 

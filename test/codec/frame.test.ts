@@ -52,7 +52,7 @@ test("frames: a stream cut anywhere is told", () => {
   const reader = new FrameReader();
   reader.push(stream.subarray(0, 8 + 13 + 8 + 20));
   assert.equal(reader.count, 2);
-  assert.throws(() => reader.finish(), { message: "the snapshot is damaged: it is cut after 2 whole frames" });
+  assert.throws(() => reader.finish(), { message: "the snapshot is damaged: it is truncated after 2 whole frames" });
 });
 
 test("frames: a changed bit anywhere is told", () => {
@@ -78,8 +78,8 @@ test("frames: the messages say what is wrong and where", () => {
     [change(16, 0), "the snapshot is damaged: the checksum of frame 1 differs"],
     [change(8, 0x7f), "the snapshot is damaged: frame 1 claims 2130706437 bytes"],
     [change(stream.length - 1, stream.at(-1)! ^ 1), "the snapshot is damaged: the checksum of its trailer differs"],
-    [concat([stream, utf8("x")]), "the snapshot is damaged: bytes follow its end"],
-    [stream.subarray(0, 3), "the snapshot is damaged: it is cut within its header"],
+    [concat([stream, utf8("x")]), "the snapshot is damaged: there is data after its trailer"],
+    [stream.subarray(0, 3), "the snapshot is damaged: its header is truncated"],
   ];
   for (const [bytes, message] of table) assert.throws(() => read(bytes, bytes.length), { message });
 });
