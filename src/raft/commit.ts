@@ -1,4 +1,4 @@
-// When the leader may call an entry committed (thesis §3.6.2), and what follows from it.
+// Advances the leader's commit index (thesis §3.6.2) and acts on the result.
 import type { RaftCore } from "./core.ts";
 import type { Leadership } from "./leadership.ts";
 import type { Progress } from "./progress.ts";
@@ -6,13 +6,13 @@ import { beginReadRound } from "./read-index.ts";
 import { sendEntries, sendHeartbeat } from "./sending.ts";
 import { handOver } from "./transfer.ts";
 
-// What a server has lost it no longer holds, whatever it confirmed.
+// A server that lost its data holds nothing, whatever it acknowledged earlier.
 const matchOf = (progress: Progress): number => (progress.state === "lost" ? 0 : progress.match);
 
 /**
- * Commits what a majority durably holds, this server's own disk included like any other. Only an entry of the present
- * term is committed by counting; the ones before it are committed with it (Figure 8 of the Raft paper). The followers are
- * still to be told (`noticeCommit`), unless the leader has stepped down when this returns.
+ * Commits the entries that are durable on a majority; the leader's disk counts like any other. Only entries of the
+ * current term commit by counting, and earlier ones commit with them (Figure 8 of the Raft paper). The caller must then
+ * notify the followers (`noticeCommit`), unless the leader has stepped down.
  */
 export function advanceCommit(core: RaftCore, lead: Leadership): void {
   const index = lead.reached(core, core.persistence.stableIndex, matchOf);
@@ -24,7 +24,7 @@ export function advanceCommit(core: RaftCore, lead: Leadership): void {
   if (isFirst && core.leadership === lead) beginReadRound(core, lead);
 }
 
-/** The configuration in force is committed: who has left is told so and forgotten; a leader that has left steps down (§4.2.2). */
+/** Once a configuration commits, notifies and drops removed servers. A removed leader steps down (§4.2.2). */
 function settleMembership(core: RaftCore, lead: Leadership): void {
   for (const progress of lead.progress.values()) {
     if (progress.leavingIndex === 0) continue;
@@ -33,7 +33,7 @@ function settleMembership(core: RaftCore, lead: Leadership): void {
     lead.progress.delete(progress.id);
   }
   if (core.isVoter) return;
-  // The others learn of the commit before they are asked to go on alone.
+  // Announce the commit before handing over.
   for (const progress of lead.progress.values()) sendHeartbeat(core, lead, progress);
   handOver(core, lead);
 }

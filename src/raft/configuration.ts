@@ -1,18 +1,18 @@
-// Who is in the group (thesis chapter 4). One server changes at a time, so that every majority of one configuration
-// meets every majority of the next. A configuration is in force from the moment its entry is appended, committed or not,
-// and the one before it is in force again when the entry is truncated.
+// Group membership (thesis chapter 4). One server changes at a time, so the majorities of consecutive configurations
+// always overlap. A configuration takes effect when its entry is appended, committed or not. Truncating the entry
+// restores the previous configuration.
 import { assert } from "../util/assert.ts";
 import { text, utf8 } from "../util/bytes.ts";
 import type { Configuration, ConfigurationChange, Server } from "./types.ts";
 
-/** The configuration before bootstrap: nobody. */
+/** The empty configuration, used before bootstrap. */
 export const NO_SERVERS: Configuration = { servers: [] };
 
-/** A server with these fields and no others, so that the same configuration has the same bytes. */
+/** Strips other fields, so that equal configurations have equal bytes. */
 const plain = ({ id, address, voter, witness }: Server): Server =>
   witness === true ? { id, address, voter, witness } : { id, address, voter };
 
-/** Sorts the servers by id. @throws AssertionError when an id is empty or there twice. */
+/** Sorts the servers by id. @throws AssertionError if an id is empty or duplicated. */
 export function makeConfiguration(servers: readonly Server[]): Configuration {
   const sorted = servers.map(plain);
   sorted.sort((a, b) => (a.id < b.id ? -1 : 1));
@@ -20,12 +20,12 @@ export function makeConfiguration(servers: readonly Server[]): Configuration {
   return { servers: sorted };
 }
 
-/** The data of a `config` entry: the same bytes for the same configuration everywhere. */
+/** Encodes the data of a `config` entry, deterministically. */
 export function encodeConfiguration(configuration: Configuration): Uint8Array<ArrayBuffer> {
   return utf8(JSON.stringify({ servers: configuration.servers.map(plain) }));
 }
 
-/** Null when the bytes are not what `encodeConfiguration` makes. */
+/** The inverse of `encodeConfiguration`. Returns null if the bytes are malformed. */
 export function decodeConfiguration(bytes: Uint8Array): Configuration | null {
   let value: unknown;
   try {
@@ -36,7 +36,7 @@ export function decodeConfiguration(bytes: Uint8Array): Configuration | null {
   return isConfiguration(value) ? makeConfiguration(value.servers) : null;
 }
 
-/** True when a value from outside is a configuration with at least one voter. */
+/** True if an untrusted value is a configuration with at least one voter. */
 export function isConfiguration(value: unknown): value is Configuration {
   if (typeof value !== "object" || value === null) return false;
   const { servers } = value as { servers?: unknown };
@@ -55,7 +55,7 @@ export function isConfiguration(value: unknown): value is Configuration {
   return voters > 0;
 }
 
-/** The server of that id, if it is a member. */
+/** Finds a server by id. */
 export function findServer(configuration: Configuration, id: string): Server | undefined {
   return configuration.servers.find((server) => server.id === id);
 }
@@ -64,12 +64,12 @@ export function isVoter(configuration: Configuration, id: string): boolean {
   return findServer(configuration, id)?.voter === true;
 }
 
-/** True of a member that is a witness. */
+/** True if the configuration lists this server as a witness. */
 export function isWitness(configuration: Configuration, id: string): boolean {
   return findServer(configuration, id)?.witness === true;
 }
 
-/** The configuration after one change; null when the change is no change, or leaves no voter that could serve. */
+/** Applies one change. Returns null if it has no effect, or leaves no voter other than witnesses. */
 export function applyChange(configuration: Configuration, change: ConfigurationChange): Configuration | null {
   const { servers } = configuration;
   const server = findServer(configuration, change.id);
@@ -79,7 +79,7 @@ export function applyChange(configuration: Configuration, change: ConfigurationC
   switch (change.kind) {
     case "add":
       if (change.id === "" || server?.address === change.address) return null;
-      // Another address does not make a witness of a server, nor the other way round.
+      // An address change does not affect whether the server is a witness.
       return changed([...others, { voter: false, ...(server ?? asAdded(change)), address: change.address }]);
     case "promote":
       return server === undefined || server.voter ? null : changed([...others, { ...server, voter: true }]);
@@ -102,12 +102,12 @@ export interface PlacedConfiguration {
 }
 
 /**
- * The configurations of the log in memory, oldest first. Invariants: (1) indexes rise; (2) the first one is at or before
- * the newest snapshot, or is the empty one; (3) the last one is in force.
+ * The configurations in the in-memory log, oldest first. Invariants: (1) indexes increase; (2) the first is empty, or
+ * at or before the newest snapshot; (3) the last is the active one.
  */
 export class ConfigurationHistory {
   #placed: PlacedConfiguration[];
-  /** Those in force may vote: derived from the last one, since every commit asks. */
+  /** The active configuration's voters, cached because every commit needs them. */
   #voters: readonly string[] = [];
 
   constructor(first: PlacedConfiguration) {
@@ -115,17 +115,17 @@ export class ConfigurationHistory {
     this.#derive();
   }
 
-  /** The configuration in force. */
+  /** The active configuration. */
   get current(): Configuration {
     return this.#placed[this.#placed.length - 1]!.configuration;
   }
 
-  /** The index of the entry that the configuration in force came from. */
+  /** The log index of the active configuration. */
   get index(): number {
     return this.#placed[this.#placed.length - 1]!.index;
   }
 
-  /** Ids of the voters in force, sorted. */
+  /** The ids of the current voters, sorted. */
   get voters(): readonly string[] {
     return this.#voters;
   }
@@ -138,27 +138,27 @@ export class ConfigurationHistory {
   }
 
   append(configuration: Configuration, index: number): void {
-    assert(index > this.index, "configurations come in the order of the log");
+    assert(index > this.index, "configurations must be appended in log order");
     this.#placed.push({ configuration, index });
     this.#derive();
   }
 
-  /** Rolls back what came from entries at or after `from`. True when the configuration in force changed. */
+  /** Rolls back configurations at or after index `from`. Returns true if the active one changed. */
   truncate(from: number): boolean {
     const before = this.#placed.length;
     while (this.#placed.length > 1 && this.index >= from) this.#placed.pop();
-    assert(this.index < from, "the first configuration is committed");
+    assert(this.index < from, "cannot truncate the first configuration, which is committed");
     this.#derive();
     return this.#placed.length !== before;
   }
 
-  /** Forgets what was superseded at or before `index`. */
+  /** Discards configurations that were superseded at or before `index`. */
   compact(index: number): void {
     const first = this.at(index);
     this.#placed = this.#placed.filter((placed) => placed.index >= first.index);
   }
 
-  /** Starts anew from a snapshot. */
+  /** Replaces the history with a snapshot's configuration. */
   reset(first: PlacedConfiguration): void {
     this.#placed = [first];
     this.#derive();

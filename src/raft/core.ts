@@ -1,5 +1,5 @@
-// What one server of the group knows: the state that the modules of this folder share. `Raft` (raft.ts) owns one and
-// is the only way in; election, replication, membership and so on are functions over it.
+// The state of one Raft server, shared by the modules in this folder. `Raft` (raft.ts) owns it and is the only entry
+// point. Election, replication, membership and the rest are functions on this state.
 import { assert } from "../util/assert.ts";
 import { Random } from "../util/random.ts";
 import { ConfigurationHistory, isVoter, NO_SERVERS } from "./configuration.ts";
@@ -31,7 +31,7 @@ export class RaftCore {
   readonly members: ConfigurationHistory;
   readonly persistence: Persistence;
 
-  /** The time of the present step. Never runs back. */
+  /** The time of the current step. Never decreases. */
   now: number = -Infinity;
   isStarted = false;
   role: Role = "follower";
@@ -39,30 +39,30 @@ export class RaftCore {
   vote: string | null;
   leader: string | null = null;
   commitIndex: number;
-  /** The last entry that a `commit` effect has carried, or that the state machine held at boot. */
+  /** The last entry delivered in a `commit` effect, or already applied at boot. */
   deliveredIndex: number;
   snapshotIndex: number;
-  /** The commit index that the leader last named: a log that does not reach it is known to be behind. */
+  /** The leader's last reported commit index. A log that ends before it is known to be behind. */
   leaderCommit = 0;
 
-  /** Of the election or pre-election under way. */
+  /** The votes of the current election or pre-election. */
   votes: VoteTally | null = null;
-  /** Present exactly in the role of leader. */
+  /** Set if and only if this server is the leader. */
   leadership: Leadership | null = null;
-  /** Outlives the leadership that it ends. */
+  /** Stored here because a transfer outlives the leadership that it ends. */
   transfer: Transfer | null = null;
   readonly forwarded: ForwardedReads;
 
-  /** When this server campaigns, if it is a voter and hears no leader. */
+  /** When this server will campaign, if it is a voter and hears from no leader. */
   electionDeadlineMs: number = Infinity;
-  /** The random time in [T, 2T) that is now in use. */
+  /** The current randomized timeout, in [T, 2T). */
   electionTimeoutMs = 0;
-  /** Campaigns begun since a leader was last heard. */
+  /** Campaigns started since the last contact with a leader. */
   campaigns = 0;
-  /** The election timeout has come and was put off once. */
+  /** The election timeout has fired and been postponed once. */
   wasPutOff = false;
   lastHeardMs: number = -Infinity;
-  /** No vote is given before (but to the candidate of a transfer): what a leader's lease rests on. */
+  /** No vote is granted before this time, except in a transfer. The leader's lease depends on this promise. */
   promiseUntilMs: number = -Infinity;
 
   effects: RaftEffect[] = [];
@@ -106,8 +106,8 @@ export class RaftCore {
   }
 
   /**
-   * A server that its newest configuration leaves out may still be needed, as long as that is not committed: it may hold
-   * entries that the others lack. It then counts on the votes of others alone (thesis §4.2.2).
+   * A removed server may campaign until its removal commits, because it may hold entries that the others lack. Its own
+   * vote does not count (thesis §4.2.2).
    */
   get mayCampaign(): boolean {
     if (this.isVoter) return true;
@@ -116,7 +116,7 @@ export class RaftCore {
     );
   }
 
-  /** The election timer counts. A witness has none as a follower: it campaigns for those who ask for its vote (witness.ts). */
+  /** Whether the election timer runs. A following witness has none; vote requests trigger it (witness.ts). */
   get isTimed(): boolean {
     return this.mayCampaign && !(this.isWitness && this.role === "follower");
   }
@@ -134,7 +134,7 @@ export class RaftCore {
     this.effects.push(effect);
   }
 
-  /** Sends now: for what promises nothing that is not durable. */
+  /** Sends immediately. The message must not depend on state that is not yet durable. */
   send(to: string, message: Message): void {
     this.effects.push({ type: "send", to, message });
   }
@@ -162,7 +162,7 @@ export class RaftCore {
     this.commitIndex = index;
   }
 
-  /** Takes entries from `from` on out of the log; `lost`: nobody else can hold them. */
+  /** Removes the entries from index `from` onward. `lost` means that no other server can have them. */
   truncate(from: number, lost: boolean): void {
     assert(from > this.commitIndex, `entry ${from} is committed`);
     this.log.truncate(from);

@@ -1,4 +1,4 @@
-// Elections (thesis §3.4) with pre-vote (§9.6), leader stickiness (§6.2) and the vote a transfer asks for (§3.10).
+// Elections (thesis §3.4), with pre-vote (§9.6), leader stickiness (§6.2) and leadership transfer (§3.10).
 import type { RaftCore } from "./core.ts";
 import { Leadership } from "./leadership.ts";
 import { hearsQuorum } from "./lease.ts";
@@ -13,17 +13,17 @@ import {
 import { broadcast } from "./sending.ts";
 import type { RequestVote, Server, TimeoutNow, VoteResponse } from "./types.ts";
 
-/** A part of the heartbeat: long enough to read what has come, short beside an election. */
+/** The grace period as a fraction of the heartbeat: enough to read pending messages, but short next to an election. */
 const LISTEN_DIVISOR = 5;
 
 const NO_DATA: Uint8Array = new Uint8Array(0);
 
-/** The election timer has run out. */
+/** Handles an election timeout. */
 export function onElectionTimeout(core: RaftCore): void {
-  // A timer says nothing of what waits behind it: the leader's messages may have come while this process was stalled,
-  // and a stall that ended just now makes no timer late. They are let in first; for longer when the timer itself is late.
+  // Messages from the leader may be queued behind this timer if the process stalled. The timer need not even be late,
+  // if the stall has only just ended. So wait briefly before campaigning, and longer if the timer is late.
   if (core.isWitness) {
-    // It campaigned for somebody who asked, and who will ask again.
+    // A witness does not retry. The server whose request triggered this campaign will ask again.
     becomeFollower(core, core.term, null);
     return;
   }
@@ -37,7 +37,7 @@ export function onElectionTimeout(core: RaftCore): void {
   campaign(core);
 }
 
-/** Begins a pre-election, or as a sole voter simply leads. */
+/** Starts a pre-election. A sole voter skips it and elects itself. */
 export function campaign(core: RaftCore): void {
   if (core.role === "leader" || !core.mayCampaign || core.log.lastIndex === 0) return;
   if (core.now < core.promiseUntilMs || core.persistence.isBlocked(core.now)) {
@@ -45,20 +45,20 @@ export function campaign(core: RaftCore): void {
     return;
   }
   if (core.log.lastIndex < core.leaderCommit) {
-    // It could not win, and its configuration is an old one: by that it might even think itself the only voter.
+    // This server is too far behind to win. Its outdated configuration might even list it as the only voter.
     restartElectionTimer(core);
     askForPreVotes(core, core.configuration.servers.filter(isWitnessServer));
     return;
   }
   if (core.isSoleVoter) {
     if (core.role === "candidate") {
-      // Its vote is on its way to a slow disk. Another term would only be one more to wait for.
+      // Its vote is still being written to a slow disk. A new term would only add another write to wait for.
       restartElectionTimer(core);
       return;
     }
     becomeCandidate(core);
-    // Nobody hears of the term before its first entry is durable, and then the term is too: one write does for both.
-    // With non-voters the term must be durable first, or it could come again after a crash, with other entries.
+    // With no peers, the term is invisible until its first entry is durable, so one write covers both. With non-voters
+    // the term must be durable first, or a crash could lead to its reuse with different entries.
     if (core.configuration.servers.length === 1) becomeLeader(core);
     return;
   }
@@ -70,8 +70,8 @@ export function campaign(core: RaftCore): void {
 }
 
 /**
- * Witnesses are asked even if this server knows of no vote of theirs, and could not win: one of them may hold what this server
- * lacks, its vote included, and it campaigns only when it is asked.
+ * Callers include witnesses even if they are not known to be voters and this server cannot win. A witness may hold
+ * entries that this server lacks, including its own promotion, and it campaigns only when asked for a vote.
  */
 function askForPreVotes(core: RaftCore, servers: readonly Server[]): void {
   for (const { id } of servers) if (id !== core.id) core.send(id, voteRequest(core, core.term + 1, true, false));
@@ -79,7 +79,7 @@ function askForPreVotes(core: RaftCore, servers: readonly Server[]): void {
 
 const isWitnessServer = ({ witness }: Server): boolean => witness === true;
 
-/** Begins an election of the next term. */
+/** Starts an election for the next term. */
 function startElection(core: RaftCore, transfer: boolean): void {
   becomeCandidate(core);
   for (const id of core.members.voters)
@@ -91,20 +91,20 @@ function voteRequest(core: RaftCore, term: number, preVote: boolean, transfer: b
   return { type: "request-vote", term, preVote, transfer, lastIndex, lastTerm };
 }
 
-/** The leader hands over. Terms are equal here. */
+/** Handles the leader's request to take over. The message has the current term. */
 export function onTimeoutNow(core: RaftCore, from: string, _message: TimeoutNow): void {
   const isAble = core.isVoter && !core.isWitness && !core.persistence.isBlocked(core.now);
   if (core.role !== "follower" || core.leader !== from || !isAble) {
     core.drop("stale");
     return;
   }
-  // The leader has given up its lease, and with it what was promised to it.
+  // The leader has given up its lease, which releases this server from its promise.
   core.promiseUntilMs = -Infinity;
   if (core.isSoleVoter) campaign(core);
   else startElection(core, true);
 }
 
-/** Term and vote are durable: the own vote counts. */
+/** Counts the candidate's own vote once term and vote are durable. */
 export function onVoteDurable(core: RaftCore): void {
   if (core.role !== "candidate" || core.votes === null || !core.persistence.isHardStateDurable) return;
   core.votes.record(core.id, true);
@@ -133,7 +133,7 @@ function becomeLeader(core: RaftCore): void {
   broadcast(core, lead);
 }
 
-/** Someone campaigns, or asks whether it could. */
+/** Handles a vote or pre-vote request. */
 export function onRequestVote(core: RaftCore, from: string, message: RequestVote): void {
   const { term, preVote } = message;
   if (term < core.term) {
@@ -141,7 +141,7 @@ export function onRequestVote(core: RaftCore, from: string, message: RequestVote
     return;
   }
   if (core.log.lastIndex === 0) {
-    // A voter's log is never empty, unless its disk was lost, and with it the votes that it gave.
+    // A voter's log is empty only if it lost its disk, and with it the record of its votes.
     core.drop("empty-log");
     return;
   }
@@ -168,7 +168,7 @@ export function onRequestVote(core: RaftCore, from: string, message: RequestVote
   if (!isUpToDate) campaignForOthers(core);
 }
 
-/** Somebody asked for a vote whose log is older than this one. What it lacks may be committed, and nowhere else: witness.ts. */
+/** A witness campaigns if a candidate's log is behind: it may have the only copy of committed entries (witness.ts). */
 function campaignForOthers(core: RaftCore): void {
   if (core.isWitness && core.role === "follower") campaign(core);
 }
@@ -177,12 +177,12 @@ function mayVoteFor(core: RaftCore, candidate: string): boolean {
   return core.vote === candidate || (core.vote === null && core.leader === null);
 }
 
-/** A server that hears a leader gives no vote, so that one that cannot hear it disturbs nobody, and a lease can be relied on. */
+/** No vote is granted while the leader is alive. This makes leases safe and stops a cut-off server from disrupting. */
 function isLeaderAlive(core: RaftCore): boolean {
   return core.leadership === null ? core.now < core.promiseUntilMs : hearsQuorum(core, core.leadership);
 }
 
-/** A granted vote leaves when it is durable; a pre-vote promises nothing. */
+/** A granted vote is sent only once it is durable. A pre-vote promises nothing. */
 function answer(core: RaftCore, to: string, term: number, preVote: boolean, granted: boolean): void {
   const response: VoteResponse = { type: "vote-response", term, preVote, granted };
   if (granted && !preVote) core.sendAfter(to, response);

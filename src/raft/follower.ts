@@ -4,10 +4,10 @@ import type { RaftCore } from "./core.ts";
 import { becomeFollower, heardLeader } from "./role.ts";
 import type { AppendEntries, Configuration } from "./types.ts";
 
-/** Entries or a heartbeat of a leader. */
+/** Handles entries or a heartbeat from a leader. */
 export function onAppendEntries(core: RaftCore, from: string, message: AppendEntries): void {
   if (message.term < core.term) {
-    // So that a leader that was left behind steps down, and follows a term that this server cannot give up.
+    // Reply, so that the stale leader steps down and adopts the newer term. This server cannot go back to the old one.
     refuse(core, from, message);
     return;
   }
@@ -21,9 +21,9 @@ export function onAppendEntries(core: RaftCore, from: string, message: AppendEnt
 
   const { log } = core;
   const { prevIndex, prevTerm, entries } = message;
-  // A full disk holds no entries: they are lost like others on the way.
+  // With a full disk, drop the entries as if the network had lost them.
   if (entries.length > 0 && core.persistence.isBlocked(core.now)) return;
-  // Below the base everything is committed, and a leader's log agrees with what is.
+  // Entries below the base are committed, so they match any leader's log.
   const ownPrevTerm = prevIndex < log.baseIndex ? prevTerm : log.termAt(prevIndex);
   if (ownPrevTerm !== prevTerm) {
     if (prevIndex <= core.commitIndex) core.drop("conflict");
@@ -38,7 +38,7 @@ export function onAppendEntries(core: RaftCore, from: string, message: AppendEnt
   confirm(core, from, message, Math.max(last, core.commitIndex));
 }
 
-/** Takes over the entries that the log does not have yet. False when the message was dropped, and nothing changed. */
+/** Appends the entries that the log lacks. Returns false, with nothing changed, if the message is dropped. */
 function adopt(core: RaftCore, message: AppendEntries): boolean {
   const { log } = core;
   const { entries } = message;
@@ -76,7 +76,7 @@ function adopt(core: RaftCore, message: AppendEntries): boolean {
   return true;
 }
 
-/** Says up to where the logs agree, as far as it is durable here. */
+/** Acknowledges the log up to `index`, but never before it is durable. */
 function confirm(core: RaftCore, to: string, message: AppendEntries, index: number): void {
   const { stableIndex } = core.persistence;
   const isHeartbeat = message.entries.length === 0;
@@ -85,7 +85,7 @@ function confirm(core: RaftCore, to: string, message: AppendEntries, index: numb
     term: core.term,
     round: message.round,
     success: true,
-    // A heartbeat is answered at once, even by a server whose disk is slow.
+    // Reply to a heartbeat immediately, even if the disk is slow.
     index: isHeartbeat ? Math.min(index, stableIndex) : index,
     hintIndex: 0,
     hintTerm: 0,

@@ -1,6 +1,6 @@
-// Read indexes that a follower asks of its leader (thesis §6.4). One attempt is under way at a time; reads that come
-// meanwhile wait for the next. Every attempt has a context of its own, so that no answer to an earlier one, of this or of an
-// earlier life of the server, can pass for its answer (etcd #20418).
+// A follower's read index requests to its leader (thesis §6.4). One attempt is in flight at a time, and new reads wait
+// for the next. Each attempt has a unique context, so a reply to an earlier attempt is never accepted, even across a
+// restart (etcd #20418).
 import type { Random } from "../util/random.ts";
 
 const CONTEXTS_PER_NONCE = 2 ** 20;
@@ -9,9 +9,9 @@ export class ForwardedReads {
   readonly #random: Random;
   #nonce = 0;
   #count = CONTEXTS_PER_NONCE;
-  /** The attempt under way; 0: none. */
+  /** The context of the attempt in flight, or 0. */
   context = 0;
-  /** Its reads. */
+  /** The reads in that attempt. */
   refs: number[] = [];
   /** Reads for the next attempt. */
   waiting: number[] = [];
@@ -28,7 +28,7 @@ export class ForwardedReads {
       this.#count = 0;
     }
     this.#count += 1;
-    // Below 2^53, never 0, and another one at every boot with another seed.
+    // Below 2^53, never 0, and different after each boot with a new seed.
     this.context = this.#nonce * CONTEXTS_PER_NONCE + this.#count;
     this.refs = this.waiting;
     this.waiting = [];
@@ -45,7 +45,7 @@ export class ForwardedReads {
     return refs;
   }
 
-  /** Ends everything and returns all reads. */
+  /** Cancels the attempt and returns all reads, including the waiting ones. */
   clear(): number[] {
     const refs = [...this.end(), ...this.waiting];
     this.waiting = [];

@@ -1,6 +1,6 @@
-// The messages with entries that are under way to one follower: a window, so that a slow follower is not flooded.
+// The window of append messages in flight to one follower. It prevents flooding a slow follower.
 
-/** First in, first out; a message leaves when its last entry is acknowledged. */
+/** A FIFO queue. A message is removed when its last entry is acknowledged. */
 export class Inflights {
   readonly #messagesMax: number;
   readonly #bytesMax: number;
@@ -21,14 +21,14 @@ export class Inflights {
     return this.#lastIndexes.length >= this.#messagesMax || this.#bytesTotal >= this.#bytesMax;
   }
 
-  /** A message whose last entry is `lastIndex` was sent. */
+  /** Records a sent message whose last entry is `lastIndex`. */
   add(lastIndex: number, bytes: number): void {
     this.#lastIndexes.push(lastIndex);
     this.#bytes.push(bytes);
     this.#bytesTotal += bytes;
   }
 
-  /** Everything up to `index` has arrived. */
+  /** Frees the messages acknowledged up to `index`. */
   freeTo(index: number): void {
     let freed = 0;
     while (freed < this.#lastIndexes.length && this.#lastIndexes[freed]! <= index) {

@@ -1,4 +1,4 @@
-// What a server knows only while it leads; it is made at the election and thrown away with the role.
+// Leader-only state. It is created on election and discarded when the leader steps down.
 import { findServer } from "./configuration.ts";
 import type { RaftCore } from "./core.ts";
 import { Progress } from "./progress.ts";
@@ -6,7 +6,7 @@ import { reachedByMajority } from "./quorum.ts";
 import { Rounds } from "./rounds.ts";
 import type { AppendEntries } from "./types.ts";
 
-/** A read index asked by another server. */
+/** A read index request from another server. */
 export interface RemoteRead {
   from: string;
   context: number;
@@ -19,35 +19,35 @@ export interface ReadBatch {
 }
 
 export class Leadership {
-  /** The index of the noop that opened the term: once it is committed, `commitIndex` is known to be right (§6.4). */
+  /** The index of this term's first entry, a noop. Once it commits, `commitIndex` is up to date (§6.4). */
   readonly termStart: number;
   readonly progress: Map<string, Progress> = new Map();
   readonly rounds: Rounds = new Rounds();
   heartbeatDeadlineMs: number;
-  /** When followers are told of a commit that no other message told them; Infinity: nothing to tell. */
+  /** When to notify followers of a commit that no other message has carried. Infinity if there is none. */
   notifyDeadlineMs: number = Infinity;
-  /** The last heartbeat came late: the quorum check was left out once. */
+  /** The last heartbeat fired late, so its quorum check was skipped. */
   wasStalled = false;
-  /** The lease is not used before: until then the last leader's lease could last. */
+  /** The lease is not used before this time, because the previous leader's lease may still be valid. */
   readonly leaseFromMs: number;
-  /** A `TimeoutNow` was sent in this term: its target may be elected in spite of every promise, at any time. */
+  /** A `TimeoutNow` was sent in this term, so its target may be elected at any time, despite all promises. */
   isLeaseRevoked = false;
   uncommittedBytes = 0;
   /** The last entry of this term that was sent to anyone. */
   sentIndex = 0;
-  /** Witnesses are spoken to like everybody else: the others are not enough, as far as is known (witness.ts). */
+  /** The other voters may not suffice for a quorum, so witnesses get normal traffic (witness.ts). */
   isWitnessNeeded = true;
-  /** What the others are to hold soon, and since when. */
+  /** The index that the non-witness voters should reach soon, and when the wait began. */
   awaited: { index: number; sinceMs: number };
-  /** The last message with entries, its size, and where the log ended then. */
+  /** The last append message, its size, and the log's last index at that time. */
   lastAppend: { message: AppendEntries; bytes: number; logEnd: number } | null = null;
 
   /** Reads that wait for a round. */
   waitingReads: ReadBatch = { refs: [], remote: [] };
-  /** Reads whose round is under way, which round it is, and the commit index when it began; null: none. */
+  /** The reads being confirmed, their round, and the commit index at its start. Null if there are none. */
   reading: { batch: ReadBatch; round: number; index: number } | null = null;
 
-  /** Room for one number per voter. */
+  /** Scratch space for one number per voter. */
   readonly #values: number[] = [];
 
   constructor(core: RaftCore) {
@@ -58,7 +58,7 @@ export class Leadership {
     this.syncProgress(core);
   }
 
-  /** Makes the peers those of the configuration in force. One that has left stays until it was told of the commit. */
+  /** Matches the peers to the active configuration. A removed peer stays until it is notified of the commit. */
   syncProgress(core: RaftCore): void {
     for (const { id, witness } of core.configuration.servers) {
       if (id === core.id) continue;

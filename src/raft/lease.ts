@@ -1,20 +1,20 @@
-// How sure a leader is that it still leads (thesis §6.2, §6.4.1), by its own monotonic clock.
+// The leader lease and check-quorum (thesis §6.2, §6.4.1), measured on the leader's monotonic clock.
 //
-// Why the lease is safe: a follower that answers a message of round r grants no vote for the election timeout T after
-// that message came (`promiseUntilMs`), so also not until r's beginning plus T. A majority of such followers shares a server
-// with every majority that could elect another leader. The lease counts from r's beginning and is shorter than T by a
-// margin for clocks that run unlike. A restarted server makes the promise anew at `start`, since it may have made it before;
-// a leader that lets another one campaign (TimeoutNow) gives its lease up for the rest of its term.
+// Why the lease is safe: a follower that receives a message of round r grants no vote for the election timeout T
+// (`promiseUntilMs`), and so none before the start of r plus T. A majority of such followers overlaps every majority
+// that could elect another leader. The lease counts from the start of r, and is shorter than T to allow for clock
+// drift. A restarted server renews the promise at `start`, since it may have made one before. A leader that sends
+// TimeoutNow gives up its lease for the rest of its term.
 import type { RaftCore } from "./core.ts";
 import type { Leadership } from "./leadership.ts";
 import type { Progress } from "./progress.ts";
 
 const contactOf = (progress: Progress): number => progress.lastContactMs;
-// Nobody vouches for the clock of a witness, nor does it make its promise anew at `start`.
+// Witnesses do not count: their clocks are not trusted, and they do not renew the promise at `start`.
 const ackedRoundOf = ({ isWitness, ackedRoundBeganMs }: Progress): number =>
   isWitness ? -Infinity : ackedRoundBeganMs;
 
-/** True when no other server can have been elected, and committed anything, up to now. */
+/** True if no other server can have been elected and committed anything by `now`. */
 function holdsLease(core: RaftCore, lead: Leadership, now: number): boolean {
   if (now < lead.leaseFromMs) return false;
   if (core.isSoleVoter) return true;
@@ -22,11 +22,11 @@ function holdsLease(core: RaftCore, lead: Leadership, now: number): boolean {
   return now < lead.reached(core, now, ackedRoundOf) + core.timings.leaseMs;
 }
 
-/** True when what is applied here is the newest committed state: the lease holds, and the term's first entry is committed. */
+/** True if the applied state is the newest committed state: the lease holds and the term's first entry is committed. */
 export function canReadLocally(core: RaftCore, now: number): boolean {
   const lead = core.leadership;
   if (lead === null || core.commitIndex < lead.termStart) return false;
-  // Others may have applied, and shown, what is committed and not delivered here yet.
+  // Other servers may already have served committed entries that are not yet delivered here.
   return core.deliveredIndex === core.commitIndex && holdsLease(core, lead, now);
 }
 

@@ -1,9 +1,9 @@
-// The log in memory since its base (thesis §3.5, §5.1). The base is the entry that compaction or a snapshot left behind:
-// its index and term are known, its data is not.
+// The in-memory log after its base (thesis §3.5, §5.1). The base is the last entry removed by compaction or a snapshot.
+// Only its index and term are known.
 import { assert } from "../util/assert.ts";
 import type { Entry } from "./types.ts";
 
-/** Invariants: (1) indexes run from `baseIndex + 1` without gaps; (2) terms never fall; (3) nothing changes but by these methods. */
+/** Invariants: indexes are contiguous from `baseIndex + 1`, terms never decrease, and only these methods mutate it. */
 export class Log {
   #baseIndex: number;
   #baseTerm: number;
@@ -28,7 +28,7 @@ export class Log {
     return length === 0 ? this.#baseTerm : this.#entries[length - 1]!.term;
   }
 
-  /** The term of the entry at `index`, the base included (0 before the first entry); null when it is not known here. */
+  /** The term at `index`, which may be the base (0 before the first entry). Null if unknown. */
   termAt(index: number): number | null {
     if (index === this.#baseIndex) return this.#baseTerm;
     return this.#entries[index - this.#baseIndex - 1]?.term ?? null;
@@ -41,7 +41,7 @@ export class Log {
     return entry;
   }
 
-  /** True when a log with this end holds everything that this one holds (thesis §3.6.1). */
+  /** True if a log with this last entry is at least as up to date as this one (thesis §3.6.1). */
   isUpToDate(lastIndex: number, lastTerm: number): boolean {
     return lastTerm > this.lastTerm || (lastTerm === this.lastTerm && lastIndex >= this.lastIndex);
   }
@@ -52,19 +52,19 @@ export class Log {
     this.#entries.push(entry);
   }
 
-  /** Removes the entries from `from` on. */
+  /** Removes the entries from index `from` onward. */
   truncate(from: number): void {
     assert(from > this.#baseIndex, `entry ${from} is not in the log`);
     this.#entries.length = Math.min(this.#entries.length, from - this.#baseIndex - 1);
   }
 
-  /** The entries from `from` to `to`, both included. */
+  /** The entries in [from, to]. */
   slice(from: number, to: number): Entry[] {
     assert(from > this.#baseIndex && to <= this.lastIndex, `${from}..${to} is not in the log`);
     return this.#entries.slice(from - this.#baseIndex - 1, to - this.#baseIndex);
   }
 
-  /** The last index of a message that begins at `from`: at least `from`, within the limits beyond it. */
+  /** The last index that fits in a message starting at `from`. The first entry always fits. */
   lastWithin(from: number, entriesMax: number, bytesMax: number): number {
     const last = Math.min(this.lastIndex, from + entriesMax - 1);
     let bytes = this.at(from).data.length;
@@ -77,7 +77,7 @@ export class Log {
     return to;
   }
 
-  /** Bytes of data in the entries from `from` to `to`, both included. */
+  /** The total data size of the entries in [from, to], in bytes. */
   bytesBetween(from: number, to: number): number {
     let bytes = 0;
     for (let index = from; index <= to; index += 1) bytes += this.at(index).data.length;
@@ -85,8 +85,8 @@ export class Log {
   }
 
   /**
-   * The last index at or below `index` whose term is not above `term`: where two logs may still agree, when one of them has
-   * `term` at `index` (etcd's reject hint). `index` itself when it is below what is known here.
+   * The last index at or below `index` whose term is at most `term`. This is the last place where the log can match
+   * another that has `term` at `index` (etcd's reject hint). Returns `index` itself if it is below the base.
    */
   lastNotAbove(index: number, term: number): number {
     for (let at = Math.min(index, this.lastIndex); at >= this.#baseIndex; at -= 1) {
@@ -96,7 +96,7 @@ export class Log {
     return Math.min(index, Math.max(0, this.#baseIndex - 1));
   }
 
-  /** The index below which entries can go when `index` stays and what trails it keeps within the limits. */
+  /** The index to compact to, so that the entries retained up to `index` stay within the limits. */
   trailing(index: number, entriesMax: number, bytesMax: number): number {
     let at = index;
     let bytes = 0;
@@ -108,7 +108,7 @@ export class Log {
     return at;
   }
 
-  /** Forgets the entries up to `index`, which becomes the base. */
+  /** Discards the entries up to `index`, which becomes the base. */
   compact(index: number): void {
     const term = this.termAt(index);
     assert(term !== null && index >= this.#baseIndex, `cannot compact to ${index}`);
@@ -117,7 +117,7 @@ export class Log {
     this.#baseTerm = term;
   }
 
-  /** Forgets everything: a snapshot that ends with this entry took the log's place. */
+  /** Discards all entries, because a snapshot that ends at `index` replaces the log. */
   reset(index: number, term: number): void {
     this.#entries = [];
     this.#baseIndex = index;

@@ -1,6 +1,6 @@
-// Changes of membership (thesis §4.1, §4.2), one server at a time. Two guards keep majorities overlapping: the last
-// change must be committed, and the leader must have committed an entry of its own term, without which a leader could begin a
-// change against an older one that it does not know of (raft-dev, 2015: "bug in single-server membership changes").
+// Membership changes (thesis §4.1, §4.2), one server at a time. Two guards keep majorities overlapping: the previous
+// change must be committed, and the leader must have committed an entry of its own term. Without the second, a change
+// could conflict with an older one unknown to the leader (raft-dev, 2015: "bug in single-server membership changes").
 import { applyChange, encodeConfiguration } from "./configuration.ts";
 import type { RaftCore } from "./core.ts";
 import type { Leadership } from "./leadership.ts";
@@ -8,7 +8,7 @@ import { refusal } from "./replication.ts";
 import { broadcast } from "./sending.ts";
 import type { ConfigurationChange, RejectReason } from "./types.ts";
 
-/** The host's `change`. */
+/** Handles the `change` input. */
 export function onChange(core: RaftCore, ref: number, change: ConfigurationChange): void {
   const lead = core.leadership;
   const next = applyChange(core.configuration, change);
@@ -34,7 +34,7 @@ function changeRefusal(core: RaftCore, lead: Leadership, change: ConfigurationCh
   if (applyChange(core.configuration, change) === null) return "invalid";
   if (change.kind === "promote") {
     const progress = lead.progress.get(change.id);
-    // A voter must hold something durable before its vote can count: see `hasLostData`.
+    // A server must have a durable entry before it can vote: see `hasLostData`.
     if (progress === undefined || progress.match === 0 || progress.state === "snapshot") return "not-caught-up";
   }
   return null;

@@ -1,18 +1,18 @@
-// Is a message one that a right server could send? Checked before anything else looks at it, so that the rest of the
-// machine can rely on it: what comes from the network may be anything of the right type.
+// Validates that a correct server could have sent a message. Network input may hold any values of the right type, so
+// this runs first, and the rest of the machine relies on it.
 import type { AppendEntries, Message, SnapshotPoint } from "./types.ts";
 import { isConfiguration } from "./configuration.ts";
 
-/** A lease no right leader asks for: it would keep the group from electing anybody. */
+/** No correct leader asks for a longer lease. It would block elections. */
 const LEASE_MAX_MS = 600_000;
 
 function isCount(value: unknown): value is number {
   return Number.isSafeInteger(value) && (value as number) >= 0;
 }
 
-/** True when every number is a count, the term is not 0, and entries follow each other. */
+/** True if all numbers are non-negative integers, the term is not 0, and the entries are consecutive. */
 export function isWellFormed(message: Message): boolean {
-  // Room is left for the next terms.
+  // Leave room for later terms.
   if (!isCount(message.term) || message.term === 0 || message.term > Number.MAX_SAFE_INTEGER - 1024) return false;
   switch (message.type) {
     case "request-vote":
@@ -56,7 +56,7 @@ function isWellFormedAppend(message: AppendEntries): boolean {
   return isCount(index) && term <= message.term;
 }
 
-/** True when a snapshot from a peer says where it stands. */
+/** True if a peer's snapshot has a valid log position and configuration. */
 export function isWellFormedSnapshot(snapshot: SnapshotPoint): boolean {
   const { index, term, configuration, configurationIndex } = snapshot;
   if (!isCount(index) || index === 0 || !isCount(term) || term === 0) return false;

@@ -1,9 +1,9 @@
-// What a Raft machine is made of at boot: defaults, checks, and how a stored log and a snapshot fit together.
+// Raft's boot options: defaults, validation, and reconciling the stored log with a snapshot.
 import { OperationalError } from "../types/error.ts";
 import { assert } from "../util/assert.ts";
 import type { Entry, HardState, RaftLimits, RaftOptions, RaftTimings, SnapshotPoint } from "./types.ts";
 
-/** The largest share of the election timeout that a lease may last: the rest is the margin for clocks that run unlike. */
+/** The longest lease, as a fraction of the election timeout. The rest is the margin for clock drift. */
 export const LEASE_SHARE = 0.9;
 
 /** Timings for servers of one datacenter, limits for a store of Consul's size. */
@@ -21,7 +21,7 @@ export const RAFT_DEFAULTS: { readonly timings: RaftTimings; readonly limits: Ra
   },
 };
 
-/** What `LogStore.load` found, as far as it matters here. */
+/** The parts of the `LogStore.load` result that are needed here. */
 interface StoredLog {
   hardState: HardState | null;
   base: { index: number; term: number };
@@ -29,9 +29,9 @@ interface StoredLog {
 }
 
 /**
- * Fits the stored log to the newest durable snapshot. A crash between the two writes of an installation leaves a snapshot
- * that the log does not lead to; `reset` then tells the host to call `LogStore.reset(base.index, base.term)` first.
- * @throws OperationalError `storage-failed` when entries between snapshot and log are missing, or all of the log.
+ * Reconciles the stored log with the newest durable snapshot. A crash between the two writes of a snapshot install
+ * leaves a log that does not match it. If `reset` is set, the host must first call `LogStore.reset` with `base`.
+ * @throws OperationalError `storage-failed` if the log is missing, or there is a gap between snapshot and log.
  */
 export function reconcileLog(
   stored: StoredLog,
@@ -47,17 +47,17 @@ export function reconcileLog(
   if (snapshot === null) return { base, entries, reset: false };
   const term = snapshot.index === base.index ? base.term : entries[snapshot.index - base.index - 1]?.term;
   if (term === snapshot.term) return { base, entries, reset: false };
-  // The term is stored before an installation begins. Without it nobody knows whom this server has voted for.
+  // The term is stored before an install begins. If it is missing, this server's vote is lost too.
   if ((stored.hardState?.term ?? 0) < snapshot.term) {
     throw new OperationalError(
       "storage-failed",
-      `The Raft log is gone that led to the snapshot at index ${snapshot.index}. Nothing was changed on disk. Put the log back; or move the data directory away, start with an empty one, and let it join anew or restore a backup`,
+      `The Raft log is missing for the snapshot at index ${snapshot.index}. Nothing was changed on disk. Put the log back, or move the data directory aside, start with an empty one, and rejoin the cluster or restore a backup`,
     );
   }
   return { base: { index: snapshot.index, term: snapshot.term }, entries: [], reset: true };
 }
 
-/** @throws AssertionError when the options contradict each other: a bug of the host, or a damaged disk that it let through. */
+/** @throws AssertionError if the options are inconsistent, which means a host bug or undetected disk damage. */
 export function checkOptions(options: RaftOptions): void {
   const { id, base, entries, snapshot, hardState, applied, timings, limits } = options;
   assert(id !== "", "a server needs an id");
@@ -70,9 +70,9 @@ export function checkOptions(options: RaftOptions): void {
   );
   assert(timings.commitNotifyMs >= 0, "commitNotifyMs must not be negative");
   const least = Math.min(limits.maxEntriesPerMessage, limits.maxInflight, limits.maxEntriesPerCommit);
-  assert(least >= 1, "limits must let something through");
+  assert(least >= 1, "limits must be positive");
   assert(limits.trailingEntries >= 0 && limits.trailingBytes >= 0, "trailing limits must not be negative");
-  assert((base.index === 0) === (base.term === 0), "base index and term are zero together");
+  assert((base.index === 0) === (base.term === 0), "base index and term must both be zero or both be non-zero");
 
   let { index, term } = base;
   for (const entry of entries) {

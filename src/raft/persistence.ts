@@ -1,8 +1,8 @@
-// What has to become durable, and what may only be said once it is (thesis §3.8; etcd's asynchronous storage writes).
+// Tracks pending writes and the messages that depend on them (thesis §3.8; etcd's asynchronous storage writes).
 //
-// A step marks what it changed; at its end `flush` makes one `persist` of it all. Writes become durable in the order of
-// their tokens. A message that promises something goes out with the write that makes the promise true: in its `then`, or,
-// when that write is already under way, as soon as `persisted` says so.
+// A step marks its changes, and `flush` then combines them into one `persist`. Writes become durable in token order. A
+// message that depends on a write goes into that write's `then`. If the write is already in flight, the message is held
+// until `persisted` confirms it.
 import { assert } from "../util/assert.ts";
 import type { Log } from "./log.ts";
 import type { Entry, HardState, Message, Outgoing, RaftEffect, SnapshotPoint } from "./types.ts";
@@ -10,38 +10,38 @@ import type { Entry, HardState, Message, Outgoing, RaftEffect, SnapshotPoint } f
 /** A write that the host has not confirmed yet. */
 interface Write {
   readonly token: number;
-  /** The first of its entries; 0: it has none. */
+  /** The index of its first entry, or 0 if it has none. */
   readonly firstIndex: number;
-  /** What is stable once it is durable; lowered when entries are truncated meanwhile. */
+  /** The stable index once this write is durable. Lowered if entries are truncated in the meantime. */
   lastIndex: number;
   readonly hasHardState: boolean;
   readonly snapshot: SnapshotPoint | null;
-  /** Messages of later steps that rely on it. */
+  /** Messages from later steps that depend on this write. */
   held: Outgoing[] | null;
 }
 
 const NOTHING: readonly never[] = [];
 
 export class Persistence {
-  /** The log is durable up to here, as it is now in memory. */
+  /** The in-memory log is durable up to this index. */
   stableIndex: number;
-  /** No write is emitted before: the disk was full. */
+  /** After a full disk, no write is emitted before this time. */
   blockedUntilMs: number = -Infinity;
 
   #lastToken = 0;
   readonly #writes: Write[] = [];
-  /** The first entry that no write holds yet; 0: none. */
+  /** The first entry that is not yet part of a write, or 0. */
   #dirtyFrom = 0;
   #isHardStateDirty = false;
   #snapshot: SnapshotPoint | null = null;
-  /** What this step wants to say once everything up to now is durable. */
+  /** This step's messages that must wait until all changes so far are durable. */
   #then: Outgoing[] = [];
 
   constructor(stableIndex: number) {
     this.stableIndex = stableIndex;
   }
 
-  /** Entries from `index` on are new in memory. */
+  /** Marks the entries from `index` onward as dirty. */
   markEntries(index: number): void {
     if (this.#dirtyFrom === 0 || index < this.#dirtyFrom) this.#dirtyFrom = index;
   }
@@ -50,30 +50,30 @@ export class Persistence {
     this.#isHardStateDirty = true;
   }
 
-  /** Entries from `index` on are gone from memory; what replaces them is marked on its own. */
+  /** Records a truncation from `index` onward. Replacement entries must be marked separately. */
   truncate(index: number): void {
     this.stableIndex = Math.min(this.stableIndex, index - 1);
     for (const write of this.#writes) write.lastIndex = Math.min(write.lastIndex, index - 1);
   }
 
-  /** A snapshot takes the place of the whole log. Nothing is stable until that is durable. */
+  /** Records that a snapshot replaces the whole log. Nothing is stable until the install is durable. */
   markInstall(snapshot: SnapshotPoint): void {
     this.truncate(1);
     this.#dirtyFrom = 0;
     this.#snapshot = snapshot;
   }
 
-  /** Sends once all that was changed up to the end of this step is durable. */
+  /** Sends the message once all changes up to the end of this step are durable. */
   sendAfter(to: string, message: Message): void {
     this.#then.push({ to, message });
   }
 
-  /** True when a crash would not take back the present term and vote. */
+  /** True if the current term and vote would survive a crash. */
   get isHardStateDurable(): boolean {
     return !this.#isHardStateDirty && !this.#writes.some((write) => write.hasHardState);
   }
 
-  /** True when something waits to be written that could not be written before. */
+  /** True if changes are still waiting to be written. */
   get hasBacklog(): boolean {
     return this.#dirtyFrom !== 0 || this.#isHardStateDirty || this.#snapshot !== null;
   }
@@ -82,10 +82,10 @@ export class Persistence {
     return now < this.blockedUntilMs;
   }
 
-  /** Ends a step: emits its writes, and its messages as far as they need no write. */
+  /** Ends a step: emits its writes, and any messages that need not wait for one. */
   flush(now: number, log: Log, hardState: HardState, effects: RaftEffect[]): void {
     if (this.isBlocked(now)) {
-      // What cannot be made true is not said: to the others it is a lost message.
+      // Drop messages whose write cannot happen. Peers see this as message loss.
       this.#then.length = 0;
       return;
     }
@@ -114,7 +114,7 @@ export class Persistence {
       type: "install-snapshot",
       token: write.token,
       snapshot,
-      // oxlint-disable-next-line unicorn/no-thenable -- what comes then: a list, and nobody awaits an effect
+      // oxlint-disable-next-line unicorn/no-thenable -- `then` is a list, and effects are never awaited
       then: hasMore ? NOTHING : this.#takeThen(),
     });
     this.#snapshot = null;
@@ -164,7 +164,7 @@ export class Persistence {
     this.#then.length = 0;
   }
 
-  /** Every write up to `token` is durable. False when no such write is under way. */
+  /** Marks all writes up to `token` as durable. Returns false if no such write is in flight. */
   confirm(token: number, effects: RaftEffect[]): boolean {
     if (this.#writes.length === 0 || token < this.#writes[0]!.token || token > this.#lastToken) return false;
     while (this.#writes.length > 0 && this.#writes[0]!.token <= token) {
@@ -177,8 +177,8 @@ export class Persistence {
   }
 
   /**
-   * Nothing from the write `token` on was written. It all waits, in one piece, until `untilMs`; what it was to say is
-   * never said. False when no such write is under way.
+   * Records that write `token` and all later ones were refused. They are retried together at `untilMs`, and their
+   * messages are dropped. Returns false if no such write is in flight.
    */
   refuse(token: number, untilMs: number): boolean {
     const at = this.#writes.findIndex((write) => write.token === token);
@@ -195,9 +195,9 @@ export class Persistence {
     return true;
   }
 
-  /** Drops entries from `index` on, which no write holds and which are gone from memory: nothing is left to be written of them. */
+  /** Removes truncated entries, from `index` onward, from the backlog. They must not be part of any write. */
   forgetBacklog(index: number): void {
-    assert(this.stableIndex < index, "only what is not durable can be forgotten");
+    assert(this.stableIndex < index, "cannot drop durable entries from the backlog");
     if (this.#dirtyFrom >= index) this.#dirtyFrom = 0;
   }
 }

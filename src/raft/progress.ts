@@ -1,47 +1,47 @@
-// What a leader knows of one peer, and how fast it may send to it (after etcd's Progress; thesis §10.2.1 on pipelining).
+// The leader's view of one peer, with flow control (modelled on etcd's Progress; thesis §10.2.1 on pipelining).
 //
 //   probe ──answered──▶ replicate       one message, then wait │ a window of messages, `next` ahead of `match`
 //     ▲ ▲────refused───────┘
-//     │ └──── sent ──── snapshot        no entries: the peer needs what the log no longer has
-//   lost                                a voter that no longer holds what it confirmed: no entries at all
+//     │ └──── sent ──── snapshot        no entries: the ones that the peer needs are compacted
+//   lost                                no entries: the voter has lost data that it acknowledged
 import { assert } from "../util/assert.ts";
 import { Inflights } from "./inflights.ts";
 import type { ProgressState, RaftLimits } from "./types.ts";
 
-/** Invariants: (1) match < next; (2) `match` never falls while the peer keeps its data; (3) only `replicate` has inflights. */
+/** Invariants: match < next; `match` decreases only if the peer loses its data; only `replicate` has inflights. */
 export class Progress {
   readonly id: string;
   match = 0;
   next: number;
   state: ProgressState = "probe";
   readonly inflights: Inflights;
-  /** The configuration calls it a witness: witness.ts says when it is spoken to. */
+  /** The peer is a witness. witness.ts decides when it gets messages. */
   isWitness = false;
-  /** When it was last spoken to, and since when it owes an answer; -Infinity and null: never, and nothing. */
+  /** When the last message was sent (-Infinity: never), and since when a reply is outstanding (null: none is). */
   spokeMs: number = -Infinity;
   unansweredSinceMs: number | null = null;
-  /** Where the log ended when it was spoken to after it had everything. */
+  /** The catch-up target. Once the peer reaches it, the next send moves it to the end of the log. */
   owedIndex = 0;
-  /** In `probe`: a message is out; the next one waits for an answer or a heartbeat. */
+  /** In `probe`: a message is in flight, and the next waits for a reply or a heartbeat. */
   isPaused = false;
-  /** In `snapshot`: the index of the snapshot that was the newest when it was asked for. */
+  /** In `snapshot`: the newest snapshot's index when the transfer was requested. */
   snapshotIndex = 0;
-  /** No snapshot is sent before. */
+  /** No snapshot is sent before this time. */
   snapshotAfterMs: number = -Infinity;
-  /** When it last answered; at first, when it began to count. */
+  /** When the peer last replied. Initially, when tracking began. */
   lastContactMs: number;
-  /** It has answered this leader at least once. */
+  /** The peer has replied to this leader at least once. */
   hasAnswered = false;
-  /** The newest round that it answered, and when that round began. */
+  /** The newest round that the peer acknowledged, and when that round began. */
   ackedRound = 0;
   ackedRoundBeganMs: number = -Infinity;
-  /** The leader's round when `match` last rose: a refusal of `match` in a later round proves that data was lost. */
+  /** The round in which `match` last advanced. A shorter log in a later round proves data loss. */
   matchRound = 0;
-  /** The leader's round when entries were last sent, or their loss was last looked into. */
+  /** The round in which entries were last sent or probed for loss. */
   sentRound = 0;
-  /** The commit index that what was sent lets the peer reach. */
+  /** The commit index that the peer can reach with the messages sent so far. */
   sentCommit = 0;
-  /** Index of the configuration without this peer; it is told of its commit, then forgotten. 0: it stays. */
+  /** The index of the configuration that removes this peer, or 0. On commit, the peer is notified and dropped. */
   leavingIndex = 0;
 
   constructor(id: string, next: number, now: number, limits: RaftLimits) {
@@ -64,7 +64,7 @@ export class Progress {
   }
 
   becomeProbe(next: number): void {
-    assert(next > this.match, "a probe begins after what is known");
+    assert(next > this.match, "a probe must start after the match index");
     this.#become("probe");
     this.next = next;
   }
@@ -90,21 +90,21 @@ export class Progress {
     this.inflights.reset();
   }
 
-  /** Something was said to the peer, when the log ended at `lastIndex`. */
+  /** Records a message to the peer, sent when the log ended at `lastIndex`. */
   spoken(now: number, lastIndex: number): void {
     this.spokeMs = now;
     this.unansweredSinceMs ??= now;
     if (this.match >= this.owedIndex) this.owedIndex = lastIndex;
   }
 
-  /** The peer has answered. */
+  /** Records a reply from the peer. */
   answered(now: number): void {
     this.lastContactMs = now;
     this.unansweredSinceMs = null;
     this.hasAnswered = true;
   }
 
-  /** Entries up to `lastIndex` were sent in this round. */
+  /** Records that entries up to `lastIndex` were sent in `round`. */
   sent(lastIndex: number, bytes: number, round: number): void {
     this.sentRound = round;
     if (this.state === "replicate") {
@@ -115,7 +115,7 @@ export class Progress {
     }
   }
 
-  /** The peer holds everything up to `index`. True when that was not known. */
+  /** Records that the peer has all entries up to `index`. Returns true if `match` advanced. */
   acknowledge(index: number, round: number): boolean {
     const isNews = index > this.match;
     if (isNews) {

@@ -1,13 +1,13 @@
-// The arithmetic of majorities: pure, without a word about roles.
+// Quorum arithmetic. It is pure and independent of roles.
 
-/** How many of `count` voters are a majority. */
+/** The size of a majority of `count` voters. */
 export function majority(count: number): number {
   return (count >> 1) + 1;
 }
 
 /**
- * The largest value that a majority has reached: with one value per voter, the majority-th largest. 0 of nobody.
- * Reorders `values`, which its caller can therefore reuse.
+ * The largest value that a majority has reached, given one value per voter. Returns 0 if there are no voters. Sorts
+ * `values` in place, so the caller can reuse the array.
  */
 export function reachedByMajority(values: number[]): number {
   if (values.length === 0) return 0;
@@ -27,12 +27,12 @@ export type ElectionResult = "won" | "lost" | "pending";
 export class VoteTally {
   readonly #votes = new Map<string, boolean>();
 
-  /** The first answer of a server counts; later ones do not change it. */
+  /** Only a server's first vote counts. */
   record(id: string, granted: boolean): void {
     if (!this.#votes.has(id)) this.#votes.set(id, granted);
   }
 
-  /** What the answers of these voters decide; answers of others do not count. */
+  /** The election result, counting only the given voters. */
   result(voters: readonly string[]): ElectionResult {
     let granted = 0;
     let refused = 0;

@@ -1,5 +1,5 @@
-// The Raft machine: one server of a group, as a function from inputs to effects (thesis, all of chapters 3 to 6 but joint
-// consensus). It does no I/O, has no clock and throws only when it has a bug. DESIGN.md lists what its host must do.
+// The Raft machine: one server, as a function from inputs to effects (thesis chapters 3 to 6, except joint consensus).
+// It does no I/O, has no clock and throws only on a bug. DESIGN.md lists the host's duties.
 import { assert, unreachable } from "../util/assert.ts";
 import { advanceCommit } from "./commit.ts";
 import type { PlacedConfiguration } from "./configuration.ts";
@@ -31,12 +31,12 @@ import type {
 } from "./types.ts";
 import { lookWhetherNeeded } from "./witness.ts";
 
-/** The term that bootstrap is said to have happened in: nobody leads in it. */
+/** The term of the bootstrap entry. It never has a leader. */
 const BOOTSTRAP_TERM = 1;
 
 export class Raft {
   readonly #core: RaftCore;
-  /** As the last `role` effect said. */
+  /** The values in the last `role` effect. */
   #saidRole: Role = "follower";
   #saidTerm = -1;
   #saidLeader: string | null = null;
@@ -55,7 +55,7 @@ export class Raft {
     this.#core = core;
   }
 
-  /** Takes one input to its end. `now` is monotonic milliseconds. The effects are to be carried out in their order. */
+  /** Processes one input to completion. `now` is monotonic milliseconds. Perform the effects in order. */
   step(now: number, input: RaftInput): RaftEffect[] {
     const core = this.#core;
     if (now > core.now) core.now = now;
@@ -114,9 +114,9 @@ export class Raft {
 
   #start(): void {
     const core = this.#core;
-    assert(!core.isStarted, "a machine starts once");
+    assert(!core.isStarted, "the machine has already started");
     core.isStarted = true;
-    // It may have answered a leader just before it was stopped: what that leader's lease rests on must outlive the restart.
+    // This server may have acknowledged a leader just before it stopped. That leader's lease needs the promise to hold.
     if (core.term > BOOTSTRAP_TERM && !core.isSoleVoter && !core.isWitness) {
       core.promiseUntilMs = core.now + core.timings.electionTimeoutMs;
     }
@@ -150,7 +150,7 @@ export class Raft {
     if (core.now < lead.heartbeatDeadlineMs || lead.progress.size === 0) return;
     const lateMs = core.now - lead.heartbeatDeadlineMs;
     lead.heartbeatDeadlineMs = core.now + core.timings.heartbeatMs;
-    // After a stall of this process answers may be waiting behind this timeout: they are let in before the leader gives up.
+    // After a stall, replies may be queued behind this timeout. Let them in before stepping down.
     const isStalled = lateMs > core.timings.heartbeatMs && !lead.wasStalled;
     lead.wasStalled = isStalled;
     if (!isStalled && !hearsQuorum(core, lead)) {
@@ -174,7 +174,7 @@ export class Raft {
         return onAppendEntries(core, from, message);
       default:
     }
-    // For the rest an older term means too late, and a later one that this server was left behind.
+    // For the other message types, a newer term makes this server a follower and an older term is stale.
     if (message.term > core.term) becomeFollower(core, message.term, null);
     if (message.term < core.term) return core.drop("stale");
     switch (message.type) {
@@ -199,7 +199,7 @@ export class Raft {
     if (core.leadership !== null) noticeCommit(core, core.leadership);
   }
 
-  /** The disk is full. A group goes on under another leader; a sole voter takes back what nobody else has seen. */
+  /** Handles a full disk. A leader hands over, but a sole voter rolls back entries that no other server has seen. */
   #persistRefused(token: number): void {
     const core = this.#core;
     const { persistence, log } = core;
@@ -218,15 +218,15 @@ export class Raft {
     lead.syncProgress(core);
   }
 
-  /** Ends a step: what it changed is written, what it committed is delivered, what it became is said. */
+  /** Ends a step: emits its writes, delivers committed entries and reports role changes. */
   #finish(): void {
     const core = this.#core;
     const { effects, log } = core;
     settleTransfer(core);
     core.persistence.flush(core.now, log, { term: core.term, vote: core.vote }, effects);
     if (core.deliveredIndex < core.commitIndex) {
-      // After a restart there may be a hundred thousand, and who applies them in one go neither hears a leader nor is heard as one:
-      // the rest comes with the next step, which `deadline` asks for. A witness applies nothing.
+      // Deliver in batches: applying a hundred thousand entries at once after a restart would block heartbeats in both
+      // directions. `deadline` requests another step for the rest. A witness applies nothing.
       const from = core.deliveredIndex + 1;
       const { maxEntriesPerCommit, maxBytesPerMessage } = core.limits;
       const most = Math.min(maxEntriesPerCommit, core.commitIndex - core.deliveredIndex);
@@ -244,7 +244,7 @@ export class Raft {
     }
   }
 
-  /** When to give `timeout`, in the milliseconds of `now`; null: only other inputs matter. */
+  /** When the next `timeout` input is due, on the clock of `now`. Null if none is needed. */
   get deadline(): number | null {
     const core = this.#core;
     const lead = core.leadership;
@@ -268,11 +268,11 @@ export class Raft {
   get term(): number {
     return this.#core.term;
   }
-  /** The leader of `term`, as far as it is known. */
+  /** The leader of `term`, if known. */
   get leader(): string | null {
     return this.#core.leader;
   }
-  /** To whom leadership is being handed over; null when it is not. */
+  /** The target of the leadership transfer in progress, or null. */
   get transferTarget(): string | null {
     return this.#core.transfer?.target ?? null;
   }
@@ -289,7 +289,7 @@ export class Raft {
   get lastTerm(): number {
     return this.#core.log.lastTerm;
   }
-  /** Entries after it are in memory. */
+  /** Entries after this index are in memory. */
   get baseIndex(): number {
     return this.#core.log.baseIndex;
   }
@@ -297,24 +297,24 @@ export class Raft {
   get stableIndex(): number {
     return this.#core.persistence.stableIndex;
   }
-  /** Where the newest snapshot ends that this server took or installed; 0: none. */
+  /** The index of the newest snapshot that this server took or installed, or 0. */
   get snapshotIndex(): number {
     return this.#core.snapshotIndex;
   }
-  /** The configuration in force, committed or not. */
+  /** The active configuration, committed or not. */
   get configuration(): Configuration {
     return this.#core.configuration;
   }
-  /** The index of its entry. */
+  /** The log index of the active configuration. */
   get configurationIndex(): number {
     return this.#core.members.index;
   }
-  /** Messages and inputs that were thrown away, by reason, since the start. */
+  /** Counts of dropped messages and inputs since the start, by reason. */
   get dropped(): Readonly<Record<DropReason, number>> {
     return this.#core.dropped;
   }
 
-  /** The configuration as of `index`, from `snapshotIndex` on: what a snapshot of that index must carry. */
+  /** The configuration as of `index` (at least `snapshotIndex`). A snapshot at that index must include it. */
   configurationAt(index: number): PlacedConfiguration {
     return this.#core.members.at(index);
   }
@@ -324,12 +324,12 @@ export class Raft {
     return this.#core.log.termAt(index);
   }
 
-  /** The entries from `from` to `to`, both included, which must be in memory. */
+  /** The entries in [from, to], which must be in memory. */
   entriesBetween(from: number, to: number): Entry[] {
     return this.#core.log.slice(from, to);
   }
 
-  /** What the leader knows of each peer, sorted by id; empty on others. */
+  /** The progress of each peer, sorted by id. Empty unless this server is the leader. */
   get progress(): ProgressStatus[] {
     const { leadership, members } = this.#core;
     const all = Array.from(leadership?.progress.values() ?? [], ({ id, match, next, state, ...contact }) => ({
@@ -345,14 +345,14 @@ export class Raft {
   }
 
   /**
-   * True when a read of the applied state is linearizable without asking anyone: this server leads, its lease holds at
-   * `now`, it has committed in its term. The host must have applied every `commit` it was given.
+   * True if a local read of the applied state is linearizable: this server is the leader, its lease holds at `now`, and
+   * it has committed an entry in its term. The host must have applied every `commit` effect.
    */
   canReadLocally(now: number): boolean {
     return canReadLocally(this.#core, now);
   }
 
-  /** Milliseconds since a leader was heard: 0 on the leader, Infinity when none was since the start. */
+  /** Milliseconds since the last contact with a leader: 0 on the leader, Infinity if there has been none. */
   lastContact(now: number): number {
     return this.#core.role === "leader" ? 0 : Math.max(0, now - this.#core.lastHeardMs);
   }

@@ -1,6 +1,6 @@
-// Linearizable reads without clocks (thesis §6.4). The leader notes its commit index, then makes sure by a round of
-// heartbeats, begun after the read came, that it still leads; a read that waits until that index is applied sees every write
-// that was acknowledged before the read began. Reads that come while a round is under way share the next one.
+// Linearizable reads without clocks (thesis §6.4). The leader records its commit index, then confirms its leadership
+// with a heartbeat round that starts after the read arrived. Once that index is applied, the read sees every write
+// acknowledged before it began. Reads that arrive during a round share the next one.
 import type { RaftCore } from "./core.ts";
 import type { Leadership } from "./leadership.ts";
 import type { Progress } from "./progress.ts";
@@ -9,7 +9,7 @@ import type { ReadIndex, ReadIndexResponse } from "./types.ts";
 
 const ackedRoundOf = (progress: Progress): number => progress.ackedRound;
 
-/** A read of the host, on any server. */
+/** Handles the `read-index` input, in any role. */
 export function onRead(core: RaftCore, ref: number): void {
   const lead = core.leadership;
   if (lead !== null) {
@@ -23,7 +23,7 @@ export function onRead(core: RaftCore, ref: number): void {
   }
 }
 
-/** Begins a round for the reads that wait, unless one is under way or the commit index is not yet known to be right. */
+/** Starts a round for the waiting reads, unless one is in flight or the term's first entry is uncommitted. */
 export function beginReadRound(core: RaftCore, lead: Leadership): void {
   if (lead.reading !== null || core.commitIndex < lead.termStart) return;
   const batch = lead.waitingReads;
@@ -36,7 +36,7 @@ export function beginReadRound(core: RaftCore, lead: Leadership): void {
   confirmReads(core, lead);
 }
 
-/** An answer has come: are the reads of the present round confirmed by a majority? */
+/** Completes the current round's reads if a majority has acknowledged the round. */
 export function confirmReads(core: RaftCore, lead: Leadership): void {
   const { reading } = lead;
   if (reading === null || lead.reached(core, lead.rounds.current, ackedRoundOf) < reading.round) return;
@@ -49,7 +49,7 @@ export function confirmReads(core: RaftCore, lead: Leadership): void {
   beginReadRound(core, lead);
 }
 
-/** A follower asks. Terms are equal here. */
+/** Handles a follower's request. The message has the current term. */
 export function onReadIndex(core: RaftCore, from: string, message: ReadIndex): void {
   const lead = core.leadership;
   if (lead === null) {
@@ -60,7 +60,7 @@ export function onReadIndex(core: RaftCore, from: string, message: ReadIndex): v
   beginReadRound(core, lead);
 }
 
-/** The leader has answered. Terms are equal here. */
+/** Handles the leader's reply. The message has the current term. */
 export function onReadIndexResponse(core: RaftCore, from: string, message: ReadIndexResponse): void {
   const { forwarded } = core;
   if (from !== core.leader || message.context !== forwarded.context) {
@@ -73,7 +73,7 @@ export function onReadIndexResponse(core: RaftCore, from: string, message: ReadI
   forwardReads(core);
 }
 
-/** No answer came in time: the host may try again, with a new context. */
+/** Fails the attempt after a timeout. The host may retry, which uses a new context. */
 export function onForwardTimeout(core: RaftCore): void {
   const refs = core.forwarded.end();
   core.emit({ type: "read-failed", refs, leader: core.leader });

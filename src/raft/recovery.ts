@@ -1,14 +1,13 @@
-// A group whose quorum is gone for good goes on with what one server holds, because an operator says so. No vote can
-// decide that, so it is outside of the thesis: the server appends a configuration in which it is the only voter to the end
-// of its log, in a term that no other server has used, and leads. Everything in its log then counts as committed.
-// DESIGN.md ("Recovery by hand") says what must be true so that this is safe.
+// Manual recovery after a permanent loss of quorum. No vote can decide this, so the thesis does not cover it. On an
+// operator's command, one server appends a configuration with itself as the only voter, in an unused term, and becomes
+// leader. Its whole log then counts as committed. DESIGN.md ("Recovery by hand") gives the safety conditions.
 import { encodeConfiguration, isConfiguration, makeConfiguration } from "./configuration.ts";
 import type { RaftCore } from "./core.ts";
 import { campaign } from "./election.ts";
 import { becomeFollower, restartElectionTimer } from "./role.ts";
 import type { Configuration } from "./types.ts";
 
-/** The host's `recover`. */
+/** Handles the `recover` input. */
 export function onRecover(core: RaftCore, configuration: Configuration, term: number): void {
   const isAlone =
     isConfiguration(configuration) && configuration.servers.length === 1 && configuration.servers[0]!.id === core.id;
@@ -21,7 +20,7 @@ export function onRecover(core: RaftCore, configuration: Configuration, term: nu
   core.append({ index, term: core.term, kind: "config", data: encodeConfiguration(next) });
   core.members.append(next, index);
   core.emitConfiguration();
-  // What others committed beyond this log is given up.
+  // Entries that other servers committed beyond this log are abandoned.
   core.leaderCommit = 0;
   restartElectionTimer(core);
   campaign(core);

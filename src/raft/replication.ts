@@ -1,4 +1,4 @@
-// The leader's side of log replication (thesis §3.5): proposals in, answers of followers in.
+// The leader's side of log replication (thesis §3.5): handles proposals and followers' replies.
 import { advanceCommit } from "./commit.ts";
 import type { RaftCore } from "./core.ts";
 import type { Leadership } from "./leadership.ts";
@@ -8,16 +8,16 @@ import { broadcast, noticeCommit, probeForLoss, sendEntries } from "./sending.ts
 import { nudgeTarget, stepAside } from "./transfer.ts";
 import type { AppendResponse, Proposal, RejectReason } from "./types.ts";
 
-/** Why the leader takes no entries now; null when it does. */
+/** The reason why this server cannot accept entries now, or null. */
 export function refusal(core: RaftCore): RejectReason | null {
-  // A witness leads for a moment, and only to hand over what it holds.
+  // A witness leads only briefly, to pass on its log.
   if (core.leadership === null || core.isWitness) return "not-leader";
   if (core.transfer !== null) return "transferring";
   if (core.persistence.isBlocked(core.now)) return "disk-full";
   return null;
 }
 
-/** Appends a batch, or rejects it whole. */
+/** Appends or rejects a batch as a whole. */
 export function onPropose(core: RaftCore, proposals: readonly Proposal[]): void {
   if (proposals.length === 0) return;
   const refs = proposals.map((proposal) => proposal.ref);
@@ -38,8 +38,8 @@ export function onPropose(core: RaftCore, proposals: readonly Proposal[]): void 
 }
 
 /**
- * Unlimited proposals without a quorum would fill the memory. One batch that alone is larger than the limit (a
- * transaction, where `limits` allow large ones) is let in beside the others: it may never find none.
+ * Bounds uncommitted data, which would otherwise exhaust memory without a quorum. A batch that alone exceeds the limit
+ * (a large transaction, if `limits` allow it) is not counted: it could starve while waiting for an empty backlog.
  */
 function overload(core: RaftCore, lead: Leadership, proposals: readonly Proposal[]): RejectReason | null {
   const { maxUncommittedBytes } = core.limits;
@@ -49,7 +49,7 @@ function overload(core: RaftCore, lead: Leadership, proposals: readonly Proposal
   return lead.uncommittedBytes + counted > maxUncommittedBytes ? "overloaded" : null;
 }
 
-/** A follower has answered. Terms are equal here. */
+/** Handles a follower's reply. The message has the current term. */
 export function onAppendResponse(core: RaftCore, from: string, message: AppendResponse): void {
   const lead = core.leadership;
   const progress = lead?.progress.get(from);
@@ -81,11 +81,11 @@ function onSuccess(core: RaftCore, lead: Leadership, progress: Progress, message
       if (isNews || isMeeting) progress.becomeReplicate();
       break;
     case "snapshot":
-      // It holds something that the log reaches back to: by the snapshot, or by another way.
+      // The follower is back within the log's range, through the snapshot or otherwise.
       if (isNews && core.log.termAt(progress.match) !== null) progress.becomeReplicate();
       break;
     case "lost":
-      // It was called lost because it held nothing; now it holds something, so it has joined in the right way.
+      // It may have been marked lost only for its empty log. It has entries now, so it has joined properly.
       if (progress.match === 0) progress.becomeProbe(core.log.lastIndex + 1);
       else if (message.index >= progress.match) progress.becomeReplicate();
       break;
@@ -114,8 +114,8 @@ function onRefusal(core: RaftCore, lead: Leadership, progress: Progress, message
 }
 
 /**
- * True when the answer proves that the follower no longer holds what it had: its log ends before what it had confirmed, in an
- * answer to a message sent after that confirmation came; or it is a voter and holds nothing, though nobody becomes a voter with an empty log.
+ * True if the reply proves that the follower lost data. Either its log ends before an index that it acknowledged in an
+ * earlier round, or it is a voter with an empty log. No server becomes a voter with an empty log.
  */
 function hasLostData(core: RaftCore, progress: Progress, { round, lastIndex }: AppendResponse): boolean {
   if (progress.match > 0) return round > progress.matchRound && lastIndex < progress.match;
@@ -123,21 +123,21 @@ function hasLostData(core: RaftCore, progress: Progress, { round, lastIndex }: A
 }
 
 function onLostData(core: RaftCore, lead: Leadership, progress: Progress, message: AppendResponse): void {
-  // Were it given the log again it would vote again, having forgotten what it promised and confirmed: a committed entry
-  // could be lost. It stays as it is until it is removed and comes back under another id.
+  // If it got the log back it would vote again, without its earlier votes and acknowledgements, and a committed entry
+  // could be lost. It stays `lost` until it is removed and rejoins with a new id.
   if (progress.state === "lost") return;
   if (core.members.voters.includes(progress.id) || progress.leavingIndex !== 0) {
     progress.becomeLost();
     core.emit({ type: "peer-lost-data", peer: progress.id });
     return;
   }
-  // Nothing was ever counted on a non-voter.
+  // A non-voter counts towards no quorum, so it can start over.
   progress.match = 0;
   progress.becomeProbe(core.log.lastNotAbove(message.hintIndex, message.hintTerm) + 1);
   sendEntries(core, lead, progress);
 }
 
-/** The transport lost a message, probably: what was sent after it would only be refused. */
+/** Falls back to probing after a likely message loss, since the follower would refuse later messages. */
 export function onUnreachable(core: RaftCore, peer: string): void {
   const progress = core.leadership?.progress.get(peer);
   if (progress?.state !== "replicate") return;

@@ -1,12 +1,12 @@
-// Changes of role that need nothing but the server's own state, and the clock of the followers.
+// Role changes that depend only on local state, and the election timer.
 import type { RaftCore } from "./core.ts";
 import { LEASE_SHARE } from "./options.ts";
 import { VoteTally } from "./quorum.ts";
 
-/** The first campaign is given a quarter of the election timeout to half of it; each further one twice as long. */
+/** The first campaign gets a quarter to half of the election timeout. Each retry doubles that. */
 const FIRST_CAMPAIGN_DIVISOR = 8;
 
-/** Draws a new election timeout in [T, 2T) and lets it begin now (thesis §3.4). */
+/** Restarts the timer with a new random election timeout in [T, 2T) (thesis §3.4). */
 export function restartElectionTimer(core: RaftCore): void {
   const { electionTimeoutMs } = core.timings;
   core.electionTimeoutMs = electionTimeoutMs + core.random.below(Math.max(1, Math.floor(electionTimeoutMs)));
@@ -14,9 +14,9 @@ export function restartElectionTimer(core: RaftCore): void {
 }
 
 /**
- * When a campaign that comes to nothing is followed by the next. It failed for a reason that passes at once: another one
- * campaigned at the same moment, or a voter's promise had a little left to run. So the first ones come soon, and only a
- * server that fails again and again (it is cut off, or its disk is slow) takes the whole election timeout between them.
+ * Schedules the retry of a campaign. Most failures are brief: a split vote, or a voter whose promise had not quite
+ * expired. So the first retries come quickly. Only a server that keeps failing, because it is cut off or has a slow
+ * disk, backs off to the full election timeout.
  */
 function restartCampaignTimer(core: RaftCore): void {
   const { electionTimeoutMs } = core.timings;
@@ -24,22 +24,22 @@ function restartCampaignTimer(core: RaftCore): void {
   setElectionDeadline(core, core.now + baseMs + core.random.below(Math.max(1, Math.floor(baseMs))));
 }
 
-/** A server keeps its own promise too: it does not campaign while it could not vote. */
+/** Sets the deadline no earlier than the end of the promise: a server that cannot vote must not campaign. */
 export function setElectionDeadline(core: RaftCore, atMs: number): void {
   core.electionDeadlineMs = Math.max(atMs, core.promiseUntilMs);
   core.wasPutOff = false;
 }
 
-/** A message of the leader of this term has come: no vote for anybody else until its lease must have run out. */
+/** Records contact with the current leader, and promises not to vote until its lease has expired. */
 export function heardLeader(core: RaftCore, leaseMs: number): void {
   core.lastHeardMs = core.now;
-  // The leader may have been started with another lease than this server would use itself.
+  // The leader may be configured with a different lease than this server.
   const promiseMs = Math.max(core.timings.electionTimeoutMs, leaseMs / LEASE_SHARE);
   core.promiseUntilMs = Math.max(core.promiseUntilMs, core.now + promiseMs);
   setElectionDeadline(core, core.now + core.electionTimeoutMs);
 }
 
-/** Follows `leader`, or nobody yet. A later term is taken over, without a vote in it. */
+/** Becomes a follower of `leader` (null: unknown). Adopting a newer term clears the vote. */
 export function becomeFollower(core: RaftCore, term: number, leader: string | null): void {
   const wasTimed = core.role !== "leader";
   if (term > core.term) setTerm(core, term, null);
@@ -48,11 +48,11 @@ export function becomeFollower(core: RaftCore, term: number, leader: string | nu
   core.votes = null;
   setLeader(core, leader);
   if (leader !== null) core.campaigns = 0;
-  // Only hearing a leader and giving a vote put the next campaign off: not every later term that someone names.
+  // A newer term alone does not postpone the next campaign. Only leader contact or a granted vote does.
   if (!wasTimed || leader !== null) restartElectionTimer(core);
 }
 
-/** Asks whether an election would be won, at no cost to anyone (thesis §9.6). */
+/** Starts a pre-election, which tests for a majority without disrupting the group (thesis §9.6). */
 export function becomePreCandidate(core: RaftCore): void {
   core.role = "pre-candidate";
   setLeader(core, null);
@@ -62,7 +62,7 @@ export function becomePreCandidate(core: RaftCore): void {
   restartCampaignTimer(core);
 }
 
-/** Opens an election of the next term. The own vote counts once it is durable. */
+/** Starts an election for the next term. The candidate's own vote counts once it is durable. */
 export function becomeCandidate(core: RaftCore): void {
   setTerm(core, core.term + 1, core.id);
   core.role = "candidate";
@@ -77,7 +77,7 @@ function setTerm(core: RaftCore, term: number, vote: string | null): void {
   core.persistence.markHardState();
 }
 
-/** Reads that were asked of one leader are not answered by the next. */
+/** Sets the leader, and fails any reads forwarded to the previous one. */
 export function setLeader(core: RaftCore, leader: string | null): void {
   if (core.leader === leader) return;
   core.leader = leader;

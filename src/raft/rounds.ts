@@ -1,8 +1,8 @@
-// The leader's rounds of heartbeats. Every message of a leader names the round in which it was sent, and every answer
-// names it again, so an answer proves that the follower still followed when that round had already begun. Both the read
-// index (thesis §6.4) and the lease (§6.4.1) count from the beginning of a round, never from the coming of an answer.
+// The leader's heartbeat rounds. Every append message carries its round, and the reply echoes it. A reply therefore
+// proves that the follower still accepted this leader after the round began. Read index (thesis §6.4) and lease
+// (§6.4.1) both count from the start of a round, never from the arrival of a reply.
 
-/** More rounds than can be under way: an answer to an older one proves nothing useful any more. */
+/** More rounds than can be in flight. A reply to an older round is of no use. */
 const REMEMBERED = 256;
 
 export class Rounds {
@@ -17,7 +17,7 @@ export class Rounds {
     return this.current;
   }
 
-  /** When a round began; -Infinity for one that is forgotten or never was. */
+  /** When a round began. -Infinity if the round is too old or does not exist. */
   beganMs(round: number): number {
     if (round < 1 || round > this.current || round <= this.current - REMEMBERED) return -Infinity;
     return this.#beganMs[round % REMEMBERED]!;

@@ -1,6 +1,6 @@
-// What a leader sends to its followers (thesis §3.5, §10.2.1): entries as fast as flow control lets them, and heartbeats,
-// which are messages without entries. Nothing here waits for the leader's own disk: an entry counts as held by the
-// leader only once it is durable there, but it may be on its way to the others before.
+// Sends entries and heartbeats to followers (thesis §3.5, §10.2.1), as fast as flow control allows. A heartbeat is an
+// append without entries. Sending never waits for the leader's disk, but the leader counts towards an entry's quorum
+// only once its own copy is durable.
 import type { RaftCore } from "./core.ts";
 import type { Leadership } from "./leadership.ts";
 import type { Progress } from "./progress.ts";
@@ -9,12 +9,12 @@ import { isLeftInPeace } from "./witness.ts";
 
 const NO_ENTRIES: readonly Entry[] = [];
 
-/** Sends to every follower what it lacks. */
+/** Sends every follower the entries that it lacks. */
 export function broadcast(core: RaftCore, lead: Leadership): void {
   for (const progress of lead.progress.values()) sendEntries(core, lead, progress);
 }
 
-/** Sends what the follower lacks, as far as its state allows; in `probe` also a message without entries. */
+/** Sends the entries that the follower lacks, as far as its state allows. In `probe` the message may be empty. */
 export function sendEntries(core: RaftCore, lead: Leadership, progress: Progress): void {
   if (progress.isWitness && isLeftInPeace(core, lead, progress)) return;
   if (progress.state === "probe") {
@@ -42,7 +42,7 @@ function sendAppend(core: RaftCore, lead: Leadership, progress: Progress): void 
   core.send(progress.id, message);
 }
 
-/** The message that begins with entry `next`. Followers that stand at the same place get the same object. */
+/** Builds the message that starts at entry `next`. Followers at the same position share one object. */
 function appendMessage(
   core: RaftCore,
   lead: Leadership,
@@ -94,7 +94,7 @@ function appendEntries(
   };
 }
 
-/** The follower needs what the log no longer has. Only one that was heard of late is sent a snapshot. */
+/** Requests a snapshot for a follower that needs compacted entries, if it has replied recently. */
 function requestSnapshot(core: RaftCore, progress: Progress): void {
   const isAlive = progress.hasAnswered && core.now - progress.lastContactMs < core.timings.electionTimeoutMs;
   if (isAlive && core.now >= progress.snapshotAfterMs) {
@@ -103,13 +103,13 @@ function requestSnapshot(core: RaftCore, progress: Progress): void {
     return;
   }
   if (progress.state === "replicate") progress.becomeProbe(progress.next);
-  // The next heartbeat looks again. Asking at once would be answered at once, and so on.
+  // Retry at the next heartbeat. An immediate retry would cause a busy loop of probes and replies.
   progress.isPaused = true;
 }
 
 /**
- * A message without entries. Its `prevIndex` is what the follower is known to hold, so that it cannot be refused whatever
- * is still under way; in `probe` it is the place being probed.
+ * Sends an append without entries. Its `prevIndex` is the follower's `match`, so it succeeds regardless of messages in
+ * flight. In `probe`, `prevIndex` is the index being probed.
  */
 export function sendHeartbeat(core: RaftCore, lead: Leadership, progress: Progress): void {
   if (progress.isWitness && isLeftInPeace(core, lead, progress)) return;
@@ -128,11 +128,11 @@ export function sendHeartbeat(core: RaftCore, lead: Leadership, progress: Progre
   core.send(progress.id, appendEntries(core, lead, prevIndex, prevTerm, NO_ENTRIES));
 }
 
-/** Asks where the follower stands when entries sent long enough ago were not acknowledged: a refusal shows that they were lost. */
+/** Probes the follower when an acknowledgement is overdue. A refusal shows that the entries were lost. */
 export function probeForLoss(core: RaftCore, lead: Leadership, progress: Progress): void {
   const prevTerm = core.log.termAt(progress.next - 1);
   if (prevTerm === null) {
-    // What was sent is gone from the log meanwhile.
+    // The entries have been compacted since they were sent.
     progress.becomeProbe(progress.match + 1);
     sendEntries(core, lead, progress);
     return;
@@ -141,23 +141,23 @@ export function probeForLoss(core: RaftCore, lead: Leadership, progress: Progres
   core.send(progress.id, appendEntries(core, lead, progress.next - 1, prevTerm, NO_ENTRIES));
 }
 
-/** Begins a round: a heartbeat to every follower. Returns the round's number. */
+/** Starts a round by sending every follower a heartbeat. Returns the round number. */
 export function beginRound(core: RaftCore, lead: Leadership): number {
   const round = lead.rounds.begin(core.now);
   for (const progress of lead.progress.values()) {
-    // What came while a witness was left in peace.
+    // Catch up a witness on the entries that were held back from it.
     if (progress.isWitness && progress.state === "replicate") sendEntries(core, lead, progress);
     sendHeartbeat(core, lead, progress);
   }
   return round;
 }
 
-/** True when the follower could go on to a commit index that nothing sent has told it of. A witness applies nothing. */
+/** True if the follower could commit more than it has been notified of. A witness applies nothing. */
 function needsNotice(core: RaftCore, { isWitness, state, match, sentCommit }: Progress): boolean {
   return state === "replicate" && !isWitness && Math.min(core.commitIndex, match) > sentCommit;
 }
 
-/** Tells followers of the commit index: now, or soon if nothing else does it before. */
+/** Notifies followers of the commit index within `commitNotifyMs`, unless another message does so first. */
 export function noticeCommit(core: RaftCore, lead: Leadership): void {
   for (const progress of lead.progress.values()) {
     if (!needsNotice(core, progress)) continue;
@@ -166,7 +166,7 @@ export function noticeCommit(core: RaftCore, lead: Leadership): void {
   }
 }
 
-/** The notice is due. */
+/** Sends the pending commit notices. */
 export function sendNotices(core: RaftCore, lead: Leadership): void {
   lead.notifyDeadlineMs = Infinity;
   for (const progress of lead.progress.values()) if (needsNotice(core, progress)) sendHeartbeat(core, lead, progress);

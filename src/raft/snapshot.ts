@@ -1,20 +1,20 @@
-// Snapshots (thesis chapter 5). Their bytes never pass through this machine: the host takes, sends, receives and restores
-// them, and tells it where they stand in the log.
+// Snapshots (thesis chapter 5). The host takes, sends, receives and restores them. The machine sees only their log
+// positions, never their bytes.
 import { assert } from "../util/assert.ts";
 import type { RaftCore } from "./core.ts";
 import { becomeFollower, heardLeader } from "./role.ts";
 import type { SnapshotPoint } from "./types.ts";
 
-/** How many times `trailingEntries` the log may keep for a follower that is being sent an older snapshot. */
+/** How much log may be retained for a follower that is receiving an older snapshot, in units of `trailingEntries`. */
 const PATIENCE = 4;
 
-/** A snapshot of this server's own state is durable: the log below it may go, but for what trails. */
+/** Compacts the log below a durable local snapshot, except for the trailing entries. */
 export function onSnapshotTaken(core: RaftCore, snapshot: SnapshotPoint): void {
   assert(snapshot.index <= core.deliveredIndex, `snapshot ${snapshot.index} is beyond what was delivered`);
   if (snapshot.index <= core.snapshotIndex) return;
   core.snapshotIndex = snapshot.index;
   const { log, limits } = core;
-  // What is not yet durable may have to be written again.
+  // Entries that are not yet durable may have to be written again.
   let index = Math.min(snapshot.index, core.persistence.stableIndex);
   if (index <= log.baseIndex) return;
   index = log.trailing(index, limits.trailingEntries, limits.trailingBytes);
@@ -26,7 +26,7 @@ export function onSnapshotTaken(core: RaftCore, snapshot: SnapshotPoint): void {
   core.emit({ type: "compact", index, term });
 }
 
-/** A follower that is being sent a snapshot will ask for what comes after it; without that it would need another one, and so on. */
+/** A follower that is receiving a snapshot needs the entries after it, or it would need snapshot after snapshot. */
 function neededByFollowers(core: RaftCore): number {
   let index = Infinity;
   for (const progress of core.leadership?.progress.values() ?? []) {
@@ -39,8 +39,8 @@ function neededByFollowers(core: RaftCore): number {
 }
 
 /**
- * A snapshot has come from a peer. What it holds is committed, whoever sent it, so it is worth having even when its sender
- * no longer leads; it takes the place of the whole log unless the log leads up to it.
+ * Handles a snapshot from a peer. Its content is committed, so it is useful even if the sender is no longer the leader.
+ * It replaces the whole log, unless the log already contains its last entry.
  */
 export function onSnapshotReceived(core: RaftCore, from: string, term: number, snapshot: SnapshotPoint): void {
   if (term > core.term || (term === core.term && core.leader === null && core.role !== "leader")) {
@@ -55,7 +55,7 @@ export function onSnapshotReceived(core: RaftCore, from: string, term: number, s
     confirm(core, from, Math.min(core.commitIndex, core.persistence.stableIndex));
     return;
   }
-  // A campaign was for the log that goes now.
+  // Abandon any campaign, since it was based on the log being replaced.
   if (core.role !== "follower") becomeFollower(core, core.term, core.leader);
   if (core.log.lastIndex > core.commitIndex)
     core.emit({ type: "truncated", fromIndex: core.commitIndex + 1, lost: false });
@@ -69,7 +69,7 @@ export function onSnapshotReceived(core: RaftCore, from: string, term: number, s
   confirm(core, from, index);
 }
 
-/** Tells the sender what is durable here. Round 0: it answers no heartbeat. */
+/** Acknowledges `index` once it is durable. The round is 0 because this is not a reply to a heartbeat. */
 function confirm(core: RaftCore, to: string, index: number): void {
   core.sendAfter(to, {
     type: "append-response",
@@ -83,12 +83,12 @@ function confirm(core: RaftCore, to: string, index: number): void {
   });
 }
 
-/** The sending of a snapshot has ended. Where the follower stands it says itself; this only gets things moving again. */
+/** Resumes replication after a snapshot transfer. Only the follower's own reply advances `match`. */
 export function onSnapshotSent(core: RaftCore, peer: string, index: number, ok: boolean): void {
   const progress = core.leadership?.progress.get(peer);
   if (progress?.state !== "snapshot") return;
   progress.becomeProbe(ok ? Math.max(progress.match, Math.min(index, core.log.lastIndex)) + 1 : progress.match + 1);
-  // Its own answer is on the way, and the next heartbeat is soon.
+  // Wait for the follower's reply or the next heartbeat.
   progress.isPaused = true;
   if (!ok) progress.snapshotAfterMs = core.now + core.timings.electionTimeoutMs;
 }

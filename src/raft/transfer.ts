@@ -1,5 +1,5 @@
-// Leadership transfer (thesis §3.10): the leader stops taking proposals, brings the target up to date and tells it to
-// campaign at once. It ends when a leader of a later term is heard, or in failure after one election timeout.
+// Leadership transfer (thesis §3.10). The leader stops accepting proposals, catches the target up and tells it to
+// campaign. The transfer succeeds when a leader of a later term appears, and fails after one election timeout.
 import { isWitness } from "./configuration.ts";
 import type { RaftCore } from "./core.ts";
 import type { Leadership } from "./leadership.ts";
@@ -11,12 +11,12 @@ import type { RejectReason } from "./types.ts";
 export interface Transfer {
   readonly ref: number;
   readonly target: string;
-  /** The term that is to end. */
+  /** The term in which the transfer began. */
   readonly term: number;
   readonly deadlineMs: number;
 }
 
-/** The host's `transfer`. */
+/** Handles the `transfer` input. */
 export function onTransfer(core: RaftCore, ref: number, to: string | null): void {
   const lead = core.leadership;
   const reject = (reason: RejectReason): void => {
@@ -32,7 +32,7 @@ export function onTransfer(core: RaftCore, ref: number, to: string | null): void
   nudgeTarget(core, lead);
 }
 
-/** The voter that can take over soonest; undefined when none was heard of late. */
+/** The voter that can take over soonest. Undefined if none has replied recently. */
 function bestSuccessor(core: RaftCore, lead: Leadership): Progress | undefined {
   let best: Progress | undefined;
   for (const progress of lead.progress.values()) {
@@ -43,7 +43,7 @@ function bestSuccessor(core: RaftCore, lead: Leadership): Progress | undefined {
   return best;
 }
 
-/** Tells the target of the transfer under way to campaign, once it holds the whole log. Repeated at every heartbeat. */
+/** Tells the transfer target to campaign once it has the whole log. Repeated at every heartbeat. */
 export function nudgeTarget(core: RaftCore, lead: Leadership): void {
   const { transfer } = core;
   if (transfer === null) return;
@@ -56,20 +56,20 @@ function sendTimeoutNow(core: RaftCore, lead: Leadership, to: string): void {
   core.send(to, { type: "timeout-now", term: core.term });
 }
 
-/** A witness that leads has the first server take over that holds its whole log; said with every answer, since it may get lost. */
+/** Hands a witness's leadership to the first voter with the whole log. Repeated on every reply, in case of loss. */
 export function stepAside(core: RaftCore, lead: Leadership, progress: Progress): void {
   const isFit = core.members.voters.includes(progress.id) && !progress.isWitness;
   if (isFit && progress.match === core.log.lastIndex) sendTimeoutNow(core, lead, progress.id);
 }
 
-/** Steps down of its own accord; if some voter holds the whole log it is told to take over. */
+/** Steps down voluntarily. If a voter has the whole log, tells it to take over. */
 export function handOver(core: RaftCore, lead: Leadership): void {
   const successor = bestSuccessor(core, lead);
   if (successor !== undefined && successor.match === core.log.lastIndex) sendTimeoutNow(core, lead, successor.id);
   becomeFollower(core, core.term, null);
 }
 
-/** Called at the end of every step: reports a transfer whose end is known. */
+/** Reports the transfer's outcome once it is known. Called at the end of every step. */
 export function settleTransfer(core: RaftCore): void {
   const { transfer } = core;
   if (transfer === null) return;

@@ -1,8 +1,8 @@
-// The plain data that goes into and comes out of the Raft machine. Terms are those of Ongaro's thesis ("Consensus:
-// Bridging Theory and Practice", 2014). The machine itself is `Raft` in raft.ts; DESIGN.md lists the host's duties.
+// The inputs, effects and messages of the Raft machine. Terminology follows Ongaro's thesis ("Consensus: Bridging
+// Theory and Practice", 2014). The machine is `Raft` in raft.ts; DESIGN.md lists the host's duties.
 //
-// Indexes and terms are integers from 0 (none) upwards; times are monotonic milliseconds of the server at hand and never
-// leave it; a `ref` is a number that the host chooses and that the machine only gives back.
+// Indexes and terms are non-negative integers, where 0 means none. Times are local monotonic milliseconds and are never
+// sent to peers. A `ref` is an opaque number that the host chooses and the machine echoes.
 
 /** `command` carries the store's bytes, `noop` opens a term (thesis §6.4), `config` carries a `Configuration`. */
 export type EntryKind = "command" | "noop" | "config";
@@ -15,7 +15,7 @@ export interface Entry {
   data: Uint8Array;
 }
 
-/** What a server must never forget (thesis Figure 3.1): one record, written together. */
+/** A server's persistent state (thesis Figure 3.1), written atomically as one record. */
 export interface HardState {
   term: number;
   /** The server voted for in `term`, or null. */
@@ -27,16 +27,16 @@ export interface Server {
   id: string;
   address: string;
   voter: boolean;
-  /** It keeps the log for the others and no state, so it serves nobody (witness.ts). Absent on all others. */
+  /** Set only on a witness, which has a log but no store and serves no clients (witness.ts). */
   witness?: true;
 }
 
-/** Who is in the group. Servers are sorted by id and ids are unique; no server at all means not bootstrapped yet. */
+/** The group's servers, sorted by unique id. Empty before bootstrap. */
 export interface Configuration {
   readonly servers: readonly Server[];
 }
 
-/** Where a snapshot stands in the log. It says who was in the group, since the entry that said so may be gone. */
+/** A snapshot's position in the log. It includes the configuration, whose entry may be compacted. */
 export interface SnapshotPoint {
   /** The last entry that the snapshot covers. */
   index: number;
@@ -50,56 +50,59 @@ export interface SnapshotPoint {
 
 // ---------------------------------------------------------------------------------------------------------- options
 
-/** All milliseconds. The same on every server of a group, as far as may be; what must hold even so is said at the field. */
+/** All in milliseconds. They should be equal across a group; hard requirements are noted on each field. */
 export interface RaftTimings {
-  /** How often a leader speaks to a quiet follower. Shorter: more messages. Longer: later failover, shorter useful lease. */
+  /** The heartbeat interval. Shorter means more messages; longer means slower failover and a shorter usable lease. */
   heartbeatMs: number;
   /**
-   * T: a follower that hears no leader for a random time in [T, 2T) campaigns, and grants no vote for T after it heard one.
-   * A leader that hears no quorum for T steps down. Shorter: faster failover. Longer: patience with stalls.
+   * T. A follower campaigns after a random time in [T, 2T) without leader contact, and grants no vote for T after
+   * contact. A leader steps down after T without a quorum. Shorter fails over faster; longer tolerates stalls.
    */
   electionTimeoutMs: number;
-  /** How long after a round of heartbeats began its quorum of answers lets the leader read locally; at most 0.9 T. 0: never. */
+  /**
+   * How long the leader may read locally, from the start of a round that a quorum acknowledged. At most 0.9 T. 0
+   * disables the lease.
+   */
   leaseMs: number;
-  /** How long a follower may wait to be told of a commit when nothing else is to be sent. 0: told at once. */
+  /** The longest delay of a commit notice when there is nothing else to send. 0 sends it immediately. */
   commitNotifyMs: number;
 }
 
-/** Bounds of memory and of message size. Bytes are those of `Entry.data`. */
+/** Limits on memory and message size. Byte counts refer to `Entry.data`. */
 export interface RaftLimits {
   maxEntriesPerMessage: number;
   /** A message carries at least one entry, however large. */
   maxBytesPerMessage: number;
-  /** Messages with entries that may be under way to one follower. */
+  /** Maximum append messages in flight to one follower. */
   maxInflight: number;
-  /** Bytes that may be under way to one follower. */
+  /** Maximum bytes in flight to one follower. */
   maxInflightBytes: number;
-  /** Bytes of proposals that may wait for commit; beyond it proposals are rejected with `overloaded`. */
+  /** Maximum bytes of uncommitted proposals. Further proposals are rejected with `overloaded`. */
   maxUncommittedBytes: number;
-  /** Entries that are delivered at a time, of no more than `maxBytesPerMessage` unless it is one. */
+  /** Maximum entries per `commit` effect. `maxBytesPerMessage` also applies, except to a single entry. */
   maxEntriesPerCommit: number;
   /** Entries kept below a new snapshot, so that a follower slightly behind needs no snapshot. */
   trailingEntries: number;
-  /** Bytes kept below a new snapshot; the smaller of the two bounds counts. */
+  /** Bytes kept below a new snapshot. The stricter of the two limits applies. */
   trailingBytes: number;
 }
 
 export interface RaftOptions {
-  /** This server's id: unique for ever. A server whose disk was lost must come back with another one. */
+  /** This server's id, which must never be reused. A server that lost its disk must rejoin with a new id. */
   id: string;
-  /** This server is a witness: it has no state machine, and leads only to bring another server up to date (witness.ts). */
+  /** A witness has no state machine, and leads only to bring another server up to date (witness.ts). */
   witness?: boolean;
-  /** Seed of the machine's random numbers: another one at every boot (read contexts rely on it). */
+  /** The random seed. It must differ on every boot, because read contexts rely on it. */
   seed: number;
-  /** As stored; null on a server that never wrote any. */
+  /** The stored hard state, or null if none was ever written. */
   hardState: HardState | null;
-  /** The entry before `entries`: what compaction left; zeros when the log is whole. */
+  /** The last compacted entry, just before `entries`. Zeros if the log was never compacted. */
   base: { index: number; term: number };
   /** The stored log after `base`. The machine copies the array, not the entries. */
   entries: readonly Entry[];
-  /** The newest durable snapshot, at or after `base` and at or before the log's end: see `reconcileLog`. Null: none. */
+  /** The newest durable snapshot, or null. It lies between `base` and the log's end inclusive: see `reconcileLog`. */
   snapshot: SnapshotPoint | null;
-  /** The last entry that the state machine already holds, at least `snapshot.index`: `commit` begins after it. */
+  /** The last applied index, at least `snapshot.index`. `commit` effects start after it. */
   applied: number;
   timings: RaftTimings;
   limits: RaftLimits;
@@ -107,18 +110,18 @@ export interface RaftOptions {
 
 // --------------------------------------------------------------------------------------------------------- messages
 
-/** Asks for a vote in `term` (thesis §3.4), or whether one would be given (`preVote`, §9.6; `term` is then the asker's plus one). */
+/** Requests a vote in `term` (thesis §3.4). In a pre-vote (§9.6), `term` is the sender's term plus one. */
 export interface RequestVote {
   type: "request-vote";
   term: number;
   preVote: boolean;
-  /** The leader itself asked for this election (§3.10), so having heard a leader is no reason to refuse. */
+  /** The leader requested this election (§3.10), so leader stickiness does not apply. */
   transfer: boolean;
   lastIndex: number;
   lastTerm: number;
 }
 
-/** `term` is the term asked for when a pre-vote is granted, else the answerer's own. */
+/** `term` is the requested term if a pre-vote is granted, and otherwise the responder's term. */
 export interface VoteResponse {
   type: "vote-response";
   term: number;
@@ -126,7 +129,7 @@ export interface VoteResponse {
   granted: boolean;
 }
 
-/** Log replication and heartbeat in one (§3.5): without entries it is a heartbeat. */
+/** Replicates entries (§3.5). Without entries it is a heartbeat. */
 export interface AppendEntries {
   type: "append-entries";
   term: number;
@@ -134,9 +137,9 @@ export interface AppendEntries {
   prevTerm: number;
   /** The leader's commit index. */
   commit: number;
-  /** Counts the leader's rounds of heartbeats; echoed. Read index and lease are built on it. */
+  /** The leader's heartbeat round, echoed in the reply. Read index and lease depend on it. */
   round: number;
-  /** The leader's own lease: who takes this message votes for nobody until it must have run out. */
+  /** The leader's lease duration. The receiver grants no vote until the lease has expired. */
   leaseMs: number;
   entries: readonly Entry[];
 }
@@ -144,19 +147,19 @@ export interface AppendEntries {
 export interface AppendResponse {
   type: "append-response";
   term: number;
-  /** The round of the message answered. */
+  /** The round of the request. */
   round: number;
   success: boolean;
-  /** Success: the answerer durably holds the leader's log up to here. Otherwise: the `prevIndex` it refused. */
+  /** On success, the index up to which the follower's durable log matches. Otherwise the refused `prevIndex`. */
   index: number;
-  /** When refused: the last index at or below the refused one whose term is not above the refused term, and its term (etcd's hint). */
+  /** On refusal, the last entry whose index and term are at most `prevIndex` and `prevTerm` (etcd's hint). */
   hintIndex: number;
   hintTerm: number;
-  /** The end of the answerer's log, durable or not; 0 says that it holds nothing at all. */
+  /** The follower's last index, durable or not. 0 means that it has no data at all. */
   lastIndex: number;
 }
 
-/** The leader hands over (§3.10): campaign now, without pre-vote. */
+/** Tells the transfer target to campaign now, without pre-vote (§3.10). */
 export interface TimeoutNow {
   type: "timeout-now";
   term: number;
@@ -173,11 +176,11 @@ export interface ReadIndexResponse {
   type: "read-index-response";
   term: number;
   context: number;
-  /** Reads that wait until this is applied are linearizable; null: refused. */
+  /** Reads are linearizable once this index is applied. Null if the request was refused. */
   index: number | null;
 }
 
-/** What servers send each other. The same object may be sent to several peers: an encoder can remember it by identity. */
+/** A message between servers. One object may go to several peers, so an encoder can cache it by identity. */
 export type Message =
   | RequestVote
   | VoteResponse
@@ -199,7 +202,7 @@ export interface Proposal {
   data: Uint8Array;
 }
 
-/** One change of membership (§4): `add` joins as non-voter, or gives a known server another address. */
+/** One membership change (§4). `add` adds a non-voter, or changes the address of a known server. */
 export type ConfigurationChange =
   | { kind: "add"; id: string; address: string; witness?: true }
   | { kind: "promote"; id: string }
@@ -207,41 +210,41 @@ export type ConfigurationChange =
   | { kind: "remove"; id: string };
 
 export type RaftInput =
-  /** First input, once: timers begin. A sole voter becomes leader in this step. */
+  /** The first input, sent once. It starts the timers. A sole voter becomes leader in this step. */
   | { type: "start" }
-  /** First life of a group: every initial voter gives the same configuration. Refused (dropped) by a server that holds anything. */
+  /** Creates a group. All initial voters must use the same configuration. Dropped if the log is not empty. */
   | { type: "bootstrap"; configuration: Configuration }
   /**
-   * The quorum is lost for good: this server goes on as the only one of `configuration`, with all that is in its log, in a term
-   * after its own and after `term`, the highest that any other survivor knows. Refused (dropped) by a leader and by a
-   * server that holds nothing. DESIGN.md, the host's duties, 15.
+   * Recovers from a permanent loss of quorum. This server keeps its log and becomes the only member of `configuration`.
+   * Its new term exceeds both its own and `term`, the highest among the other survivors. Dropped if this server leads
+   * other voters or has an empty log. See host duty 15 in DESIGN.md.
    */
   | { type: "recover"; configuration: Configuration; term: number }
-  /** `deadline` has passed. Too early or too often does no harm. */
+  /** `deadline` has passed. Early or repeated timeouts are harmless. */
   | { type: "timeout" }
-  /** Campaign now (with pre-vote), whatever the timers say. */
+  /** Campaign now (with pre-vote), without waiting for the election timeout. */
   | { type: "campaign" }
-  /** A batch to append: taken whole, or rejected whole. */
+  /** A batch to append. It is accepted or rejected as a whole. */
   | { type: "propose"; entries: readonly Proposal[] }
   | { type: "message"; from: string; message: Message }
   /** The `persist` or `install-snapshot` with this token, and every one before it, is durable. */
   | { type: "persisted"; token: number }
-  /** Nothing of this `persist`, nor of any later one that was emitted, was written: the disk is full. */
+  /** The disk is full. No part of this `persist`, or of any later one, was written. */
   | { type: "persist-refused"; token: number }
-  /** A snapshot of this server's own state machine is durable: the log below it may go. */
+  /** A local snapshot is durable, so the log below it can be compacted. */
   | { type: "snapshot-taken"; snapshot: SnapshotPoint }
-  /** A peer's snapshot arrived whole, checked and durable; `term` is the one the sender's `send-snapshot` named. */
+  /** A peer's snapshot is complete, verified and durable. `term` comes from the sender's `send-snapshot`. */
   | { type: "snapshot-received"; from: string; term: number; snapshot: SnapshotPoint }
-  /** A `send-snapshot` has ended: the peer holds the snapshot of `index` (ok), or does not (tried again later). */
+  /** A `send-snapshot` has ended. If `ok`, the peer has the snapshot at `index`; otherwise it is retried later. */
   | { type: "snapshot-sent"; peer: string; index: number; ok: boolean }
   | { type: "change"; ref: number; change: ConfigurationChange }
   /** Hand leadership to `to`, or to the best voter. */
   | { type: "transfer"; ref: number; to: string | null }
   /** Ask for an index that makes a read linearizable without trusting clocks (§6.4), on any server. */
   | { type: "read-index"; ref: number }
-  /** Tell followers of the commit index now, if that is still to be done: somebody waits for it there. */
+  /** Send pending commit notices now, because a request on a follower is waiting for one. */
   | { type: "notice" }
-  /** A message to this peer certainly or probably got lost. */
+  /** A message to this peer was probably lost. */
   | { type: "unreachable"; peer: string };
 
 // ---------------------------------------------------------------------------------------------------------- effects
@@ -250,24 +253,24 @@ export type Role = "follower" | "pre-candidate" | "candidate" | "leader";
 
 export type RejectReason =
   | "not-leader"
-  /** Leadership is being handed over; soon over, one way or the other. */
+  /** A leadership transfer is in progress. It will soon succeed or fail. */
   | "transferring"
-  /** The one change of membership that may be under way is not committed yet. */
+  /** The previous membership change is not committed yet. */
   | "config-pending"
-  /** The leader has not yet committed an entry of its own term (2015 guard of membership changes). */
+  /** The leader has not yet committed an entry of its own term (see membership.ts). */
   | "not-ready"
-  /** The change says nothing new, names an unknown server, or leaves no voter but a witness; the transfer names no other voter. */
+  /** The change is a no-op, names an unknown server or leaves only witnesses to vote; or a bad transfer target. */
   | "invalid"
-  /** The server to promote has confirmed nothing to this leader yet. */
+  /** The server to promote has not yet acknowledged any entry to this leader. */
   | "not-caught-up"
   | "overloaded"
   | "disk-full";
 
-/** In the order in which the host must act on them. */
+/** The host must perform effects in the order returned. */
 export type RaftEffect =
   /**
-   * Write `entries` and `hardState` (null: unchanged) in one atomic batch, in the order of tokens; then give `persisted`;
-   * then send `then`. The stored tail from `entries[0].index` on, if there is one, is replaced. There is always something to write.
+   * Write `entries` and `hardState` (null: unchanged) atomically, in token order. Then step `persisted` and send
+   * `then`. Any stored entries from `entries[0].index` onward are replaced. The batch is never empty.
    */
   | {
       type: "persist";
@@ -276,49 +279,55 @@ export type RaftEffect =
       hardState: HardState | null;
       then: readonly Outgoing[];
     }
-  /** Send now: it promises nothing that is not durable. May be lost, doubled, late. */
+  /** Send now; the message depends on no pending write. It may be lost, duplicated or delayed. */
   | { type: "send"; to: string; message: Message }
-  /** The proposals (or the change) `refs[i]` got index `index + i`. Outcome: `commit` with this term, `truncated`, or never known. */
+  /**
+   * The proposal or change `refs[i]` got index `index + i`. It succeeds if `commit` delivers it with this term. It may
+   * instead be `truncated`, or its outcome may never be known.
+   */
   | { type: "accepted"; refs: readonly number[]; index: number; term: number }
-  /** Certainly not in the log. */
+  /** Definitely not appended to the log. */
   | { type: "rejected"; refs: readonly number[]; reason: RejectReason; leader: string | null }
   /**
-   * Entries from `fromIndex` on are gone from this log. `lost` says that no other server can hold them either (a sole
-   * voter's full disk); otherwise what was accepted there may still be committed by others: outcome unknown.
+   * Entries from `fromIndex` onward were removed. `lost` means that no other server can have them (a sole voter's disk
+   * was full). Otherwise the outcome is unknown, since other servers may still commit them.
    */
   | { type: "truncated"; fromIndex: number; lost: boolean }
-  /** Committed, in order, without gaps: apply. */
+  /** Apply these committed entries. They come in order, without gaps. */
   | { type: "commit"; entries: readonly Entry[] }
-  /** Role, term or known leader changed. Proposals accepted and not committed keep their unknown outcome. */
+  /** The role, term or known leader changed. The outcome of uncommitted proposals remains unknown. */
   | { type: "role"; role: Role; term: number; leader: string | null }
-  /** The configuration in force changed: appended, rolled back or installed. `index` is its entry's. */
+  /** The active configuration changed, by append, rollback or snapshot. `index` is its log index. */
   | { type: "configuration"; configuration: Configuration; index: number }
   /** Reads `refs` are linearizable once `index` is applied here. */
   | { type: "read-ready"; refs: readonly number[]; index: number }
   | { type: "read-failed"; refs: readonly number[]; leader: string | null }
-  /** Send the newest snapshot to this peer out of band, naming `term`; report with `snapshot-sent`. */
+  /** Send the newest snapshot and `term` to this peer out of band. Report the result with `snapshot-sent`. */
   | { type: "send-snapshot"; to: string; term: number }
   /**
-   * Put a received snapshot in place of log and state: `LogStore.reset(index, term)` in the order of tokens, state machine
-   * restored before any later `commit`, unless it already stands at or beyond `index` (the write was refused once, and comes
-   * again); then give `persisted`; then send `then`.
+   * Replace log and state with a received snapshot. Call `LogStore.reset(index, term)` in token order. Restore the
+   * state machine before any later `commit`, unless it is already at or past `index` (as when a refused write is
+   * retried). Then step `persisted` and send `then`.
    */
   | { type: "install-snapshot"; token: number; snapshot: SnapshotPoint; then: readonly Outgoing[] }
-  /** A received snapshot tells nothing new: it may be deleted. */
+  /** The received snapshot will not be installed and can be deleted. */
   | { type: "snapshot-refused"; index: number }
-  /** `LogStore.compact(index, term)`; at leisure, but after every `persist` before it. */
+  /** Call `LogStore.compact(index, term)` at any time after all earlier `persist` effects. */
   | { type: "compact"; index: number; term: number }
   | { type: "transfer-done"; ref: number; leader: string }
   | { type: "transfer-failed"; ref: number }
-  /** A voter no longer holds what it had confirmed: its disk was lost. It gets no entries until removed; tell the operator. */
+  /** A voter lost its disk, with entries that it had acknowledged. It gets no more entries. Alert the operator. */
   | { type: "peer-lost-data"; peer: string };
 
 // ----------------------------------------------------------------------------------------------------------- status
 
-/** `probe`: one message at a time until the logs meet; `replicate`: pipelined; `snapshot`: waits for one; `lost`: its data is gone. */
+/**
+ * `probe`: one message at a time until the logs match. `replicate`: pipelined. `snapshot`: waiting for a snapshot.
+ * `lost`: the peer has lost its data.
+ */
 export type ProgressState = "probe" | "replicate" | "snapshot" | "lost";
 
-/** What the leader knows of a peer. */
+/** The leader's view of a peer. */
 export interface ProgressStatus {
   id: string;
   voter: boolean;
@@ -329,47 +338,26 @@ export interface ProgressStatus {
   state: ProgressState;
   /** Monotonic time of its last answer. */
   lastContactMs: number;
-  /** Since when something that was said to it waits for an answer; null: nothing. */
+  /** Since when a reply has been outstanding, or null. */
   unansweredSinceMs: number | null;
 }
 
-/** Why messages were thrown away. */
+/** Why a message or input was dropped. */
 export type DropReason =
-  /** Of an older term, attempt or state than the present one. */
+  /** It belongs to an earlier term, attempt or state. */
   | "stale"
-  /** Shape or numbers that no right server sends. */
+  /** It has a shape or values that no correct server sends. */
   | "malformed"
   /** From a server that is not in the configuration, where that matters. */
   | "unknown-peer"
-  /** A second leader in one term, or entries against committed ones: another server is broken. */
+  /** A second leader in one term, or entries that conflict with committed ones. Another server is faulty. */
   | "conflict"
-  /** A vote asked of a server whose log is empty (wiped disk). */
+  /** A vote request reached a server with an empty log (wiped disk). */
   | "empty-log"
-  /** A vote asked while a leader was heard. */
+  /** A vote request arrived while the leader was alive. */
   | "leader-alive"
-  /** An input that makes no sense here. */
+  /** The input is invalid in the current state. */
   | "unexpected";
 
-// The class, in raft.ts:
-//
-// class Raft {
-//   constructor(options: RaftOptions);                       // throws AssertionError on impossible options
-//   step(now: number, input: RaftInput): RaftEffect[];
-//   readonly deadline: number | null;                        // give `timeout` when it has passed
-//   readonly id, role, term, leader, commitIndex, lastIndex, lastTerm;
-//   readonly baseIndex: number;                              // entries after it are in memory
-//   readonly stableIndex: number;                            // the log is durable up to here
-//   readonly snapshotIndex: number;                          // the newest snapshot this server took or installed
-//   readonly configuration: Configuration; readonly configurationIndex: number;
-//   configurationAt(index): { configuration, index };        // for a snapshot at `index` <= commitIndex
-//   termAt(index): number | null;                            // null when not in the log
-//   entriesBetween(from, to): Entry[];                       // from <= index <= to
-//   progress: ProgressStatus[];                              // on the leader; otherwise empty
-//   canReadLocally(now): boolean;                            // leader, lease valid, own-term entry committed
-//   knownCommit: number;                                     // the highest index known to be committed, here or not
-//   lastContact(now): number;                                // ms since a leader was heard; 0 on the leader; Infinity never
-//   readonly dropped: Readonly<Record<DropReason, number>>;
-// }
-//
-// Beside it: RAFT_DEFAULTS { timings, limits } and reconcileLog(loaded, snapshot) in options.ts;
-// encodeConfiguration / decodeConfiguration / makeConfiguration in configuration.ts.
+// See also: `Raft` and its getters in raft.ts, `RAFT_DEFAULTS` and `reconcileLog` in options.ts, and the configuration
+// helpers in configuration.ts.

@@ -49,7 +49,7 @@ test("a snapshot of a term that the log never heard of was left by a log that is
   const stored = { hardState: null, base: { index: 0, term: 0 }, entries: [] };
   assert.throws(
     () => reconcileLog(stored, snapshotAt(4, 2)),
-    (error) => error instanceof OperationalError && /^The Raft log is gone .+ data directory/.test(error.message),
+    (error) => error instanceof OperationalError && /^The Raft log is missing .+ data directory/.test(error.message),
   );
 });
 
@@ -82,12 +82,16 @@ for (const [what, why, changed] of [
   ["a lease that ends before it begins", "leaseMs must not be negative", { timings: { ...timings, leaseMs: -1 } }],
   ["a lease without a margin", "must leave a margin", { timings: { ...timings, leaseMs: 460 } }],
   ["a commit told before it is", "commitNotifyMs must not", { timings: { ...timings, commitNotifyMs: -1 } }],
-  ["messages of no entry", "limits must let something", { limits: { ...limits, maxEntriesPerMessage: 0 } }],
-  ["a window for no message", "limits must let something", { limits: { ...limits, maxInflight: 0 } }],
-  ["commits of no entry", "limits must let something", { limits: { ...limits, maxEntriesPerCommit: 0 } }],
+  ["messages of no entry", "limits must be positive", { limits: { ...limits, maxEntriesPerMessage: 0 } }],
+  ["a window for no message", "limits must be positive", { limits: { ...limits, maxInflight: 0 } }],
+  ["commits of no entry", "limits must be positive", { limits: { ...limits, maxEntriesPerCommit: 0 } }],
   ["less than no trailing entry", "trailing limits", { limits: { ...limits, trailingEntries: -1 } }],
   ["less than no trailing byte", "trailing limits", { limits: { ...limits, trailingBytes: -1 } }],
-  ["a base without a term", "are zero together", { base: { index: 1, term: 0 }, entries: entries.slice(1) }],
+  [
+    "a base without a term",
+    "must both be zero or both be non-zero",
+    { base: { index: 1, term: 0 }, entries: entries.slice(1) },
+  ],
   ["a gap in the log", "entry 3 follows entry 1", { entries: [entries[0]!, entries[2]!] }],
   ["a log that does not begin after its base", "entry 2 follows entry 0", { entries: entries.slice(1) }],
   [

@@ -54,7 +54,7 @@ test("a change of state empties the window", () => {
   assert.deepEqual([progress.state, progress.snapshotIndex, progress.isBlocked], ["snapshot", 20, true]);
   progress.becomeLost();
   assert.deepEqual([progress.state, progress.isBlocked], ["lost", true]);
-  assert.throws(() => progress.becomeProbe(7), /after what is known/);
+  assert.throws(() => progress.becomeProbe(7), /after the match index/);
 });
 
 test("the window is full of messages or of bytes", () => {
