@@ -1,14 +1,14 @@
-// Who may be in the pool: merge rules, networks, versions.
+// Admission to the pool: merge rules, allowed networks and protocol versions.
 import type { IpNetwork } from "../util/ip-address.ts";
 import { networkContains, parseIp } from "../util/ip-address.ts";
 import type { MemberTable } from "./member-table.ts";
 import type { MemberRecord, MergeRule, Versions } from "./types.ts";
 
-/** Why a member may not be in the pool. */
+/** The reason for refusing a member. */
 export interface Veto {
   reason: "vetoed" | "protocol" | "address";
   text: string;
-  /** It is of another pool, and so is whoever speaks of it. */
+  /** The member belongs to another pool, and so does the sender that reported it. */
   isStranger?: true;
 }
 
@@ -20,14 +20,14 @@ export function hostOf(address: string): string {
   return colon < 0 || colon !== address.lastIndexOf(":") ? address : address.slice(0, colon);
 }
 
-/** True when the address is in one of the networks; no list allows all. */
+/** True if the address is in one of the networks. Null allows every address. */
 export function isAllowedAddress(address: string, networks: readonly IpNetwork[] | null): boolean {
   if (networks === null) return true;
   const ip = parseIp(hostOf(address));
   return ip !== null && networks.some((network) => networkContains(network, ip));
 }
 
-/** True when each understands what the other speaks. */
+/** True if each side supports the other's current versions. */
 export function versionsMeet(a: Versions, b: Versions): boolean {
   const understands = (one: Versions, other: Versions): boolean =>
     other.protocolCurrent >= one.protocolMin &&
@@ -37,7 +37,7 @@ export function versionsMeet(a: Versions, b: Versions): boolean {
   return understands(a, b) && understands(b, a);
 }
 
-/** The rule that `record` breaks; null when it breaks none. `others`: rows that want in at the same time. */
+/** The first rule that `record` breaks, or null. `others` are the records being admitted with it. */
 function brokenRule(
   record: MemberRecord,
   rules: readonly MergeRule[],
@@ -51,7 +51,7 @@ function brokenRule(
     if (rule.type === "one-of") {
       if (rule.values.includes(value)) continue;
     } else if (rule.type === "agree") {
-      // What a guest says is its own affair, save when it is the one who joins.
+      // Members without the `by` tag are ignored, except for the joiner.
       const counts = ({ name, tags }: MemberRecord): boolean => name === joiner || tags[rule.by.tag] === rule.by.value;
       if (value === "" || joiner === null || !counts(record)) continue;
       const isStranger = (one: MemberRecord): boolean =>
@@ -65,7 +65,7 @@ function brokenRule(
       if (stranger === undefined) continue;
       other = stranger.name;
     } else {
-      // Of `others` each meets those before it in the table.
+      // `others` need no check here: each is checked again as it is added to the table.
       for (const { state, record: one } of value === "" ? [] : table.tagged(rule.tag, value))
         if (state !== "left" && one.name !== record.name) other = one.name;
       if (other === "") continue;
@@ -78,7 +78,7 @@ function brokenRule(
   return null;
 }
 
-/** What the pool's rules are checked with. */
+/** The inputs of the admission checks. */
 export interface Admission {
   readonly versions: Versions;
   readonly mergeRules: readonly MergeRule[];
@@ -87,8 +87,8 @@ export interface Admission {
 }
 
 /**
- * Why `record` may not be a member, or null. `joiner`: who joins, or was given up and is back, with all that `others` are; null when
- * nobody does.
+ * The reason for refusing `record`, or null. `joiner` names the member, if any, that is joining or returning after a
+ * failure. `others` are the records that come with it.
  */
 export function vetoOf(
   record: MemberRecord,
@@ -104,7 +104,7 @@ export function vetoOf(
     const { protocolMin, protocolMax, protocolCurrent } = record.versions;
     const text =
       `Member '${name}' speaks protocol ${protocolCurrent} and understands ${protocolMin} to ${protocolMax}: ` +
-      "upgrade the older of both";
+      "upgrade the older agent";
     return { reason: "protocol", text };
   }
   return brokenRule(record, admission.mergeRules, admission.table, others, joiner);

@@ -1,6 +1,6 @@
-// Members that nobody can call: leaves. A leaf calls its anchor in every probe interval, and gets all news in the answers.
-// Nobody else probes it; its anchor says when it has gone silent, and when the anchor is gone the leaf must find another one
-// before the suspicion of it runs out.
+// Leaves are members that cannot be called. A leaf calls its anchor every probe interval and gets all updates in the
+// replies. Other members do not probe it; its anchor reports it if it goes silent. If the anchor fails, the leaf
+// becomes suspect and must find a new anchor before the suspicion expires.
 import type { GossipCore } from "./core.ts";
 import type { Member } from "./member-table.ts";
 import { isLeaf } from "./member-table.ts";
@@ -9,20 +9,20 @@ import { LAN_TIMINGS } from "./options.ts";
 import { startPushPull } from "./push-pull.ts";
 import { takeUpdates } from "./spreading.ts";
 
-/** A leaf is suspect after so many intervals of silence. */
+/** A leaf becomes suspect after this many silent intervals. */
 const SILENT_INTERVALS = 3;
-/** A leaf calls at least so often, and its anchor, which may probe others more often or less, expects no more. */
+/** A leaf calls at least this often. Its anchor expects no more, whatever its own probe interval. */
 const LEAF_INTERVAL_MS = LAN_TIMINGS.probeIntervalMs;
-/** A leaf looks for another anchor after so many calls in a row without an answer. */
+/** A leaf seeks a new anchor after this many consecutive failed calls. */
 const FAILURES_MAX = 2;
 
-/** What a leaf knows of its own anchoring. */
+/** The state of a leaf's link to its anchor. */
 export interface Anchoring {
-  /** Its anchor's name; null: it has none yet. */
+  /** The anchor's name, or null if there is none yet. */
   anchor: string | null;
-  /** When it calls next. */
+  /** When the next call is due. */
   atMs: number;
-  /** The sequence of the last answer. */
+  /** The sequence number of the last reply. */
   received: number;
   failures: number;
   isCalling: boolean;
@@ -30,13 +30,13 @@ export interface Anchoring {
 
 // -------------------------------------------------------------------------------------------------------- the anchor
 
-/** A leaf of this member has shown life. */
+/** Records contact with one of this member's leaves. */
 export function heardLeaf(core: GossipCore, name: string): void {
   const member = core.table.get(name);
   if (member !== undefined && member.outbox !== null) member.heardMs = core.now;
 }
 
-/** Looks for leaves that have gone silent. */
+/** Suspects leaves that have gone silent. */
 export function onLeafTimeout(core: GossipCore): void {
   const { probeIntervalMs } = core.timings;
   core.leafCheckAtMs = Infinity;
@@ -52,7 +52,7 @@ export function onLeafTimeout(core: GossipCore): void {
 
 // ---------------------------------------------------------------------------------------------------------- the leaf
 
-/** Takes the member of this name for its anchor, and tells so. */
+/** Makes the named member this leaf's anchor and announces the change. */
 export function setAnchor(core: GossipCore, anchoring: Anchoring, name: string): void {
   anchoring.anchor = name;
   anchoring.received = 0;
@@ -61,7 +61,7 @@ export function setAnchor(core: GossipCore, anchoring: Anchoring, name: string):
   if (core.self.record.anchor !== name && core.leaving === null) changeSelf(core, { anchor: name });
 }
 
-/** The leaf's timer: calls its anchor. */
+/** Calls the anchor when the leaf's timer fires. */
 export function onAnchorTimeout(core: GossipCore, anchoring: Anchoring): void {
   const intervalMs = Math.min(core.timings.probeIntervalMs, LEAF_INTERVAL_MS);
   anchoring.atMs = core.now + intervalMs;
@@ -75,7 +75,7 @@ export function onAnchorTimeout(core: GossipCore, anchoring: Anchoring): void {
   core.call(anchor.record.address, message, intervalMs, { type: "anchor", anchoring }, items);
 }
 
-/** The anchor has answered with `sequence`, or (null) not. */
+/** Handles the anchor's reply. `sequence` is null if the call failed. */
 export function onAnchorAnswer(core: GossipCore, anchoring: Anchoring, sequence: number | null): void {
   anchoring.isCalling = false;
   if (sequence !== null) {
@@ -89,7 +89,7 @@ export function onAnchorAnswer(core: GossipCore, anchoring: Anchoring, sequence:
   if (anchoring.failures >= FAILURES_MAX) seekAnchor(core, anchoring);
 }
 
-/** Asks another member, which becomes the anchor when it answers. Where there is no other, the old one or one that had failed may do. */
+/** Calls another member, which becomes the anchor if it replies. Falls back to the old anchor or a failed member. */
 function seekAnchor(core: GossipCore, anchoring: Anchoring): void {
   const { anchorTag } = core.options;
   const fits = (member: Member): boolean =>
@@ -105,7 +105,7 @@ function seekAnchor(core: GossipCore, anchoring: Anchoring): void {
   startPushPull(core, member.record.address, false, { type: "re-anchor", anchoring, member });
 }
 
-/** It has not answered. A leaf probes nobody, so this is how it learns that there is no anchor left. */
+/** Suspects a candidate that did not reply. Leaves do not probe, so this is how they learn that no anchor is left. */
 export function onAnchorMissed(core: GossipCore, anchoring: Anchoring, { record, incarnation }: Member): void {
   anchoring.isCalling = false;
   onSuspect(core, { type: "suspect", name: record.name, incarnation, from: core.name });

@@ -1,5 +1,5 @@
-// Local health (Lifeguard §IV-A): how far a member should mistrust itself. 0 is healthy; every point lengthens its probe
-// interval by one, so that it suspects others more slowly.
+// Local health (Lifeguard §IV-A): how much a member should distrust its own observations. 0 is healthy. Each point adds
+// one interval to its probes, so it is slower to suspect others.
 
 /** A score in [0, max - 1]. */
 export class Awareness {
@@ -15,7 +15,7 @@ export class Awareness {
     return this.#score;
   }
 
-  /** Better (negative) or worse. */
+  /** Adjusts the score. A negative delta means healthier. */
   apply(delta: number): void {
     this.#score = Math.min(this.#max - 1, Math.max(0, this.#score + delta));
   }

@@ -1,5 +1,5 @@
-// Two members that claim one name. Among others it is only told. Over this member's own name it is settled: if the other one
-// answers by that name at its address, other members are asked whom they know, and who is known to fewer must go (Serf).
+// Name conflicts. A conflict between other members is only reported. One over the local name is resolved as in Serf: if
+// the rival replies under that name, other members vote for the address they know, and the loser must stop.
 import type { GossipCore } from "./core.ts";
 import { incarnationAfter } from "./incarnation.ts";
 import type { Member } from "./member-table.ts";
@@ -7,7 +7,7 @@ import { isLeaf, isReachable } from "./member-table.ts";
 import { broadcast } from "./spreading.ts";
 import type { GossipAnswer } from "./types.ts";
 
-/** Members asked at most. */
+/** The maximum number of members asked to vote. */
 const VOTERS_MAX = 16;
 
 /** A conflict over this member's own name. */
@@ -19,7 +19,7 @@ export interface Conflict {
   forOther: number;
 }
 
-/** `known` is held to be at one address, and somebody says that it is at another. Told once in a while only. */
+/** Reports that another address claims the name of `known`. Rate-limited per member. */
 export function reportConflict(core: GossipCore, known: Member, otherAddress: string, incarnation = 0): void {
   if (core.now - known.conflictMs < core.timings.deadNodeReclaimMs) return;
   known.conflictMs = core.now;
@@ -31,7 +31,7 @@ export function reportConflict(core: GossipCore, known: Member, otherAddress: st
   core.call(otherAddress, message, core.timings.probeIntervalMs, { type: "verify", conflict: core.conflict }, []);
 }
 
-/** Does the other one live? If not, the name is this member's, and the pool is told so. */
+/** Starts a vote if the rival replied to the ping. Otherwise keeps the name and announces that to the pool. */
 export function onVerified(core: GossipCore, conflict: Conflict, answer: GossipAnswer | null): void {
   if (answer === null || answer.type !== "ack" || answer.from !== core.name) {
     core.conflict = null;
@@ -53,7 +53,7 @@ export function onVerified(core: GossipCore, conflict: Conflict, answer: GossipA
   if (voters.length === 0) core.conflict = null;
 }
 
-/** One of those asked has answered, or will not. */
+/** Counts one vote. `answer` is null if the call failed. */
 export function onVote(core: GossipCore, conflict: Conflict, answer: GossipAnswer | null): void {
   conflict.open -= 1;
   if (answer?.type === "holder") {

@@ -1,11 +1,11 @@
-// Network coordinates (Dabek et al., "Vivaldi: A Decentralized Network Coordinate System", 2004), with heights, an adjustment
-// for what no plane can show (Ledlie et al. 2007), a median filter and gravity towards the origin, as Serf has them. Only + - * /
-// and the square root are used, which every engine rounds alike.
+// Network coordinates (Dabek et al., "Vivaldi: A Decentralized Network Coordinate System", 2004). Like Serf, this uses
+// heights, a non-Euclidean adjustment (Ledlie et al. 2007), a median filter and gravity towards the origin. It uses
+// only + - * / and the square root, which all engines round identically.
 import type { Random } from "../util/random.ts";
 import type { Coordinate } from "./types.ts";
 
 const DIMENSIONS = 8;
-/** The error of one that knows nothing; it never grows beyond. */
+/** The initial and maximum error estimate. */
 const ERROR_MAX = 1.5;
 /** How much one measurement moves the error estimate, and the coordinate. */
 const ERROR_FACTOR = 0.25;
@@ -13,12 +13,12 @@ const MOVE_FACTOR = 0.25;
 const ADJUSTMENT_WINDOW = 20;
 const HEIGHT_MIN_S = 10e-6;
 const FILTER_SAMPLES = 3;
-/** How far from the origin coordinates are drawn back: the farther the harder. */
+/** The distance scale of gravity. The pull grows with the distance from the origin. */
 const GRAVITY_RHO = 150;
 const ZERO = 1e-6;
 const RTT_MAX_S = 10;
 
-/** Of one that knows nothing yet. */
+/** The initial coordinate. */
 function origin(dimensions: number): Coordinate {
   return { Vec: Array.from({ length: dimensions }, () => 0), Error: ERROR_MAX, Adjustment: 0, Height: HEIGHT_MIN_S };
 }
@@ -29,12 +29,12 @@ function magnitudeOf(vector: readonly number[]): number {
   return Math.sqrt(squares);
 }
 
-/** Without adjustments, in seconds. */
+/** The distance in seconds, without adjustments. */
 function rawDistance(a: Coordinate, b: Coordinate): number {
   return magnitudeOf(a.Vec.map((x, i) => x - (b.Vec[i] as number))) + a.Height + b.Height;
 }
 
-/** Estimated round trip in seconds. The same as `distance` of util, but without `**`, which engines may round unlike. */
+/** Estimated round trip in seconds. Like `distance` in util, but avoids `**`, whose rounding varies by engine. */
 export function estimatedRtt(a: Coordinate, b: Coordinate): number {
   const raw = rawDistance(a, b);
   const adjusted = raw + a.Adjustment + b.Adjustment;
@@ -46,7 +46,7 @@ function isUsable(coordinate: Coordinate, dimensions: number): boolean {
   return Vec.length === dimensions && [...Vec, Error, Adjustment, Height].every((part) => Number.isFinite(part));
 }
 
-/** This member's place in the network's space, from round trips to others. */
+/** Maintains the local coordinate from round-trip measurements. */
 export class CoordinateClient {
   readonly #random: Random;
   readonly #origin: Coordinate;
@@ -55,10 +55,10 @@ export class CoordinateClient {
   #adjustmentAt = 0;
   /** The last round trips by member. */
   readonly #samples = new Map<string, number[]>();
-  /** How often it ran away and began anew. */
+  /** How many times the coordinate diverged and was reset. */
   resets = 0;
 
-  /** @param start where it begins, in a space of as many dimensions. */
+  /** @param start the initial coordinate, which also sets the number of dimensions. */
   constructor(random: Random, start: Coordinate = origin(DIMENSIONS)) {
     this.#random = random;
     this.#origin = origin(start.Vec.length);
@@ -69,7 +69,7 @@ export class CoordinateClient {
     return this.#own;
   }
 
-  /** A round trip of `rttS` seconds to `name`, which says that it is at `other`. False when that can be no right measurement. */
+  /** Applies a round trip of `rttS` seconds to member `name` at `other`. Returns false if the sample is invalid. */
   update(name: string, other: Coordinate, rttS: number): boolean {
     if (!isUsable(other, this.#origin.Vec.length) || !(rttS >= 0 && rttS <= RTT_MAX_S)) return false;
     const filtered = this.#filter(name, rttS);
@@ -87,7 +87,7 @@ export class CoordinateClient {
     this.#samples.delete(name);
   }
 
-  /** The median of the last few: one late answer moves nothing. */
+  /** The median of recent samples, so that one slow reply has no effect. */
   #filter(name: string, rttS: number): number {
     const samples = this.#samples.get(name) ?? [];
     this.#samples.set(name, samples);
@@ -119,7 +119,7 @@ export class CoordinateClient {
     this.#own = this.#pushed(this.#own, -(share * share), this.#origin);
   }
 
-  /** `from` after a push of `force` seconds away from `other`. */
+  /** Moves `from` away from `other` by `force` seconds. */
   #pushed(from: Coordinate, force: number, other: Coordinate): Coordinate {
     const away = from.Vec.map((x, i) => x - (other.Vec[i] as number));
     const apart = magnitudeOf(away);
@@ -132,7 +132,7 @@ export class CoordinateClient {
   #randomDirection(): number[] {
     const vector = this.#own.Vec.map(() => this.#random.float() - 0.5);
     const magnitude = magnitudeOf(vector);
-    // So short a vector by chance is as good as never.
+    // A random vector is almost never this short.
     return magnitude > ZERO ? vector.map((x) => x / magnitude) : [1, ...vector.slice(1).map(() => 0)];
   }
 }

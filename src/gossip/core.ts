@@ -1,5 +1,5 @@
-// What one member knows: the state that the modules of this folder share. `Gossip` (gossip.ts) owns one and is the only way
-// in; probing, spreading, membership and so on are functions over it.
+// The state of one member, shared by the modules in this folder. `Gossip` (gossip.ts) owns it and is the only entry
+// point. Probing, dissemination, membership and the rest are functions on this state.
 import { Random } from "../util/random.ts";
 import type { Anchoring } from "./anchoring.ts";
 import { Awareness } from "./awareness.ts";
@@ -29,35 +29,35 @@ import type {
 import type { QueuedUpdate } from "./update-queue.ts";
 import { UpdateQueue } from "./update-queue.ts";
 
-/** What a call is for, and what its answer goes to. */
+/** The purpose of a call, which determines how its reply is handled. */
 export type Purpose =
   /** The direct probe. */
   | { type: "probe"; probe: Probe }
-  /** A helper of the probe. */
+  /** An indirect probe through a helper. */
   | { type: "help"; probe: Probe }
-  /** A probe for another member: `request` is to be answered. */
+  /** A probe on behalf of another member, whose `request` awaits the result. */
   | { type: "relay"; request: number; from: string; target: string }
   | { type: "rumours"; member: Member }
-  /** To a member, or with `join` to an address about which nothing is known. */
+  /** A state exchange with a member or, with `join`, with an unknown address. */
   | { type: "push-pull"; address: string; join: JoinAttempt | null }
-  /** A leaf's call to its anchor … */
+  /** A leaf's call to its anchor. */
   | { type: "anchor"; anchoring: Anchoring }
-  /** … and its first to another one. */
+  /** A leaf's first call to a candidate anchor. */
   | { type: "re-anchor"; anchoring: Anchoring; member: Member }
-  /** Does the other holder of this member's name live? */
+  /** Checks whether a rival for this member's name is alive. */
   | { type: "verify"; conflict: Conflict }
-  /** Whom others know by it. */
+  /** Asks which address holds this member's name. */
   | { type: "vote"; conflict: Conflict };
 
-/** A call without an answer yet. */
+/** A call in flight. */
 export interface Call {
   readonly purpose: Purpose;
   readonly sentMs: number;
-  /** Updates that count as told when it is answered. */
+  /** The updates that a reply will acknowledge. */
   readonly items: readonly QueuedUpdate[];
 }
 
-/** The state of one member, and how effects leave it. */
+/** The state of one member, with helpers that emit effects. */
 export class GossipCore {
   readonly options: GossipOptions;
   readonly timings: GossipTimings;
@@ -71,33 +71,33 @@ export class GossipCore {
   readonly awareness: Awareness;
   readonly coordinates: CoordinateClient | null;
 
-  /** The time of the present step. Never runs back. */
+  /** The time of the current step. Never decreases. */
   now: number = -Infinity;
   isStarted = false;
-  /** Takes in an answer: a leaf need not tell its anchor what it has from it. */
+  /** Set while a reply is processed, so that a leaf does not echo updates back to its anchor. */
   isHearing = false;
-  /** The probe under way. */
+  /** The probe in progress. */
   probe: Probe | null = null;
-  /** Lamport time of intents, and of user events. */
+  /** The Lamport clocks for intents and for user events. */
   readonly clock: LamportClock = new LamportClock();
   readonly eventClock: LamportClock = new LamportClock();
   readonly events: EventBuffer;
-  /** Of members not known yet. */
+  /** Intents of members that are not known yet. */
   readonly recentIntents: Map<string, Intent> = new Map<string, Intent>();
-  /** Present from `leave` on. */
+  /** Set once `leave` is requested. */
   leaving: Leaving | null = null;
-  /** Present exactly in a leaf. */
+  /** Set if and only if this member is a leaf. */
   readonly anchoring: Anchoring | null;
-  /** Over this member's own name, while it is being settled. */
+  /** The unresolved conflict over this member's name, if any. */
   conflict: Conflict | null = null;
-  /** How often something else than it says itself was said in this member's name. */
+  /** How many `alive` updates under this member's name have contradicted its own state. */
   contradictions = 0;
-  /** Probes under way for others. */
+  /** The number of probes in flight on behalf of other members. */
   relays = 0;
   readonly calls: Map<number, Call> = new Map<number, Call>();
   #lastCall = 0;
 
-  /** When each of these is to happen next; Infinity: not until something changes. */
+  /** When each timer fires next. Infinity means that it is off. */
   probeAtMs: number = Infinity;
   gossipAtMs: number = Infinity;
   pushPullAtMs: number = Infinity;
@@ -109,7 +109,7 @@ export class GossipCore {
   stalledMs: number = -Infinity;
 
   effects: GossipEffect[] = [];
-  /** What the one that speaks in this step has missed of members that it holds for dead. The answer brings it. */
+  /** `alive` updates that this step's sender has missed, for members that it accuses. They go into the reply. */
   missed: Alive[] = [];
   readonly dropped: Record<DropReason, number> = {
     malformed: 0,
@@ -142,12 +142,12 @@ export class GossipCore {
     this.events = new EventBuffer(limits.eventBuffer);
   }
 
-  /** Members that must acknowledge an update. A leaf tells its anchor, which tells the others. */
+  /** How many acknowledgements an update needs. A leaf needs only one, since its anchor spreads the update. */
   get retransmitLimit(): number {
     return this.anchoring === null ? retransmitLimit(this.timings.retransmitMult, this.table.reachable) : 1;
   }
 
-  /** The least time of a suspicion in this pool. */
+  /** The minimum suspicion timeout at the current pool size. */
   get suspicionMinMs(): number {
     return suspicionTimeoutMs(this.timings.suspicionMult, this.table.reachable, this.timings.probeIntervalMs);
   }

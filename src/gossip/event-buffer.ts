@@ -1,8 +1,8 @@
-// Recent user events, so that each is delivered once (Serf): by Lamport time, the oldest giving way.
+// Deduplicates recent user events by Lamport time (Serf). The oldest are evicted first.
 import { equal } from "../util/bytes.ts";
 import type { GossipEvent } from "./types.ts";
 
-/** Several events may have one time: members count for themselves. More than so many of one time are nobody's right work. */
+/** Members count independently, so events can share a time. More than this means a faulty or hostile member. */
 const EVENTS_PER_TIME_MAX = 16;
 
 interface Slot {
@@ -10,10 +10,10 @@ interface Slot {
   events: GossipEvent[];
 }
 
-/** User events by Lamport time, in a ring of so many times. */
+/** A ring buffer of user events, with one slot per Lamport time. */
 export class EventBuffer {
   readonly #slots: (Slot | undefined)[];
-  /** Events before this time are not wanted. */
+  /** Events before this time are ignored. */
   minTime = 0;
 
   /** @param length how many Lamport times are remembered. */
@@ -21,7 +21,7 @@ export class EventBuffer {
     this.#slots = Array.from({ length });
   }
 
-  /** Remembers the event; false when it is known, or too old to tell. `clockTime` is the event clock's. */
+  /** Adds an event. Returns false if it is a duplicate or too old to check. `clockTime` is the event clock's time. */
   add(event: GossipEvent, clockTime: number): boolean {
     const length = this.#slots.length;
     if (event.time < this.minTime || event.time + length < clockTime) return false;
@@ -37,7 +37,7 @@ export class EventBuffer {
     return true;
   }
 
-  /** All of them, oldest first. */
+  /** All buffered events, oldest first. */
   get recent(): GossipEvent[] {
     const slots = this.#slots.filter((slot) => slot !== undefined).sort((a, b) => a.time - b.time);
     return slots.flatMap(({ events }) => events);

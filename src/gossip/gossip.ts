@@ -1,6 +1,6 @@
-// The gossip machine: one member of a pool, as a function from inputs to effects: SWIM's failure detector and dissemination
-// with Lifeguard's extensions, and Serf's intents, events and coordinates. It does no I/O, has no clock and throws only when it
-// has a bug. DESIGN.md lists what its host must do.
+// The gossip machine: one member of a pool, as a function from inputs to effects. It implements SWIM's failure detector
+// and dissemination, Lifeguard's extensions, and Serf's intents, events and coordinates. It does no I/O, has no clock
+// and throws only on a bug. DESIGN.md lists the host's duties.
 import { assert } from "../util/assert.ts";
 import type { Veto } from "./admission.ts";
 import { isAllowedAddress } from "./admission.ts";
@@ -47,9 +47,9 @@ import { sendUserEvent } from "./user-events.ts";
 /** One member of a pool; the contract is in types.ts and DESIGN.md. */
 export class Gossip {
   readonly #core: GossipCore;
-  /** As the last step left it: what the host acts on. */
+  /** The deadline as of the last step, which the host's timer follows. */
   #deadlineMs: number = Infinity;
-  /** The timers that need somebody else run. */
+  /** Another member is reachable, so the probe and push-pull timers are running. */
   #isInCompany = false;
 
   /** @throws AssertionError when the options contradict each other. */
@@ -58,13 +58,13 @@ export class Gossip {
     this.#core = new GossipCore(options);
   }
 
-  /** Takes one input to its end. `now` is monotonic milliseconds. The effects are to be carried out in their order. */
+  /** Processes one input to completion. `now` is monotonic milliseconds. Perform the effects in order. */
   step(now: number, input: GossipInput): GossipEffect[] {
     const core = this.#core;
     if (now > core.now) core.now = now;
     core.effects = [];
     core.missed = [];
-    // Too late for its deadline: answers may be waiting behind whatever woke this process.
+    // A missed deadline suggests a stall, so replies may be queued behind this input.
     if (this.#deadlineMs < Infinity) noteStall(core, core.now - this.#deadlineMs);
     if (core.isStarted) this.#handle(input);
     else if (input.type === "start") this.#start(input.times);
@@ -73,7 +73,7 @@ export class Gossip {
     return core.effects;
   }
 
-  /** When to give `timeout`, in the milliseconds of `now`; null: only other inputs matter. */
+  /** When the next `timeout` input is due, on the clock of `now`. Null if none is needed. */
   get deadline(): number | null {
     return this.#deadlineMs === Infinity ? null : this.#deadlineMs;
   }
@@ -120,7 +120,7 @@ export class Gossip {
     }
     core.self.incarnation = 1;
     core.table.setState(core.self, "alive", core.now);
-    // Time 0 was before everything.
+    // Time 0 is reserved: it precedes every intent and event.
     core.clock.next();
     core.eventClock.next();
     core.emitMember("join", core.self);
@@ -234,14 +234,14 @@ export class Gossip {
     this.#answered(call, null, reason);
   }
 
-  /** Updates of an answer. */
+  /** Applies the updates in a reply. */
   #hear(updates: readonly Update[]): void {
     this.#core.isHearing = true;
     onUpdates(this.#core, updates);
     this.#core.isHearing = false;
   }
 
-  /** State in an answer. */
+  /** Merges the state in a push-pull reply. */
   #merge(from: string, state: PoolState, isJoin: boolean, eventsFrom: number | null): Veto | null {
     const joiner = isJoin || isMissed(this.#core, from) ? this.#core.name : null;
     this.#core.isHearing = true;
@@ -250,7 +250,7 @@ export class Gossip {
     return veto;
   }
 
-  /** A call has ended: with `answer`, or else with `failure`. */
+  /** Handles the end of a call, with either `answer` or `failure`. */
   #answered({ purpose }: Call, answer: GossipAnswer | null, failure: FailureReason | null): void {
     const core = this.#core;
     switch (purpose.type) {
@@ -299,7 +299,7 @@ export class Gossip {
     else onJoinAnswer(core, join, { address, reason: failure ?? "malformed", text: "" });
   }
 
-  /** A probe's round trip places both in the network's space. */
+  /** Updates the coordinates from a probe's round trip. */
   #measure({ purpose, sentMs }: Call, answer: GossipAnswer & { type: "ack" }, rttMs: number | undefined): void {
     const core = this.#core;
     assert(purpose.type === "probe", "only direct probes are measured");
@@ -319,13 +319,13 @@ export class Gossip {
     this.#deadlineMs = this.#nextMs();
   }
 
-  /** Timers that make no sense alone, or while nobody is gone, do not run: such a member may sleep. */
+  /** Stops the timers that are not needed while this member is alone or no member is gone, so that it can sleep. */
   #setTimers(): void {
     const core = this.#core;
     const { timings, random, table } = core;
     const isInCompany = table.reachable > 1;
     if (isInCompany && !this.#isInCompany) {
-      // By chance, so that members that start together do not act together.
+      // Add jitter, so that members that start together do not run in lockstep.
       core.probeAtMs = core.now + random.float() * timings.probeIntervalMs;
       const pushPullMs = pushPullScale(timings.pushPullIntervalMs, table.reachable);
       core.pushPullAtMs = core.now + random.float() * pushPullMs;
@@ -363,7 +363,7 @@ export class Gossip {
   get self(): MemberView {
     return viewOf(this.#core.self);
   }
-  /** All known, sorted by name, this one among them. */
+  /** All known members, including this one, sorted by name. */
   get members(): MemberView[] {
     return this.#core.table.all.map(viewOf).sort((a, b) => (a.name < b.name ? -1 : 1));
   }
@@ -385,38 +385,38 @@ export class Gossip {
   get eventTime(): number {
     return this.#core.eventClock.time;
   }
-  /** Updates that wait to be spread. */
+  /** Counts of the updates queued for broadcast. */
   get queueDepths(): QueueDepths {
     return { ...this.#core.queue.depths };
   }
-  /** This member's network coordinate; null when there are none. */
+  /** This member's network coordinate, or null if coordinates are disabled. */
   get coordinate(): Coordinate | null {
     return this.#core.coordinates?.own ?? null;
   }
-  /** How often the coordinate ran away and began anew. */
+  /** How many times the coordinate diverged and was reset. */
   get coordinateResets(): number {
     return this.#core.coordinates?.resets ?? 0;
   }
-  /** The `left` effect was given. */
+  /** True once the `left` effect has been emitted. */
   get hasLeft(): boolean {
     return this.#core.leaving?.phase === "left";
   }
-  /** True for a member that nobody can call. */
+  /** True if this member has no address and cannot be called. */
   get isLeaf(): boolean {
     return isLeaf(this.#core.self.record);
   }
-  /** What was thrown away, by reason, since the start. */
+  /** Counts of dropped messages, updates and inputs since the start, by reason. */
   get dropped(): Readonly<Record<DropReason, number>> {
     return this.#core.dropped;
   }
 
-  /** The member of this name, as it is known here. */
+  /** The local view of the named member. */
   member(name: string): MemberView | null {
     const member = this.#core.table.get(name);
     return member === undefined ? null : viewOf(member);
   }
 
-  /** Its coordinate as of its last answer to a probe from here; of this member itself: its own. */
+  /** A member's coordinate as of its last probe reply, or the current one for this member. */
   coordinateOf(name: string): Coordinate | null {
     if (name === this.#core.name) return this.coordinate;
     return this.#core.table.get(name)?.coordinate ?? null;

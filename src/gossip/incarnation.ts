@@ -1,8 +1,8 @@
-// Incarnations (SWIM §4.2) count in a circle (RFC 1982): whatever was said of a member, it can say something later. With an end to
-// them, one false word would be the last about it.
+// Incarnation numbers (SWIM §4.2) wrap around (RFC 1982), so a member can always refute a claim. If they had a maximum,
+// one false update at that value could never be overridden.
 const INCARNATIONS = 2 ** 48;
 
-/** True for what can be one. */
+/** True if the value is a valid incarnation. */
 export function isIncarnation(value: unknown): value is number {
   return Number.isSafeInteger(value) && (value as number) >= 0 && (value as number) < INCARNATIONS;
 }
@@ -12,7 +12,7 @@ export function isBefore(a: number, b: number): boolean {
   return a !== b && (b - a + INCARNATIONS) % INCARNATIONS < INCARNATIONS / 2;
 }
 
-/** The one after both. */
+/** The incarnation that follows the later of the two. */
 export function incarnationAfter(a: number, b: number): number {
   return ((isBefore(a, b) ? b : a) + 1) % INCARNATIONS;
 }

@@ -1,5 +1,5 @@
-// Intents to join and to leave (Serf), in Lamport time: they tell leaving from failing, and let one member take a failed one
-// for left (force-leave). The newest intent of a member counts.
+// Join and leave intents (Serf), ordered by Lamport time. They distinguish leaving from failing, and let a member mark
+// a failed one as left (force-leave). A member's newest intent wins.
 import type { GossipCore } from "./core.ts";
 import { isReachable } from "./member-table.ts";
 import { forget } from "./membership.ts";
@@ -7,33 +7,33 @@ import { rememberIntent } from "./recent-intents.ts";
 import { broadcast } from "./spreading.ts";
 import type { JoinIntent, LeaveIntent } from "./types.ts";
 
-/** This member says that it is here, later than anything said of it. */
+/** Broadcasts a join intent that supersedes all known intents for this member. */
 export function announceJoin(core: GossipCore): void {
   const time = core.clock.next();
   core.self.intentTime = time;
   broadcast(core, { type: "join-intent", name: core.name, time });
 }
 
-/** True when the intent is news, to be passed on. */
+/** Applies a join intent. Returns true if it is new and should be rebroadcast. */
 export function onJoinIntent(core: GossipCore, { name, time }: Omit<JoinIntent, "type">): boolean {
   if (!core.clock.witness(time)) return false;
   const member = core.table.get(name);
   if (member === undefined) return rememberIntent(core, "join-intent", name, time);
   if (time <= member.intentTime) return false;
   member.intentTime = time;
-  // The intent to leave was an older one.
+  // This supersedes any earlier leave intent.
   if (isReachable(member) && core.leaving === null) member.leaving = false;
   return true;
 }
 
-/** True when the intent is news, to be passed on. */
+/** Applies a leave intent. Returns true if it is new and should be rebroadcast. */
 export function onLeaveIntent(core: GossipCore, { name, time, prune }: Omit<LeaveIntent, "type">): boolean {
   if (!core.clock.witness(time)) return false;
   const member = core.table.get(name);
   if (member === undefined) return rememberIntent(core, "leave-intent", name, time);
   if (member === core.self) {
-    // Somebody wants this member gone, or it is of a former life: it is here. Of the time at which it last said so itself, others may
-    // have heard this alone.
+    // Refute a force-leave or an intent from a previous run. Do so even if its time equals that of the last join
+    // intent, since some members may have received only the leave intent.
     if (time >= member.intentTime && core.leaving === null) announceJoin(core);
     return false;
   }
@@ -53,7 +53,7 @@ export function onLeaveIntent(core: GossipCore, { name, time, prune }: Omit<Leav
   return true;
 }
 
-/** Takes a failed member for left, everywhere; one that lives after all says so. False when no member has that name. */
+/** Marks a failed member as left across the pool. A live member refutes this. Returns false if the name is unknown. */
 export function forceLeave(core: GossipCore, name: string, prune: boolean): boolean {
   const member = core.table.get(name);
   if (member === undefined) return false;

@@ -4,7 +4,7 @@ import { announceJoin } from "./intents.ts";
 import { startPushPull } from "./push-pull.ts";
 import type { JoinFailure } from "./types.ts";
 
-/** A `join` of the host's that has not ended. */
+/** A `join` in progress. */
 export interface JoinAttempt {
   readonly ref: number;
   readonly ignoreOld: boolean;
@@ -13,7 +13,7 @@ export interface JoinAttempt {
   readonly failures: JoinFailure[];
 }
 
-/** Calls all addresses at once, but this member's own. */
+/** Calls all addresses in parallel, except this member's own. */
 export function onJoin(core: GossipCore, ref: number, addresses: readonly string[], ignoreOld: boolean): void {
   const others = new Set(addresses);
   others.delete(core.self.record.address);
@@ -22,7 +22,7 @@ export function onJoin(core: GossipCore, ref: number, addresses: readonly string
   if (others.size === 0) settleJoin(core, join);
 }
 
-/** One of the addresses has answered (null) or not. */
+/** Records the result for one address. `failure` is null on success. */
 export function onJoinAnswer(core: GossipCore, join: JoinAttempt, failure: JoinFailure | null): void {
   join.open -= 1;
   if (failure === null) join.contacted += 1;

@@ -1,20 +1,20 @@
 // Lamport time (Lamport 1978): orders intents and events without clocks.
 
-/** Larger times come from nobody right: they would leave no room to count on. */
+/** No correct member sends a larger time. The limit leaves room to keep counting. */
 export const LAMPORT_TIME_MAX: number = 2 ** 48;
-/** No pool has had so many events while a member was away. */
+/** More events than any pool could produce while a member is away. */
 const LEAP_MAX = 2 ** 32;
 
-/** Runs ahead of every time it has seen. */
+/** A clock that stays ahead of every time it has seen. */
 export class LamportClock {
   #time = 0;
 
-  /** The next time to be given out is at least this. */
+  /** A lower bound for the next time issued. */
   get time(): number {
     return this.#time;
   }
 
-  /** Goes on by one and says where it was: a time for an own event. */
+  /** Returns the time for a local event and advances the clock. */
   next(): number {
     const time = this.#time;
     this.witness(time);
@@ -22,8 +22,9 @@ export class LamportClock {
   }
 
   /**
-   * Has seen `time`, and is later from now on. False for one that is too far ahead to be right: one false word would bring all to the
-   * end of times, where nothing is news. It goes some way there, since others may have been just near enough to take it for right.
+   * Advances the clock past `time`. Returns false if `time` is implausibly far ahead: one bad message could otherwise
+   * push all clocks to the maximum, where no event counts as new. The clock still advances by `LEAP_MAX` in that case,
+   * because other members may have been close enough to accept the time.
    */
   witness(time: number): boolean {
     const isRight = this.#time === 0 || time <= this.#time + LEAP_MAX;

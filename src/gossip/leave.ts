@@ -1,19 +1,19 @@
-// Leaving for good (Serf): first the intent, so that others tell it from failing, then the leave itself, each until enough
-// members have acknowledged it; then a while in which it is passed on.
+// Graceful leave (Serf). The member first broadcasts an intent, so that others can tell the leave from a failure, and
+// then the leave itself. It waits for enough acknowledgements of each, and then for the leave to propagate.
 import type { GossipCore } from "./core.ts";
 import { broadcast } from "./spreading.ts";
 import type { QueuedUpdate } from "./update-queue.ts";
 
-/** `intent`, `leave`, `propagate`: what is waited for. */
+/** A leave in progress. `phase` names what it is waiting for. */
 export interface Leaving {
   phase: "intent" | "leave" | "propagate" | "left";
-  /** What others must acknowledge in this phase. */
+  /** The update that must be acknowledged in this phase. */
   waitsFor: QueuedUpdate | null;
-  /** When it goes on all the same. */
+  /** When this phase times out. */
   deadlineMs: number;
 }
 
-/** The host's `leave`. */
+/** Handles the `leave` input. */
 export function onLeave(core: GossipCore): void {
   if (core.leaving !== null) return core.drop("unexpected");
   const { self } = core;
@@ -21,12 +21,12 @@ export function onLeave(core: GossipCore): void {
   self.leaving = true;
   self.intentTime = time;
   core.leaving = { phase: "intent", waitsFor: null, deadlineMs: core.now + core.timings.leaveTimeoutMs };
-  // Alone there is nobody to tell.
+  // There is no other member to notify.
   if (core.table.reachable <= 1) return end(core, core.leaving);
   core.leaving.waitsFor = broadcast(core, { type: "leave-intent", name: core.name, time, prune: false });
 }
 
-/** Called at the end of every step: goes on when all has been acknowledged, or time is over. */
+/** Moves to the next phase on acknowledgement or timeout. Called at the end of every step. */
 export function settleLeave(core: GossipCore, leaving: Leaving): void {
   const isDone = leaving.waitsFor !== null && !leaving.waitsFor.queued;
   if (leaving.phase === "left" || (!isDone && core.now < leaving.deadlineMs)) return;

@@ -1,47 +1,47 @@
-// The members of the pool as this one knows them: by name, and in an order that random choice can use.
+// The local table of pool members, indexed by name and listed for random selection.
 import type { Random } from "../util/random.ts";
 import type { Outbox } from "./outbox.ts";
 import type { Suspicion } from "./suspicion.ts";
 import type { Coordinate, MemberRecord, MemberState, MemberStatus, MemberView } from "./types.ts";
 
-/** What is known of one member. Fields change only through membership.ts, intents.ts and leaf.ts. */
+/** The local state of one member. Updated mainly by membership.ts, intents.ts and anchoring.ts. */
 export interface Member {
   /** Set by `MemberTable.setRecord` only. */
   record: MemberRecord;
   incarnation: number;
   /** Set by `MemberTable.setState` only. */
   state: MemberState;
-  /** When `state` last changed between reachable and not. */
+  /** When `state` last changed, not counting changes between alive and suspect. */
   changedMs: number;
-  /** Present exactly while the state is `suspect`. */
+  /** Set if and only if the state is `suspect`. */
   suspicion: Suspicion | null;
-  /** An intent to leave is known. */
+  /** A leave intent has been received. */
   leaving: boolean;
   /** Lamport time of the newest intent known. */
   intentTime: number;
-  /** To be forgotten as soon as it has left. */
+  /** Remove the member as soon as it has left. */
   prune: boolean;
-  /** As of its last answer. */
+  /** Its coordinate as of its last probe reply. */
   coordinate: Coordinate | null;
-  /** What waits for a leaf that is anchored here; else null. */
+  /** Pending updates, if it is a leaf anchored here. Otherwise null. */
   outbox: Outbox | null;
-  /** A leaf anchored here: when it last asked. */
+  /** The last contact, if it is a leaf anchored here. */
   heardMs: number;
-  /** When a conflict over its name was last told. */
+  /** When a conflict over its name was last reported. */
   conflictMs: number;
-  /** A call with nothing but updates is under way to it. */
+  /** A `rumours` call to it is in flight. */
   isBeingTold: boolean;
 }
 
-/** Draws for each member wanted, before all are looked through. */
+/** Random draws per requested member before falling back to a full scan. */
 const TRIES = 4;
 
-/** Alive or suspect: it takes part. */
+/** True if the member is alive or suspect. */
 export function isReachable(member: Member): boolean {
   return member.state === "alive" || member.state === "suspect";
 }
 
-/** Nobody can call it. */
+/** True if the member has no address and cannot be called. */
 export function isLeaf(record: MemberRecord): boolean {
   return record.address === "";
 }
@@ -53,7 +53,7 @@ export function statusOf(member: Member): MemberStatus {
   return member.leaving ? "leaving" : "alive";
 }
 
-/** A member as the host is to see it. */
+/** The host's view of a member. */
 export function viewOf(member: Member): MemberView {
   const { name, address, anchor, tags, versions } = member.record;
   return { name, address, anchor, tags, versions, status: statusOf(member), incarnation: member.incarnation };
@@ -63,17 +63,17 @@ export function viewOf(member: Member): MemberView {
 export class MemberTable {
   readonly #byName = new Map<string, Member>();
   readonly #list: Member[] = [];
-  /** By a tag, whose members are asked for by its value, and that value. */
+  /** Members by tag name and value. A tag is indexed on its first lookup. */
   readonly #byTag = new Map<string, Map<string, Set<Member>>>();
   #reachable = 0;
   #suspects = 0;
 
-  /** Known members of whatever state, this one among them. */
+  /** The number of members in any state, including this one. */
   get size(): number {
     return this.#list.length;
   }
 
-  /** Members alive or suspect, this one among them: the pool's size in all formulas. */
+  /** The number of alive or suspect members, including this one. All formulas use it as the pool size. */
   get reachable(): number {
     return this.#reachable;
   }
@@ -82,7 +82,7 @@ export class MemberTable {
     return this.#suspects;
   }
 
-  /** In no order of meaning. */
+  /** All members, in no particular order. */
   get all(): readonly Member[] {
     return this.#list;
   }
@@ -91,7 +91,7 @@ export class MemberTable {
     return this.#byName.get(name);
   }
 
-  /** Puts in a member that is not known, as dead until told otherwise. */
+  /** Adds a new member, initially as dead. */
   add(record: MemberRecord, now: number): Member {
     const member: Member = {
       record,
@@ -114,14 +114,14 @@ export class MemberTable {
     return member;
   }
 
-  /** A member says something else of itself. */
+  /** Replaces a member's record and updates the tag index. */
   setRecord(member: Member, record: MemberRecord): void {
     this.#index(member, false);
     member.record = record;
     this.#index(member, true);
   }
 
-  /** Who has this value of a tag. */
+  /** The members whose tag has this value. */
   tagged(tag: string, value: string): Iterable<Member> {
     if (!this.#byTag.has(tag)) {
       this.#byTag.set(tag, new Map());
@@ -147,7 +147,7 @@ export class MemberTable {
     this.#index(member, false);
   }
 
-  /** Changes the state; `changedMs` is kept between alive and suspect. */
+  /** Sets the state. A change between alive and suspect does not update `changedMs`. */
   setState(member: Member, state: MemberState, now: number): void {
     const was = isReachable(member);
     if (member.state === "suspect") this.#suspects -= 1;
@@ -159,7 +159,7 @@ export class MemberTable {
     if (was !== is || !is) member.changedMs = now;
   }
 
-  /** `count` different members that `fits`, by chance, or as many as there are. */
+  /** Picks up to `count` distinct random members that satisfy `fits`. */
   pick(count: number, random: Random, fits: (member: Member) => boolean): Member[] {
     const picked: Member[] = [];
     const list = this.#list;
@@ -168,7 +168,7 @@ export class MemberTable {
       if (!picked.includes(member) && fits(member)) picked.push(member);
     }
     if (picked.length < count) {
-      // Few fit: trial and error would miss some of them.
+      // Few members match, so random draws would miss some.
       picked.length = 0;
       const fitting = list.filter(fits);
       for (let left = Math.min(count, fitting.length); left > 0; left -= 1) {

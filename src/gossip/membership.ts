@@ -1,5 +1,5 @@
-// What becomes of a member: alive, suspect, dead, left (SWIM §4.2, after memberlist's rules). An update counts when its
-// incarnation is not behind; only the member itself raises its incarnation, to refute what others say of it.
+// Transitions between alive, suspect, dead and left (SWIM §4.2, with memberlist's rules). Updates with an older
+// incarnation are ignored. Only a member itself raises its incarnation, to refute claims about it.
 import { vetoOf } from "./admission.ts";
 import { reportConflict } from "./conflict.ts";
 import type { GossipCore } from "./core.ts";
@@ -12,9 +12,9 @@ import { broadcast, tell } from "./spreading.ts";
 import { Suspicion } from "./suspicion.ts";
 import type { Alive, Dead, MemberRecord, Suspect, Tags, Versions } from "./types.ts";
 
-/** Updates for one leaf that may wait. */
+/** Maximum pending updates per leaf. */
 const OUTBOX_DEPTH = 1024;
-/** A former life may be known in several states, where the pool was cut. */
+/** A few contradictions are normal: after a partition, the pool may hold several states from a previous run. */
 const CONTRADICTIONS_MAX = 4;
 
 function sameTags(a: Tags, b: Tags): boolean {
@@ -26,7 +26,7 @@ function sameVersions(a: Versions, b: Versions): boolean {
   return (Object.keys(a) as (keyof Versions)[]).every((key) => a[key] === b[key]);
 }
 
-/** True when a member says the same of itself in both. */
+/** True if two records of a member are equal. */
 export function sameRecord(a: MemberRecord, b: MemberRecord): boolean {
   if (a === b) return true;
   return (
@@ -34,23 +34,23 @@ export function sameRecord(a: MemberRecord, b: MemberRecord): boolean {
   );
 }
 
-/** Tells the pool of this member as it is now. */
+/** Broadcasts this member's current record. */
 function announce(core: GossipCore): void {
   const { record, incarnation } = core.self;
-  // A leaf without an anchor can tell nobody, and nobody could use it.
+  // A leaf without an anchor cannot send, and its record would be invalid.
   if (isLeaf(record) && record.anchor === null) return;
   broadcast(core, { type: "alive", incarnation, member: record });
 }
 
-/** Says that this member lives after all, with an incarnation above what was said of it. */
+/** Refutes a claim about this member by announcing a higher incarnation. */
 function refute(core: GossipCore, incarnation: number): void {
   core.self.incarnation = incarnationAfter(core.self.incarnation, incarnation);
-  // Others could not reach it: that may be its own fault.
+  // Other members could not reach this one, which may be a local problem.
   core.awareness.apply(1);
   announce(core);
 }
 
-/** This member says something new of itself. */
+/** Changes this member's record and announces it. */
 export function changeSelf(core: GossipCore, change: Partial<MemberRecord>): void {
   const { self } = core;
   core.table.setRecord(self, { ...self.record, ...change });
@@ -59,14 +59,14 @@ export function changeSelf(core: GossipCore, change: Partial<MemberRecord>): voi
   core.emitMember("update", self);
 }
 
-/** A member is said to be alive, by itself at first. */
+/** Handles an `alive` update, which originates from the member itself. */
 export function onAlive(core: GossipCore, update: Alive): void {
   const { incarnation, member: record } = update;
   if (record.name === core.name) return onOwnAlive(core, update);
   const known = core.table.get(record.name);
   if (known !== undefined && isBefore(incarnation, known.incarnation)) return core.drop("stale");
   const isMoved = known !== undefined && known.record.address !== record.address;
-  // The same incarnation from two addresses is no repetition.
+  // The same incarnation from a different address is not a duplicate.
   if (known !== undefined && incarnation === known.incarnation && !(isMoved && isReachable(known)))
     return core.drop("stale");
   if (known === undefined || !sameRecord(known.record, record)) {
@@ -96,9 +96,9 @@ export function onAlive(core: GossipCore, update: Alive): void {
   }
 }
 
-/** Its address may change when it has left, or has been dead for a while. */
+/** True if another address may take the name: the member has left, or has been dead long enough. */
 function isNameFree(core: GossipCore, member: Member): boolean {
-  // A leaf probes nobody: it goes by what its anchor has found out.
+  // A leaf does not probe, so it trusts its anchor's view.
   if (core.anchoring !== null) return true;
   if (isReachable(member)) return false;
   return member.state === "left" || core.now - member.changedMs >= core.timings.deadNodeReclaimMs;
@@ -112,15 +112,15 @@ function onOwnAlive(core: GossipCore, { incarnation, member: record }: Alive): v
     return reportConflict(core, self, record.address, incarnation);
   }
   if (incarnation === self.incarnation && sameRecord(record, self.record)) return core.drop("stale");
-  // Of a former life, which others have seen further than this one.
+  // The update is from a previous run that got at least as far as this one.
   refute(core, incarnation);
-  // That ends, but never between two leaves of one name. There is no address at which to look for the other one; it hears this one
-  // as well, and who came second is the first to have heard enough.
+  // Those updates run out, but two leaves with the same name would refute each other forever, and neither has an
+  // address to verify. Both count contradictions; the newcomer reaches the limit first and gives up.
   core.contradictions += 1;
   if (isLeaf(self.record) && core.contradictions === CONTRADICTIONS_MAX) core.emit({ type: "name-lost", address: "" });
 }
 
-/** Leaves of this member get an outbox; a leaf whose anchor is gone is suspect. */
+/** Gives this member's leaves an outbox, and suspects a leaf whose anchor is gone. */
 function settleAnchor(core: GossipCore, member: Member): void {
   const { anchor } = member.record;
   if (anchor !== core.name) {
@@ -135,13 +135,13 @@ function settleAnchor(core: GossipCore, member: Member): void {
   if (core.leafCheckAtMs === Infinity) core.leafCheckAtMs = core.now + core.timings.probeIntervalMs;
 }
 
-/** An older incarnation is said to be gone: whoever says so would hold a member for dead that had no need to refute it. */
+/** Corrects a sender that accuses an old incarnation. The accused member has no reason to refute that itself. */
 function correct(core: GossipCore, member: Member): void {
   core.drop("stale");
   if (isReachable(member)) core.missed.push({ type: "alive", incarnation: member.incarnation, member: member.record });
 }
 
-/** A member could not be reached by `from`. */
+/** Handles a report that `from` could not reach a member. */
 export function onSuspect(core: GossipCore, update: Suspect): void {
   const { name, incarnation, from } = update;
   const member = core.table.get(name);
@@ -152,7 +152,7 @@ export function onSuspect(core: GossipCore, update: Suspect): void {
     return refute(core, incarnation);
   }
   if (member.suspicion !== null) {
-    // A member in ill health may have waited long only because it heard nothing: it gives the suspect a last chance.
+    // If local health is poor, this member may have missed the refutation. Give the suspect a last chance.
     const graceMs = core.awareness.score > 0 ? core.awareness.scaleMs(core.timings.probeTimeoutMs) : 0;
     if (!member.suspicion.confirm(from, core.now, graceMs)) return core.drop("stale");
     core.suspicionAtMs = Math.min(core.suspicionAtMs, member.suspicion.deadlineMs);
@@ -164,13 +164,13 @@ export function onSuspect(core: GossipCore, update: Suspect): void {
   member.incarnation = incarnation;
   broadcast(core, update);
   const { suspicionMult, suspicionMaxTimeoutMult } = core.timings;
-  // One suspicion is enough where nobody else could have another: in a small pool, or of a leaf, which only its anchor hears.
+  // Expect no confirmations if none are possible: in a small pool, or for a leaf, which only its anchor monitors.
   const wanted = suspicionMult - 2;
   const canConfirm = core.table.reachable - 2 >= wanted && !isLeaf(member.record);
   startSuspicion(core, member, from, canConfirm ? wanted : 0, suspicionMaxTimeoutMult);
 }
 
-/** The anchor of a leaf is gone: everybody sees that for himself, so it is told to nobody. */
+/** Suspects a leaf whose anchor is gone. Every member does this locally, so it is not broadcast. */
 function suspectLeaf(core: GossipCore, leaf: Member): void {
   if (leaf.state === "alive") startSuspicion(core, leaf, core.name, 0, 1);
 }
@@ -182,7 +182,7 @@ function startSuspicion(core: GossipCore, member: Member, from: string, wanted: 
   core.suspicionAtMs = Math.min(core.suspicionAtMs, member.suspicion.deadlineMs);
 }
 
-/** The timer of suspicions: who has not refuted is dead. */
+/** Declares suspects dead if they have not refuted in time. */
 export function onSuspicionTimeout(core: GossipCore): void {
   let nextMs = Infinity;
   const due: Member[] = [];
@@ -197,7 +197,7 @@ export function onSuspicionTimeout(core: GossipCore): void {
   }
 }
 
-/** A member is said to be dead; by itself: to have left. */
+/** Handles a `dead` update. If it comes from the member itself, the member has left. */
 export function onDead(core: GossipCore, update: Dead): void {
   const { name, incarnation, from } = update;
   const member = core.table.get(name);
@@ -221,7 +221,7 @@ export function onDead(core: GossipCore, update: Dead): void {
   if (left && member.prune) forget(core, member);
 }
 
-/** Takes a member out of the table. */
+/** Removes a member from the table. */
 export function forget(core: GossipCore, member: Member): void {
   core.table.remove(member);
   core.coordinates?.forget(member.record.name);

@@ -1,5 +1,5 @@
-// Is a message, or an update in it, one that a right member could send? Checked before anything else looks at it: what comes
-// from the network may be anything of the right type.
+// Validates that a correct member could have sent a message or update. Network input may hold any values of the right
+// type, so this runs before anything else uses it.
 import { isIncarnation } from "./incarnation.ts";
 import { LAMPORT_TIME_MAX } from "./lamport.ts";
 import { NAME_LENGTH_MAX } from "./options.ts";
@@ -18,7 +18,7 @@ import type {
 
 const ADDRESS_LENGTH_MAX = 300;
 const TIMEOUT_MAX_MS = 600_000;
-/** Updates in one message: far more than any budget lets through. */
+/** Maximum updates per message. Far more than any piggyback budget allows. */
 const UPDATES_MAX = 4096;
 
 function isCount(value: unknown): value is number {
@@ -43,7 +43,7 @@ function isVersions(value: Versions): boolean {
   return [protocolMin, protocolMax, protocolCurrent, delegateMin, delegateMax, delegateCurrent].every(isCount);
 }
 
-/** True when the record is whole, and is either reachable or anchored. */
+/** True if the record is well formed and has either an address or an anchor. */
 function isRecord(value: MemberRecord, limits: GossipLimits): boolean {
   if (!isObject(value) || !isName(value.name) || !isObject(value.tags) || !isVersions(value.versions)) return false;
   if (typeof value.address !== "string" || value.address.length > ADDRESS_LENGTH_MAX) return false;
@@ -52,7 +52,7 @@ function isRecord(value: MemberRecord, limits: GossipLimits): boolean {
   return tagsSize(value.tags) <= limits.tagBytes;
 }
 
-/** True when the update says something, and in bounds. */
+/** True if the update is well formed and within the limits. */
 export function isUpdate(update: Update, limits: GossipLimits): boolean {
   if (!isObject(update)) return false;
   switch (update.type) {
@@ -89,11 +89,11 @@ function isRow(row: MemberRow, limits: GossipLimits): boolean {
   );
 }
 
-/** True when every row and event is right: a state with a wrong one is taken for wrong as a whole. */
+/** True if every row and event is valid. One invalid item invalidates the whole state. */
 function isState(state: PoolState, limits: GossipLimits): boolean {
   if (!isObject(state) || !Array.isArray(state.members) || !Array.isArray(state.events)) return false;
   if (!isTime(state.time) || !isTime(state.eventTime) || state.members.length > limits.members) return false;
-  // More than the buffer's length is possible: several events may have one time.
+  // Events can share a Lamport time, so there may be more events than buffer slots.
   if (state.events.length > 16 * limits.eventBuffer) return false;
   return (
     state.members.every((row) => isRow(row, limits)) &&
@@ -105,7 +105,7 @@ function isUpdates(value: readonly Update[]): boolean {
   return Array.isArray(value) && value.length <= UPDATES_MAX;
 }
 
-/** True when the request is whole. The updates of a message are looked at one by one, by `isUpdate`. */
+/** True if the request is well formed. Its updates are checked separately, by `isUpdate`. */
 export function isRequest(message: Request, limits: GossipLimits): boolean {
   if (!isObject(message) || !isName(message.from)) return false;
   switch (message.type) {
@@ -129,13 +129,13 @@ export function isRequest(message: Request, limits: GossipLimits): boolean {
   }
 }
 
-/** True when the coordinate has numbers only. */
+/** True if all components are finite numbers. */
 function isCoordinate(value: Coordinate): boolean {
   if (!isObject(value) || !Array.isArray(value.Vec)) return false;
   return [...value.Vec, value.Error, value.Adjustment, value.Height].every((part) => Number.isFinite(part));
 }
 
-/** True when the answer is whole. */
+/** True if the reply is well formed. */
 export function isAnswer(message: GossipAnswer, limits: GossipLimits): boolean {
   if (!isObject(message)) return false;
   if (message.type === "refused") return typeof message.reason === "string" && typeof message.text === "string";

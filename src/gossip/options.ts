@@ -1,5 +1,4 @@
-// What a gossip machine is made of at boot: the defaults of a pool within a datacenter (LAN) and between datacenters (WAN),
-// as Consul has them, and checks.
+// Gossip's boot options: validation, and Consul's defaults within a datacenter (LAN) and between datacenters (WAN).
 import { assert } from "../util/assert.ts";
 import { tagsSize } from "./size.ts";
 import type { GossipLimits, GossipOptions, GossipTimings } from "./types.ts";
@@ -7,7 +6,7 @@ import type { GossipLimits, GossipOptions, GossipTimings } from "./types.ts";
 const SECOND_MS = 1000;
 const HOUR_MS = 3_600_000;
 
-/** Members within milliseconds of each other. */
+/** For members that are milliseconds apart. */
 export const LAN_TIMINGS: GossipTimings = {
   probeIntervalMs: 1 * SECOND_MS,
   probeTimeoutMs: 500,
@@ -33,7 +32,7 @@ export const LAN_TIMINGS: GossipTimings = {
   leavePropagateMs: 3 * SECOND_MS,
 };
 
-/** Members as far apart as the world is wide. Three are told at a time, as in Consul (memberlist's own WAN profile has four). */
+/** For members around the world. The fan-out is three, as in Consul (memberlist's WAN profile uses four). */
 export const WAN_TIMINGS: GossipTimings = {
   ...LAN_TIMINGS,
   probeIntervalMs: 5 * SECOND_MS,
@@ -45,7 +44,7 @@ export const WAN_TIMINGS: GossipTimings = {
   pushPullTimeoutMs: 30 * SECOND_MS,
 };
 
-/** A message of HTTP need not fit into one datagram, so more is piggybacked than the 1400 bytes of memberlist. */
+/** Messages need not fit in a datagram, so the piggyback budget exceeds memberlist's 1400 bytes. */
 export const GOSSIP_LIMITS: GossipLimits = {
   piggybackBytes: 4096,
   userEventBytes: 512,
@@ -59,23 +58,23 @@ export const GOSSIP_LIMITS: GossipLimits = {
 /** The longest name that a member may have, in UTF-16 units. */
 export const NAME_LENGTH_MAX = 128;
 
-/** @throws AssertionError when the options contradict each other: a bug of the host. */
+/** @throws AssertionError if the options are inconsistent, which is a bug in the host. */
 export function checkOptions(options: GossipOptions): void {
   const { name, tags, timings, limits, versions } = options;
   assert(name !== "" && name.length <= NAME_LENGTH_MAX, "a member needs a name of at most 128 characters");
   assert(tagsSize(tags) <= limits.tagBytes, `the tags are larger than ${limits.tagBytes} bytes`);
   assert(timings.probeTimeoutMs > 0, "probeTimeoutMs must be positive");
   assert(timings.probeIntervalMs > timings.probeTimeoutMs, "probeIntervalMs must be longer than probeTimeoutMs");
-  assert(timings.gossipIntervalMs > 0 && timings.gossipNodes >= 1, "gossip needs an interval and somebody to tell");
+  assert(
+    timings.gossipIntervalMs > 0 && timings.gossipNodes >= 1,
+    "gossip needs an interval and at least one recipient",
+  );
   assert(timings.suspicionMult >= 1 && timings.retransmitMult >= 1, "multipliers must be at least 1");
   assert(timings.suspicionMaxTimeoutMult >= 1, "suspicionMaxTimeoutMult must be at least 1");
   assert(timings.awarenessMaxMultiplier >= 1, "awarenessMaxMultiplier must be at least 1");
   assert(timings.pushPullIntervalMs > 0, "pushPullIntervalMs must be positive");
   assert(timings.reapIntervalMs > 0 && timings.reconnectIntervalMs > 0, "intervals must be positive");
-  assert(
-    limits.piggybackBytes > 0 && limits.eventBuffer >= 1 && limits.queueDepth >= 1,
-    "limits must let something through",
-  );
+  assert(limits.piggybackBytes > 0 && limits.eventBuffer >= 1 && limits.queueDepth >= 1, "limits must be positive");
   const { protocolMin, protocolCurrent, protocolMax } = versions;
   assert(protocolMin <= protocolCurrent && protocolCurrent <= protocolMax, "protocol versions must be in order");
 }

@@ -1,16 +1,16 @@
-// What waits for a leaf. Nobody can call it, so it gets everything in the answers to its own calls, from its anchor; an answer
-// may get lost, so the leaf's next call says what it has got.
+// An anchor's pending updates for a leaf. A leaf cannot be called, so it gets updates in the replies to its own calls.
+// A reply can be lost, so each call acknowledges the last reply received.
 import type { Update } from "./types.ts";
 import type { QueuedUpdate } from "./update-queue.ts";
 
-/** Updates for one leaf, repeated until it has them. */
+/** Updates for one leaf, resent until it acknowledges them. */
 export class Outbox {
   readonly #waiting = new Map<string, QueuedUpdate>();
   #sent: readonly QueuedUpdate[] = [];
   #sequence = 0;
   readonly #depth: number;
 
-  /** @param depth what is more gives way, the oldest first: push-pull makes up for it. */
+  /** @param depth the capacity. On overflow the oldest update is dropped, and push-pull repairs the loss. */
   constructor(depth: number) {
     this.#depth = depth;
   }
@@ -25,7 +25,7 @@ export class Outbox {
     }
   }
 
-  /** The leaf calls, having got the answer numbered `received`: the next answer's updates, at most `bytes` but one at least. */
+  /** Acknowledges reply `received` and returns the next updates, up to `bytes`. The first update always fits. */
   take(received: number, bytes: number): { sequence: number; updates: Update[] } {
     if (received === this.#sequence) {
       for (const item of this.#sent) if (this.#waiting.get(item.key) === item) this.#waiting.delete(item.key);

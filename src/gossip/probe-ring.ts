@@ -1,11 +1,11 @@
-// In which order members are probed: each once in a round, every round in another random order (SWIM §4.3), so that a dead
-// one is found within two rounds.
+// The probe order (SWIM §4.3). Each round probes every member once, in a new random order, so a failure is detected
+// within two rounds.
 import type { Random } from "../util/random.ts";
 import { shuffled } from "../util/shuffle.ts";
 import type { Member, MemberTable } from "./member-table.ts";
 import { isLeaf, isReachable } from "./member-table.ts";
 
-/** The round of members that may be probed. */
+/** The members to probe in the current round. */
 export class ProbeRing {
   readonly #table: MemberTable;
   readonly #random: Random;
@@ -19,7 +19,7 @@ export class ProbeRing {
     this.#self = self;
   }
 
-  /** A new member comes up somewhere in the round. It may be this one, which then goes to the end of it. */
+  /** Inserts a member at a random position. The member that it displaces moves to the end. */
   add(member: Member): void {
     const at = this.#random.below(this.#round.length + 1);
     const moved = this.#round[at];
@@ -27,7 +27,7 @@ export class ProbeRing {
     if (moved !== undefined) this.#round.push(moved);
   }
 
-  /** Who is next; null when there is nobody. */
+  /** The next member to probe, or null if there is none. */
   next(): Member | null {
     for (let fresh = false; ; fresh = true) {
       while (this.#next < this.#round.length) {

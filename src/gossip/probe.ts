@@ -1,5 +1,5 @@
-// The failure detector (SWIM §3.1 with Lifeguard's LHA-Probe): one member is asked in every interval, directly and then through
-// helpers. What comes of it also says how healthy this member is itself: helpers that work send at least a nack.
+// The failure detector (SWIM §3.1 with Lifeguard's LHA-Probe). Each interval, one member is probed, first directly and
+// then through helpers. The result also measures local health, since a working helper sends at least a nack.
 import type { GossipCore } from "./core.ts";
 import type { Member } from "./member-table.ts";
 import { isLeaf } from "./member-table.ts";
@@ -7,18 +7,18 @@ import { onSuspect } from "./membership.ts";
 import { takeUpdates } from "./spreading.ts";
 import type { GossipAnswer, FailureReason } from "./types.ts";
 
-/** A helper answers with this share of the time that is left, so that its nack comes in time. */
+/** A helper gets this fraction of the remaining time, so that its nack arrives before the deadline. */
 const HELPER_SHARE = 0.8;
 
-/** The probe under way: at most one. */
+/** A probe in progress. There is at most one. */
 export interface Probe {
   readonly member: Member;
   readonly incarnation: number;
-  /** When helpers are asked; Infinity once they are. */
+  /** When to ask the helpers. Infinity once they have been asked. */
   helpAtMs: number;
-  /** When it has failed. */
+  /** When the probe times out. */
   deadlineMs: number;
-  /** The direct call has no answer yet: it counts until the end (over TCP it may just be late). */
+  /** The direct call is still pending. Its reply counts until the deadline, since over TCP it may just be late. */
   isDirectOpen: boolean;
   /** Helpers that have not answered yet. */
   helpersOpen: number;
@@ -26,7 +26,7 @@ export interface Probe {
   nacks: number;
 }
 
-/** The probe timer: the next of the ring, unless the last probe still goes on. */
+/** Probes the next member in the ring, unless the previous probe is still running. */
 export function onProbeTimeout(core: GossipCore): void {
   const { probeIntervalMs } = core.timings;
   core.probeAtMs = core.now + probeIntervalMs;
@@ -50,7 +50,7 @@ export function onProbeTimeout(core: GossipCore): void {
   core.call(member.record.address, message, intervalMs, { type: "probe", probe }, items);
 }
 
-/** Time has passed for the probe under way. */
+/** Fails the probe or asks the helpers, if either is due. */
 export function onProbeDeadline(core: GossipCore, probe: Probe): void {
   if (core.now >= probe.deadlineMs) fail(core, probe);
   else if (core.now >= probe.helpAtMs) askHelpers(core, probe);
@@ -76,7 +76,7 @@ function askHelpers(core: GossipCore, probe: Probe): void {
   settle(core, probe);
 }
 
-/** The direct call has ended. True when the member answered. */
+/** Handles the end of the direct call. Returns true if the member acknowledged it. */
 export function onDirectAnswer(core: GossipCore, probe: Probe, answer: GossipAnswer | null): boolean {
   const isAck = answer?.type === "ack" && answer.from === probe.member.record.name;
   if (!isAck && answer !== null) core.drop("wrong-target");
@@ -86,13 +86,13 @@ export function onDirectAnswer(core: GossipCore, probe: Probe, answer: GossipAns
     return true;
   }
   probe.isDirectOpen = false;
-  // A refused connection is a faster no than a timeout: helpers are asked at once.
+  // The call failed early, for example on a refused connection. Ask the helpers now.
   if (probe.helpAtMs < Infinity) askHelpers(core, probe);
   else settle(core, probe);
   return false;
 }
 
-/** A helper has answered, or failed. */
+/** Handles a helper's reply or failure. */
 export function onHelperAnswer(
   core: GossipCore,
   probe: Probe,
@@ -100,12 +100,12 @@ export function onHelperAnswer(
   failure: FailureReason | null,
 ): void {
   if (core.probe !== probe) return;
-  // Where somebody else has claimed the name, a helper may have asked that one: at another address.
+  // If the name is disputed, the helper may have reached the rival at another address.
   const isDisputed = probe.member.conflictMs >= probe.member.changedMs;
   if (answer?.type === "ack" && !isDisputed) return succeed(core);
   probe.helpersOpen -= 1;
   if (answer?.type === "ack" || answer?.type === "nack") probe.nacks += 1;
-  // Nobody listens there: that says nothing of this member's own health.
+  // The helper is down, which has no bearing on local health.
   if (failure === "refused") probe.nacksExpected -= 1;
   settle(core, probe);
 }
@@ -115,7 +115,7 @@ function succeed(core: GossipCore): void {
   core.awareness.apply(-1);
 }
 
-/** Nobody is left who might still say yes. */
+/** Fails the probe once no call is left that could succeed. */
 function settle(core: GossipCore, probe: Probe): void {
   if (!probe.isDirectOpen && probe.helpersOpen === 0) fail(core, probe);
 }
@@ -124,7 +124,7 @@ function fail(core: GossipCore, probe: Probe): void {
   core.probe = null;
   const { nacksExpected, nacks, member, incarnation } = probe;
   core.awareness.apply(nacksExpected > 0 ? nacksExpected - nacks : 1);
-  // It has left, or been replaced, in the meantime.
+  // The member was removed or replaced during the probe.
   if (core.table.get(member.record.name) !== member) return;
   onSuspect(core, { type: "suspect", name: member.record.name, incarnation, from: core.name });
 }

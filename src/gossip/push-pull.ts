@@ -1,4 +1,4 @@
-// Full state for full state (memberlist's push-pull, Serf's merge): what gossip has missed is made up, and who joins learns all.
+// Full state exchange (memberlist's push-pull, Serf's merge). It repairs missed gossip and brings joiners up to date.
 import { vetoOf } from "./admission.ts";
 import type { Veto } from "./admission.ts";
 import type { GossipCore, Purpose } from "./core.ts";
@@ -9,7 +9,7 @@ import { pushPullScale } from "./scaling.ts";
 import type { MemberRow, PoolState, PushPull } from "./types.ts";
 import { onUserEvent } from "./user-events.ts";
 
-/** All that is known here. */
+/** The full local state. */
 function poolState(core: GossipCore): PoolState {
   const members: MemberRow[] = [];
   for (const { record, incarnation, state, leaving, intentTime } of core.table.all) {
@@ -20,13 +20,13 @@ function poolState(core: GossipCore): PoolState {
   return { members, time: core.clock.time, eventTime: core.eventClock.time, events: core.events.recent };
 }
 
-/** Exchanges full state with whoever is at `address`. */
+/** Starts a state exchange with `address`. */
 export function startPushPull(core: GossipCore, address: string, isJoin: boolean, purpose: Purpose): void {
   const message: PushPull = { type: "push-pull", from: core.name, join: isJoin, state: poolState(core) };
   core.call(address, message, core.timings.pushPullTimeoutMs, purpose, []);
 }
 
-/** The timer: one alive member, by chance. A leaf's anchor is the only one that counts for it. */
+/** Starts the periodic exchange with a random alive member. A leaf always uses its anchor. */
 export function onPushPullTimeout(core: GossipCore): void {
   core.pushPullAtMs = core.now + pushPullScale(core.timings.pushPullIntervalMs, core.table.reachable);
   const anchor = core.anchoring?.anchor ?? null;
@@ -41,7 +41,7 @@ export function onPushPullTimeout(core: GossipCore): void {
   startPushPull(core, address, false, { type: "push-pull", address, join: null });
 }
 
-/** A member exchanges state: it gets this one's, with what its own has changed (a refutation above all). */
+/** Merges the caller's state, then replies with the result, so that the reply includes any refutation. */
 export function onPushPull(core: GossipCore, request: number, message: PushPull): void {
   const joiner = message.join || isMissed(core, message.from) ? message.from : null;
   const veto = mergeState(core, message.state, joiner, message.join, null);
@@ -49,16 +49,16 @@ export function onPushPull(core: GossipCore, request: number, message: PushPull)
   core.respond(request, { type: "push-pull-answer", from: core.name, state: poolState(core) });
 }
 
-/** A member is not in this one's pool, or given up: when it speaks, two pools meet, as when somebody joins. */
+/** True if the member is unknown, dead or left. Contact with it merges two pools, as a join does. */
 export function isMissed(core: GossipCore, name: string): boolean {
   const state = core.table.get(name)?.state;
   return state !== "alive" && state !== "suspect";
 }
 
 /**
- * Takes in another member's state. In a join everything is refused when one member may not be in this pool; otherwise that one is left
- * out, save that nothing is taken of another pool. `joiner`: as for `vetoOf`, this member or the other. `eventsFrom`: no event before
- * this time is wanted.
+ * Merges another member's state. In a join, one vetoed member refuses the whole state. Otherwise only that member is
+ * skipped, unless the state comes from another pool. `joiner` is either side's name, as for `vetoOf`. Events before
+ * `eventsFrom` are ignored.
  */
 export function mergeState(
   core: GossipCore,
@@ -97,16 +97,16 @@ function mergeRow(core: GossipCore, { member, incarnation, state, leaving, time 
       onAlive(core, { type: "alive", incarnation, member });
       break;
     case "suspect":
-      // It may be new here.
+      // Add the member first, in case it is unknown here.
       onAlive(core, { type: "alive", incarnation, member });
       onSuspect(core, { type: "suspect", name, incarnation, from: core.name });
       break;
     case "dead":
-      // Somebody held for dead may only be so for the other side: it gets time to refute.
+      // The member may be unreachable only from the other side. Give it time to refute.
       onSuspect(core, { type: "suspect", name, incarnation, from: core.name });
       break;
     case "left":
-      // Across a cut somebody may have been taken for left (force-leave) who has never been away here.
+      // The other side of a partition may have force-left a member that is still alive here.
       if (name !== core.name && !isMissed(core, name))
         return onSuspect(core, { type: "suspect", name, incarnation, from: core.name });
       onDead(core, { type: "dead", name, incarnation, from: name });

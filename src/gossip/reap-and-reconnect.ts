@@ -1,4 +1,4 @@
-// The slow timers: forgetting members that have been gone for long, and trying failed ones again (Serf).
+// The slow timers, which reap long-gone members and reconnect to failed ones (Serf).
 import { durationMs } from "../util/duration.ts";
 import type { GossipCore } from "./core.ts";
 import type { Member } from "./member-table.ts";
@@ -7,7 +7,7 @@ import { forget } from "./membership.ts";
 import { startPushPull } from "./push-pull.ts";
 import { expireIntents } from "./recent-intents.ts";
 
-/** Forgets whom it is time to forget. */
+/** Removes failed and left members whose retention time has passed. */
 export function onReapTimeout(core: GossipCore): void {
   core.reapAtMs = core.now + core.timings.reapIntervalMs;
   expireIntents(core);
@@ -31,10 +31,10 @@ function keptMs(core: GossipCore, member: Member): number {
   }
 }
 
-/** Tries one failed member, the more rarely the more live ones there are to do the same. */
+/** Tries to reconnect to one failed member. The more live members share this work, the less often each tries. */
 export function onReconnectTimeout(core: GossipCore): void {
   core.reconnectAtMs = core.now + core.timings.reconnectIntervalMs;
-  // A leaf leaves it to others.
+  // Leaves do not reconnect to failed members.
   if (core.anchoring !== null) return;
   const failed = core.table.all.filter((member) => member.state === "dead" && !isLeaf(member.record));
   if (failed.length === 0) return;

@@ -1,18 +1,18 @@
-// Intents of members that are not known yet: gossip may bring them before the member itself (Serf).
+// Buffers intents of unknown members, since an intent can arrive before the member's `alive` update (Serf).
 import type { GossipCore } from "./core.ts";
 import type { Member } from "./member-table.ts";
 
-/** The newest intent heard of a name. */
+/** The newest intent received for a name. */
 export interface Intent {
   readonly type: "join-intent" | "leave-intent";
   readonly time: number;
   readonly heardMs: number;
 }
 
-/** More names than this are nobody's right work. */
+/** More names than this mean a faulty or hostile member. */
 const INTENTS_MAX = 4096;
 
-/** Keeps the intent if it is the newest of this name; false when it is not. */
+/** Stores the intent if it is the newest for this name. Returns whether it was stored. */
 export function rememberIntent(core: GossipCore, type: Intent["type"], name: string, time: number): boolean {
   const known = core.recentIntents.get(name);
   if (known !== undefined && time <= known.time) return false;
@@ -24,7 +24,7 @@ export function rememberIntent(core: GossipCore, type: Intent["type"], name: str
   return true;
 }
 
-/** A member has come: what was heard of it before counts now. */
+/** Applies any buffered intent to a member that has just joined. */
 export function recallIntent(core: GossipCore, member: Member): void {
   const intent = core.recentIntents.get(member.record.name);
   if (intent === undefined) return;
@@ -34,7 +34,7 @@ export function recallIntent(core: GossipCore, member: Member): void {
   member.leaving = intent.type === "leave-intent";
 }
 
-/** Drops those that nobody came for. */
+/** Drops expired intents whose member never appeared. */
 export function expireIntents(core: GossipCore): void {
   for (const [name, { heardMs }] of core.recentIntents) {
     if (core.now - heardMs >= core.timings.recentIntentMs) core.recentIntents.delete(name);

@@ -1,11 +1,11 @@
-// Probing for others (SWIM §3.1: ping-req). Only members that are known are asked, at the address known here: nobody can use
-// this one to call an address of his choice.
+// Probes on behalf of other members (SWIM §3.1: ping-req). Only known members are probed, at their locally known
+// address, so a caller cannot make this member contact an arbitrary address.
 import type { GossipCore } from "./core.ts";
 import { isLeaf, isReachable } from "./member-table.ts";
 import { answerUpdates, takeUpdates } from "./spreading.ts";
 import type { GossipAnswer, IndirectPing } from "./types.ts";
 
-/** Asks the target, and answers when it has. */
+/** Pings the target on behalf of the caller. */
 export function onIndirectPing(core: GossipCore, request: number, { from, target, timeoutMs }: IndirectPing): void {
   const answer = (type: "ack" | "nack"): void => answerRelay(core, request, from, type);
   if (target === core.name) return answer("ack");
@@ -21,7 +21,7 @@ export function onIndirectPing(core: GossipCore, request: number, { from, target
   core.call(member.record.address, message, timeoutMs, { type: "relay", request, from, target }, items);
 }
 
-/** The target has answered, or not. */
+/** Relays the result to the caller as an ack or nack. */
 export function onRelayed(
   core: GossipCore,
   relay: { request: number; from: string; target: string },

@@ -1,4 +1,5 @@
-// How large updates and messages are about to be, for the piggyback budget: estimates, since the encoder is the host's.
+// Encoded sizes of updates and messages, for the piggyback budget. They are estimates, since the host does the
+// encoding.
 import type { GossipAnswer, MemberRecord, PoolState, Request, Update } from "./types.ts";
 
 /** Type, lengths and numbers of an update. */
@@ -8,7 +9,7 @@ const NAME_BYTES = 2;
 const MESSAGE_BYTES = 48;
 const COORDINATE_BYTES = 100;
 
-/** UTF-8 bytes; a pair of surrogates counts 6 instead of 4. */
+/** The size in UTF-8 bytes. A surrogate pair counts as 6 instead of 4. */
 export function textSize(text: string): number {
   let size = text.length;
   for (let at = 0; at < text.length; at += 1) {
@@ -19,7 +20,7 @@ export function textSize(text: string): number {
   return size;
 }
 
-/** Names and values of tags. */
+/** The size of all tag names and values. */
 export function tagsSize(tags: Readonly<Record<string, string>>): number {
   let size = 0;
   for (const [name, value] of Object.entries(tags)) size += textSize(name) + textSize(value) + 2 * NAME_BYTES;

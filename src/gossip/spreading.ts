@@ -1,19 +1,20 @@
-// How news gets about: on the back of every call and answer, and by itself while there is something to tell (SWIM §4.1,
-// memberlist's gossip). Whom it concerns is told first (Lifeguard's buddy system), so that it can refute at once.
+// Dissemination (SWIM §4.1, memberlist's gossip). Updates are piggybacked on calls and replies, and also sent on their
+// own while any are queued. A message to a suspect starts with the suspicion (Lifeguard's buddy system), so that it can
+// refute immediately.
 import type { GossipCore } from "./core.ts";
 import type { Member } from "./member-table.ts";
 import { isLeaf, isReachable } from "./member-table.ts";
 import type { Update } from "./types.ts";
 import type { QueuedUpdate } from "./update-queue.ts";
 
-/** An answer to a leaf is all that it hears for a while, so it may be larger. */
+/** Replies are a leaf's only source of updates, so they get this multiple of the piggyback budget. */
 const LEAF_BUDGETS = 8;
 
-/** Lets an update spread from here. What it waits under, or null when there is no need to. */
+/** Queues an update for broadcast. Returns the queue item, or null if the update need not be sent. */
 export function broadcast(core: GossipCore, update: Update): QueuedUpdate | null {
   if (core.anchoring !== null && core.isHearing && subjectOf(update) !== core.name) return null;
   const item = core.queue.put(update);
-  // Set exactly while there are leaves of this member.
+  // This timer runs only while this member has leaves.
   if (core.leafCheckAtMs < Infinity) for (const member of core.table.all) member.outbox?.put(item);
   if (core.anchoring !== null) {
     core.anchoring.atMs = Math.min(core.anchoring.atMs, core.now + core.timings.gossipIntervalMs);
@@ -27,7 +28,7 @@ function subjectOf(update: Update): string {
   return update.type === "alive" ? update.member.name : update.name;
 }
 
-/** What a member should hear first: that it is suspected, or held for dead. */
+/** The update that warns a member that it is considered suspect or dead, if it is. */
 function warningFor(core: GossipCore, member: Member | undefined): Update | null {
   if (member === undefined || !core.timings.buddySystem) return null;
   const { state, incarnation, record } = member;
@@ -46,7 +47,7 @@ function withWarning(warning: Update | null, items: readonly QueuedUpdate[]): Up
   return updates;
 }
 
-/** Updates for a call to `member`. `items` go to `Core.call`. */
+/** Takes updates for a call to `member`. Pass `items` to `GossipCore.call`. */
 export function takeUpdates(
   core: GossipCore,
   member: Member | undefined,
@@ -55,7 +56,7 @@ export function takeUpdates(
   return { updates: withWarning(warningFor(core, member), items), items };
 }
 
-/** Updates for an answer to the member of this name; `received` is what a leaf's request said. */
+/** Selects updates for a reply to the named member. `received` comes from a leaf's request. */
 export function answerUpdates(core: GossipCore, name: string, received = 0): { updates: Update[]; sequence: number } {
   const { piggybackBytes } = core.options.limits;
   const member = core.table.get(name);
@@ -67,7 +68,7 @@ export function answerUpdates(core: GossipCore, name: string, received = 0): { u
   return { updates: withWarning(warning, core.queue.peek(piggybackBytes, core.retransmitLimit)), sequence: 0 };
 }
 
-/** The gossip timer: tells a few members what there is to tell. It stops when there is nothing, or nobody. */
+/** Sends queued updates to a few random members. The timer stops when there are no updates or no recipients. */
 export function onGossipTimeout(core: GossipCore): void {
   const { gossipNodes, gossipIntervalMs, gossipToTheDeadMs } = core.timings;
   core.gossipAtMs = Infinity;
@@ -84,9 +85,9 @@ export function onGossipTimeout(core: GossipCore): void {
   for (const member of members) tell(core, member);
 }
 
-/** Tells one member what there is to tell, and what it should hear first. */
+/** Sends queued updates to one member, preceded by any warning for it. */
 export function tell(core: GossipCore, member: Member): void {
-  // One that has not answered the last time yet is slow enough. A leaf asks by itself.
+  // Do not pile calls on a slow member. A leaf polls for its updates.
   if (member.isBeingTold || isLeaf(member.record)) return;
   const { updates, items } = takeUpdates(core, member);
   if (updates.length === 0) return;

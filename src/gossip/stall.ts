@@ -1,12 +1,12 @@
-// Stalls of this very process (Lifeguard: local health; here also the event loop's delay). Time in which it could not listen
-// says nothing of others: their answers and refutations wait unread.
+// Handles stalls of the local process (Lifeguard's local health, extended to event loop delay). A stall must not count
+// against other members, whose replies and refutations may be waiting unread.
 import type { GossipCore } from "./core.ts";
 
-/** The loop came `ms` too late, as the host says or a late timeout shows. A short delay is none. */
+/** Handles a loop delay of `ms`, reported by the host or inferred from a late timeout. Ignores short delays. */
 export function noteStall(core: GossipCore, ms: number): void {
   const { stallMs, probeIntervalMs, probeTimeoutMs } = core.timings;
   if (!(ms > stallMs)) return;
-  // Host and timeout may tell of the same one.
+  // The host and a late timeout may both report the same stall.
   if (core.now - core.stalledMs < Math.min(ms, probeTimeoutMs)) return;
   core.stalledMs = core.now;
   core.awareness.apply(1 + Math.floor(ms / probeIntervalMs));

@@ -1,10 +1,10 @@
-// How long a suspect has to refute (Lifeguard §IV-B, LHA-Suspicion): long while one member suspects it, shorter with every
-// other that does. The formula is apart from the timer.
+// The time that a suspect has to refute (Lifeguard §IV-B, LHA-Suspicion). It starts long and shrinks with each
+// independent confirmation. The formula is separate from the timer.
 import { logRatio } from "./logarithm.ts";
 
 /**
- * What is left of a suspicion, in milliseconds, negative when it is over: from `maxMs` without confirmations towards `minMs`
- * with all of `wanted`, on a logarithmic scale.
+ * The remaining suspicion time in milliseconds, negative once expired. The timeout falls logarithmically from `maxMs`
+ * with no confirmations to `minMs` with `wanted` confirmations.
  */
 export function remainingSuspicionMs(
   confirmations: number,
@@ -22,12 +22,12 @@ export class Suspicion {
   readonly #wanted: number;
   readonly #minMs: number;
   readonly #maxMs: number;
-  /** The first to suspect is no confirmation. */
+  /** The accusers. The first does not count as a confirmation. */
   readonly #from: Set<string>;
   #startMs: number;
   #deadlineMs: number;
 
-  /** @param wanted confirmations that bring the time down to `minMs`; 0: it is `minMs` from the start. */
+  /** @param wanted the confirmations needed to reach `minMs`. With 0, the timeout starts at `minMs`. */
   constructor(from: string, wanted: number, minMs: number, maxMs: number, now: number) {
     this.#from = new Set([from]);
     this.#wanted = wanted;
@@ -37,7 +37,7 @@ export class Suspicion {
     this.#deadlineMs = now + (wanted < 1 ? minMs : maxMs);
   }
 
-  /** When the suspect is dead, unless it refutes. */
+  /** When the suspect is declared dead, unless it refutes. */
   get deadlineMs(): number {
     return this.#deadlineMs;
   }
@@ -46,7 +46,7 @@ export class Suspicion {
     return this.#from.size - 1;
   }
 
-  /** Another member suspects it too. True when that is news. It takes the time that is left down to `graceMs` at most. */
+  /** Records a confirmation and returns true if it counts. Never cuts the remaining time below `graceMs`. */
   confirm(from: string, now: number, graceMs = 0): boolean {
     if (this.confirmations >= this.#wanted || this.#from.has(from)) return false;
     this.#from.add(from);
@@ -56,7 +56,7 @@ export class Suspicion {
     return true;
   }
 
-  /** Time in which this process could not listen does not count. */
+  /** Extends the timeout by the length of a local stall. */
   extend(ms: number): void {
     this.#startMs += ms;
     this.#deadlineMs += ms;

@@ -1,16 +1,16 @@
-// The plain data that goes into and comes out of the gossip machine: one member's view of a pool. Words are those of SWIM
-// (Das, Gupta, Motivala 2002), Lifeguard (Dadgar, Phillips, Currey 2018), memberlist and Serf. The machine itself is
+// The inputs, effects and messages of the gossip machine, which holds one member's view of a pool. Terminology follows
+// SWIM (Das, Gupta, Motivala 2002), Lifeguard (Dadgar, Phillips, Currey 2018), memberlist and Serf. The machine is
 // `Gossip` in gossip.ts; DESIGN.md lists the host's duties.
 //
-// Times are monotonic milliseconds of the member at hand and never leave it. An address is what the host can call, usually
-// `host:port`. A `ref` is a number that the host chooses and that the machine only gives back. Records and messages are
-// shared, never changed: the same object may be in several messages and tables.
+// Times are local monotonic milliseconds and are never sent to peers. An address is anything the host can call, usually
+// `host:port`. A `ref` is an opaque number that the host chooses and the machine echoes. Records and messages are
+// immutable, so several messages and tables may share one object.
 import type { IpNetwork } from "../util/ip-address.ts";
 
-/** What a member says of itself, for others to read. */
+/** Metadata that a member publishes about itself. */
 export type Tags = Readonly<Record<string, string>>;
 
-/** Versions of the protocol and of what its user makes of it (the delegate): what is understood, and what is spoken. */
+/** The supported and current versions of the protocol and of the application on top of it (the delegate). */
 export interface Versions {
   readonly protocolMin: number;
   readonly protocolMax: number;
@@ -20,22 +20,22 @@ export interface Versions {
   readonly delegateCurrent: number;
 }
 
-/** A member as it describes itself. Either it has an address, or it is a leaf: nobody can call it, and its anchor speaks for it. */
+/** A member's description of itself. It either has an address, or is a leaf that an anchor represents. */
 export interface MemberRecord {
   /** Unique in the pool. */
   readonly name: string;
   /** Empty for a leaf. */
   readonly address: string;
-  /** For a leaf the name of the member it calls; else null. */
+  /** The name of a leaf's anchor. Null for other members. */
   readonly anchor: string | null;
   readonly tags: Tags;
   readonly versions: Versions;
 }
 
-/** What the protocol holds of a member: SWIM's three, and gone of its own will. */
+/** SWIM's three member states, plus `left` for a graceful leave. */
 export type MemberState = "alive" | "suspect" | "dead" | "left";
 
-/** Serf's public status: a suspect is still alive; a dead member has failed, or left if it had said that it would. */
+/** Serf's public status. A suspect is still `alive`. A dead member is `failed`, or `left` after a leave intent. */
 export type MemberStatus = "alive" | "leaving" | "left" | "failed";
 
 /** A network coordinate in seconds (Vivaldi with heights, Serf's form). */
@@ -66,7 +66,7 @@ export interface Alive {
   member: MemberRecord;
 }
 
-/** `from` could not reach it. */
+/** Member `from` could not reach member `name`. */
 export interface Suspect {
   type: "suspect";
   name: string;
@@ -74,7 +74,7 @@ export interface Suspect {
   from: string;
 }
 
-/** Confirmed dead; by itself (`from` is `name`): it left. */
+/** The member is confirmed dead. If `from` equals `name`, it left gracefully. */
 export interface Dead {
   type: "dead";
   name: string;
@@ -82,14 +82,14 @@ export interface Dead {
   from: string;
 }
 
-/** A member has joined, at this Lamport time. It outdoes any older intent to leave. */
+/** A member joined at this Lamport time. Supersedes any older leave intent. */
 export interface JoinIntent {
   type: "join-intent";
   name: string;
   time: number;
 }
 
-/** A member is about to leave, or is to be taken for left (force-leave), and with `prune` forgotten at once. */
+/** A member is about to leave, or is being force-left. With `prune` it is also removed immediately. */
 export interface LeaveIntent {
   type: "leave-intent";
   name: string;
@@ -97,32 +97,32 @@ export interface LeaveIntent {
   prune: boolean;
 }
 
-/** An event of the pool's users. The same Lamport time, name and payload: the same event. */
+/** A user event, identified by its Lamport time, name and payload. */
 export interface GossipEvent {
   type: "user-event";
   time: number;
   name: string;
   payload: Uint8Array;
-  /** A receiver may hand over only the newest of several with this name. */
+  /** A receiver may deliver only the newest of several events with this name. */
   coalesce: boolean;
 }
 
-/** What is spread by infection, piggybacked on every message. */
+/** An item of gossip, piggybacked on messages. */
 export type Update = Alive | Suspect | Dead | JoinIntent | LeaveIntent | GossipEvent;
 
 // --------------------------------------------------------------------------------------------------------- messages
 
-/** Are you there? The answer is `ack`, or `refused` when somebody else is. */
+/** A direct probe. The reply is `ack`, or `refused` if the receiver is not `target`. */
 export interface Ping {
   type: "ping";
   from: string;
   target: string;
   updates: readonly Update[];
-  /** From a leaf to its anchor: the last `sequence` it got; else 0. */
+  /** The last `sequence` that a leaf received from its anchor. 0 in other pings. */
   received: number;
 }
 
-/** Ask `target` for me (SWIM §3.1). The answer is `ack` or, after `timeoutMs` at most, `nack` (Lifeguard §IV-A). */
+/** Asks a helper to ping `target` (SWIM §3.1). It replies `ack` or `nack` within `timeoutMs` (Lifeguard §IV-A). */
 export interface IndirectPing {
   type: "indirect-ping";
   from: string;
@@ -131,40 +131,40 @@ export interface IndirectPing {
   updates: readonly Update[];
 }
 
-/** Nothing but updates. The answer is `ack`. */
+/** Carries only updates. The reply is `ack`. */
 export interface Rumours {
   type: "rumours";
   from: string;
   updates: readonly Update[];
 }
 
-/** Full state for full state. The answer is `push-pull-answer`. */
+/** A full state exchange. The reply is `push-pull-answer`. */
 export interface PushPull {
   type: "push-pull";
   from: string;
-  /** The asker joins: it wants no events of before. */
+  /** The caller is joining, so a single veto refuses its whole state. */
   join: boolean;
   state: PoolState;
 }
 
-/** Whom do you know by this name? The answer is `holder`. Settles a conflict over a name. */
+/** Asks which address holds a name, to resolve a conflict. The reply is `holder`. */
 export interface WhoHolds {
   type: "who-holds";
   from: string;
   name: string;
 }
 
-/** What members ask each other. */
+/** A request between members. */
 export type Request = Ping | IndirectPing | Rumours | PushPull | WhoHolds;
 
-/** Yes: the member that was asked answers, or a helper on its behalf. */
+/** A positive reply, from the target or from a helper on its behalf. */
 export interface Ack {
   type: "ack";
   from: string;
   updates: readonly Update[];
-  /** The answerer's own; null in a relayed answer. */
+  /** The responder's coordinate. Null in a relayed reply. */
   coordinate: Coordinate | null;
-  /** To a leaf: names what `updates` hold, to be given back as `received`; else 0. */
+  /** Numbers the `updates` sent to a leaf, which echoes it as `received`. Otherwise 0. */
   sequence: number;
 }
 
@@ -175,32 +175,32 @@ export interface Nack {
   updates: readonly Update[];
 }
 
-/** The full state of the one that was asked. */
+/** The responder's full state. */
 export interface PushPullAnswer {
   type: "push-pull-answer";
   from: string;
   state: PoolState;
 }
 
-/** Who is known by the name that was asked for. */
+/** The reply to `who-holds`. */
 export interface Holder {
   type: "holder";
   from: string;
-  /** The address of an alive member of that name; null: none known. */
+  /** The address of the live member with that name, or null if none is known. */
   address: string | null;
 }
 
-/** Why a request is refused; some of them are also reasons to drop. */
+/** Why a request is refused. Some of these are also a `DropReason`. */
 export type RefusalReason = "malformed" | "wrong-target" | "vetoed" | "protocol" | "address" | "left";
 
-/** No. `text` tells a person why. */
+/** A refusal, with a human-readable `text`. */
 export interface Refused {
   type: "refused";
   reason: RefusalReason;
   text: string;
 }
 
-/** What they answer. */
+/** A reply to a `Request`. */
 export type GossipAnswer = Ack | Nack | PushPullAnswer | Holder | Refused;
 
 /** One row of `PoolState`. */
@@ -208,73 +208,76 @@ export interface MemberRow {
   readonly member: MemberRecord;
   readonly incarnation: number;
   readonly state: MemberState;
-  /** An intent to leave is known. */
+  /** A leave intent has been received. */
   readonly leaving: boolean;
-  /** Lamport time of the newest intent known of it. */
+  /** The Lamport time of the member's newest known intent. */
   readonly time: number;
 }
 
-/** All that a member knows of the pool. */
+/** A member's full view of the pool. */
 export interface PoolState {
   readonly members: readonly MemberRow[];
   /** Lamport clock of intents. */
   readonly time: number;
   /** Lamport clock of user events. */
   readonly eventTime: number;
-  /** The recent ones, oldest first. */
+  /** Recent events, oldest first. */
   readonly events: readonly GossipEvent[];
 }
 
 // ---------------------------------------------------------------------------------------------------------- options
 
-/** All milliseconds, save multipliers and counts. What is too low or too high costs is said at the field. */
+/** All in milliseconds, except multipliers and counts. Trade-offs are noted on each field. */
 export interface GossipTimings {
-  /** One probe in every such time. Shorter: faster detection, more messages. */
+  /** The time between probes. Shorter means faster detection but more messages. */
   probeIntervalMs: number;
-  /** After it helpers are asked; the direct probe still counts until the interval's end. About the 99th percentile of round trips. */
+  /**
+   * The wait before asking helpers. Set it near the 99th percentile of round trips. A direct reply still counts until
+   * the interval ends.
+   */
   probeTimeoutMs: number;
-  /** Helpers asked (SWIM's k). */
+  /** The number of helpers per probe (SWIM's k). */
   indirectChecks: number;
-  /** Suspicion lasts this × log10(members) × probe interval at least. Lower: faster detection, more false ones. */
+  /** Suspicion lasts at least this × log10(members) × probe interval. Lower is faster, with more false positives. */
   suspicionMult: number;
-  /** … and this × as long while nobody else suspects. 1: as in plain SWIM. */
+  /** An unconfirmed suspicion lasts this many times the minimum. 1 gives plain SWIM. */
   suspicionMaxTimeoutMult: number;
-  /** Local health runs from 0 to this - 1 and lengthens probe intervals by as much. 1: as in plain SWIM. */
+  /** The health score ranges from 0 to this - 1, and each point adds one probe interval. 1 gives plain SWIM. */
   awarenessMaxMultiplier: number;
-  /** A suspect is told first, with whatever is sent to it (Lifeguard's buddy system). */
+  /** Messages to a suspect start with the suspicion (Lifeguard's buddy system). */
   buddySystem: boolean;
   /** A loop delay (or a late timeout) above this is a stall, which lowers local health. */
   stallMs: number;
-  /** While there is something to spread it is sent to `gossipNodes` members in every such time. */
+  /** How often queued updates are sent to `gossipNodes` members. */
   gossipIntervalMs: number;
   gossipNodes: number;
   /** An update is sent until this × ceil(log10(members + 1)) members have acknowledged it. */
   retransmitMult: number;
-  /** Dead members are still told of it for so long, so that they can refute it. */
+  /** How long dead members still receive gossip, so that they can refute their death. */
   gossipToTheDeadMs: number;
-  /** Full state is exchanged in every such time, longer in pools of more than 32. */
+  /** The time between full state exchanges. Scaled up in pools of more than 32. */
   pushPullIntervalMs: number;
   /** How long a push-pull may take. */
   pushPullTimeoutMs: number;
-  /** A dead member's name may be taken by another address after so long. */
+  /** How long a member must be dead before another address may take its name. */
   deadNodeReclaimMs: number;
-  /** How often failed members are tried again. */
+  /** How often to try reconnecting to failed members. */
   reconnectIntervalMs: number;
-  /** Failed members are forgotten after so long … */
+  /** How long failed members stay in the table. */
   reconnectTimeoutMs: number;
-  /** … and those that left after so long. */
+  /** How long members that left stay in the table. */
   tombstoneTimeoutMs: number;
-  /** How often that is looked at. */
+  /** How often to check those two timeouts. */
   reapIntervalMs: number;
-  /** Intents of members not known yet are remembered for so long. */
+  /** How long intents of unknown members are buffered. */
   recentIntentMs: number;
-  /** How long a leaving member waits until its word is acknowledged. */
+  /** How long a leaving member waits for each of its broadcasts to be acknowledged. */
   leaveTimeoutMs: number;
-  /** … and then goes on answering, while others pass it on. */
+  /** How long it then keeps replying while the leave propagates. */
   leavePropagateMs: number;
 }
 
-/** Bounds of memory and message size. Bytes are estimates of encoded size. */
+/** Limits on memory and message size. Byte counts are estimates of the encoded size. */
 export interface GossipLimits {
   /** Updates piggybacked on one message. At least one is sent, however large. */
   piggybackBytes: number;
@@ -282,48 +285,51 @@ export interface GossipLimits {
   userEventBytes: number;
   /** All tags of a member. */
   tagBytes: number;
-  /** Lamport times of user events that are remembered to tell repeated ones. */
+  /** The number of Lamport times for which user events are buffered, to detect duplicates. */
   eventBuffer: number;
-  /** Updates that may wait to be sent; the ones sent most give way. */
+  /** Maximum queued updates. On overflow, the most-sent update is dropped. */
   queueDepth: number;
-  /** Indirect probes that may be under way for others. */
+  /** Maximum indirect probes in flight on behalf of other members. */
   relays: number;
-  /** Members that a push-pull may bring. */
+  /** Maximum members in one push-pull. */
   members: number;
 }
 
 /**
- * Who may be in the pool. `one-of`: the tag has one of the values. `unique`: no other member that has not left has the same
- * value. `agree`: members that are alive, and have the tag, have the same value where they have the same value of `within`; that
- * is looked at when somebody joins, or is back who was given up, since only then pools meet, and only that one and those with the
- * tag `by` count. `{name}`, `{value}`, `{within}` and `{other}` (the other member) in `message` are filled in.
+ * An admission rule.
+ * - `one-of`: the tag must have one of the values.
+ * - `unique`: no other member may have the same value, unless it has left.
+ * - `agree`: live members that have the tag and share a value of `within` must agree on the tag. It is checked only
+ *   when pools merge: when a member joins or returns after a failure. Only that member and those matching `by` count.
+ *
+ * `message` may use the placeholders `{name}`, `{value}`, `{within}` and `{other}` (the conflicting member).
  */
 export type MergeRule =
   | { type: "one-of"; tag: string; values: readonly string[]; message: string }
   | { type: "agree"; tag: string; within: string; by: { tag: string; value: string }; message: string }
   | { type: "unique"; tag: string; message: string };
 
-/** What a machine is made of. */
+/** The options of a `Gossip` machine. */
 export interface GossipOptions {
   /** Unique in the pool. */
   name: string;
-  /** What others call; empty for a leaf. */
+  /** The advertised address. Empty for a leaf. */
   address: string;
   tags: Tags;
   versions: Versions;
-  /** Seed of the machine's random numbers: another one in every process. */
+  /** The random seed. It must differ in every process. */
   seed: number;
   timings: GossipTimings;
   limits: GossipLimits;
-  /** All must hold for every member. */
+  /** Every member must satisfy all rules. */
   mergeRules: readonly MergeRule[];
-  /** Networks whose addresses may speak and be members; null: all. With a list a name that is no IP address is refused. */
+  /** The networks allowed for callers and members. Null allows all. With a list, host names are refused. */
   allowedNetworks: readonly IpNetwork[] | null;
-  /** A leaf may be anchored at alive members whose tag has this value; null: at all that have an address. */
+  /** A leaf anchors only at members with this tag value. Null allows any member with an address. */
   anchorTag: { tag: string; value: string } | null;
-  /** A member's tag of this name may state its own `reconnectTimeoutMs`, written as Go does (`8h0m0s`); null: none may. */
+  /** The tag, if any, in which a member can override `reconnectTimeoutMs`, as a Go duration (`8h0m0s`). */
   reconnectTimeoutTag: string | null;
-  /** False: no coordinates. */
+  /** Enables network coordinates. */
   coordinates: boolean;
 }
 
@@ -331,37 +337,37 @@ export interface GossipOptions {
 
 /** Why a call got no answer. */
 export type FailureReason =
-  /** Nobody listens there. */
+  /** The connection was refused. */
   | "refused"
   | "timeout"
-  /** No way there, or the connection broke. */
+  /** There is no route, or the connection broke. */
   | "unreachable";
 
-/** What the host tells the machine. */
+/** An input from the host. */
 export type GossipInput =
-  /** First input, once. `times`: the clocks of a former life; events of before are then not delivered again. */
+  /** The first input, sent once. `times` restores a previous run's clocks, so old events are not redelivered. */
   | { type: "start"; times?: { readonly member: number; readonly event: number } }
-  /** `deadline` has passed. Too early or too often does no harm. */
+  /** `deadline` has passed. Early or repeated timeouts are harmless. */
   | { type: "timeout" }
-  /** The answer to a call. `rttMs`: the round trip without the making of a connection, if the host can tell. */
+  /** The reply to a call. `rttMs` is the round trip excluding connection set-up, if known. */
   | { type: "reply"; id: number; message: GossipAnswer; rttMs?: number }
-  /** There will be none. */
+  /** A call ended without a reply. */
   | { type: "failed"; id: number; reason: FailureReason }
-  /** A member asks; `from` is the address that the connection comes from. Answered once by `respond`, maybe later. */
+  /** An incoming request from source address `from`. It gets one `respond`, possibly in a later step. */
   | { type: "request"; id: number; from: string; message: Request }
-  /** Join through any of these. Outcome: `joined`. With `ignoreOld` events of before are not delivered. */
+  /** Join through any of the addresses. Outcome: `joined`. `ignoreOld` skips events from before the join. */
   | { type: "join"; ref: number; addresses: readonly string[]; ignoreOld: boolean }
-  /** Leave for good. Outcome: `left`. */
+  /** Leave the pool permanently. Outcome: `left`. */
   | { type: "leave" }
-  /** Takes a failed member for left. Outcome: `done` or `rejected`. */
+  /** Mark a failed member as left. Outcome: `done` or `rejected`. */
   | { type: "force-leave"; ref: number; name: string; prune: boolean }
   /** Outcome: `done` or `rejected`. */
   | { type: "user-event"; ref: number; name: string; payload: Uint8Array; coalesce: boolean }
-  /** Says of itself from now on. Outcome: `done` or `rejected`. */
+  /** Replace this member's tags. Outcome: `done` or `rejected`. */
   | { type: "tags"; ref: number; tags: Tags }
-  /** The host's event loop came so much too late. */
+  /** The host's event loop was delayed by `ms`. */
   | { type: "loop-delay"; ms: number }
-  /** A leaf anchored here has shown life by other means than a request. */
+  /** The host saw activity, other than a request, from a leaf anchored here. */
   | { type: "heard"; name: string };
 
 // ---------------------------------------------------------------------------------------------------------- effects
@@ -369,7 +375,7 @@ export type GossipInput =
 /** Serf's member events. */
 export type MemberEventKind = "join" | "leave" | "failed" | "update" | "reap";
 
-/** Why the host's own request is not done. */
+/** Why an input from the host was rejected. */
 export type RejectReason =
   /** No member of that name. */
   | "unknown-member"
@@ -378,81 +384,64 @@ export type RejectReason =
   /** This member is leaving, or has left. */
   | "leaving";
 
-/** An address through which there was no joining. */
+/** A failure to join through one address. */
 export interface JoinFailure {
   address: string;
   reason: FailureReason | RefusalReason;
-  /** The other side's words when it refused, else empty. */
+  /** The peer's explanation if it refused. Otherwise empty. */
   text: string;
 }
 
-/** What the host is to do or to know, in the order in which it must act. */
+/** An action or notification for the host. The host must handle effects in order. */
 export type GossipEffect =
-  /** Ask `to`; give exactly one `reply` or `failed`, the latter with `timeout` after `timeoutMs`. */
+  /** Call `to`, then step exactly one `reply` or `failed`. After `timeoutMs`, fail with `timeout`. */
   | { type: "call"; id: number; to: string; message: Request; timeoutMs: number }
   /** The answer to a `request`. */
   | { type: "respond"; id: number; message: GossipAnswer }
   | { type: "member"; event: MemberEventKind; member: MemberView }
   | { type: "user-event"; time: number; name: string; payload: Uint8Array; coalesce: boolean }
-  /** `contacted` of the addresses have answered. */
+  /** The join has finished. `contacted` is the number of addresses that succeeded. */
   | { type: "joined"; ref: number; contacted: number; failures: readonly JoinFailure[] }
-  /** Others have been told, and had time to pass it on: stop. */
+  /** The leave was broadcast and has had time to propagate. The host should stop. */
   | { type: "left" }
   | { type: "done"; ref: number }
   | { type: "rejected"; ref: number; reason: RejectReason }
-  /** Two members claim one name; `address` is the known one's. */
+  /** Two members claim one name. `address` belongs to the one already known. */
   | { type: "name-conflict"; name: string; address: string; otherAddress: string }
-  /** Most members know another one, alive, by this member's name: stop. */
+  /** Another live member won the conflict over this member's name. The host should stop. */
   | { type: "name-lost"; address: string };
 
 // ----------------------------------------------------------------------------------------------------------- status
 
-/** Why something was thrown away. */
+/** Why a message, update or input was dropped. */
 export type DropReason =
-  /** Shape or numbers that no right member sends. */
+  /** It has a shape or values that no correct member sends. */
   | "malformed"
-  /** Known, or outdated: most of what gossip brings. */
+  /** A duplicate or outdated update. Most gossip is stale. */
   | "stale"
-  /** A suspicion or death of somebody not known. */
+  /** A `suspect` or `dead` update for an unknown member. */
   | "unknown-member"
   /** Meant for another member. */
   | "wrong-target"
-  /** Against a merge rule. */
+  /** It breaks a merge rule. */
   | "vetoed"
-  /** Speaks no version that is understood. */
+  /** The protocol versions are incompatible. */
   | "protocol"
-  /** From, or of, an address that is not allowed. */
+  /** The sender's or the member's address is not allowed. */
   | "address"
-  /** Of a name that is somebody else's. */
+  /** The name belongs to another member. */
   | "conflict"
-  /** Beyond a limit. */
+  /** A limit was exceeded. */
   | "overload"
-  /** An input that makes no sense here, such as an answer to no call. */
+  /** The input is invalid in the current state, such as a reply to an unknown call. */
   | "unexpected";
 
-/** Updates waiting to be spread. */
+/** Counts of the updates queued for broadcast. */
 export interface QueueDepths {
   members: number;
   intents: number;
   events: number;
 }
 
-// The class, in gossip.ts:
-//
-// class Gossip {
-//   constructor(options: GossipOptions);                     // throws AssertionError on impossible options
-//   step(now: number, input: GossipInput): GossipEffect[];
-//   readonly deadline: number | null;                        // give `timeout` when it has passed
-//   readonly name: string; readonly self: MemberView;
-//   readonly members: MemberView[];                          // sorted by name, itself among them
-//   member(name): MemberView | null;
-//   readonly counts: Readonly<Record<MemberStatus, number>>;
-//   readonly healthScore: number;                            // 0 is healthy
-//   readonly memberTime: number; readonly eventTime: number; // Lamport clocks
-//   readonly queueDepths: QueueDepths;
-//   readonly coordinate: Coordinate | null; coordinateOf(name): Coordinate | null; readonly coordinateResets: number;
-//   readonly hasLeft: boolean;
-//   readonly dropped: Readonly<Record<DropReason, number>>;
-// }
-//
-// Beside it: LAN_TIMINGS, WAN_TIMINGS, GOSSIP_LIMITS in options.ts, messageSize in size.ts.
+// See also: `Gossip` and its getters in gossip.ts, the default timings and limits in options.ts, and `messageSize` in
+// size.ts.

@@ -1,5 +1,5 @@
-// What is to be spread (SWIM §4.1: infection): every update until so many members have acknowledged it, the ones sent least
-// first. Over HTTP every message is answered, so a transmission counts when it is acknowledged, and one that failed is made up.
+// The broadcast queue (SWIM §4.1). Each update stays until enough members acknowledge it, and the least-sent go first.
+// Every call has a reply, so a transmission counts only when acknowledged, and a failed one is repeated.
 import type { QueueDepths, Update } from "./types.ts";
 import { updateSize } from "./size.ts";
 
@@ -8,15 +8,15 @@ export interface QueuedUpdate {
   readonly key: string;
   readonly update: Update;
   readonly size: number;
-  /** Acknowledged so often … */
+  /** The number of acknowledged transmissions. */
   acknowledged: number;
-  /** … and sent so often without an answer yet. */
+  /** The number of transmissions in flight. */
   underWay: number;
-  /** In the queue still. */
+  /** False once removed from the queue. */
   queued: boolean;
 }
 
-/** A later update of the same key makes an earlier one needless. */
+/** A newer update replaces an older one with the same key. */
 function updateKey(update: Update): string {
   switch (update.type) {
     case "alive":
@@ -32,14 +32,14 @@ function updateKey(update: Update): string {
   }
 }
 
-/** Updates by key, in the order in which they are to be sent. */
+/** Updates by key, in send order. */
 export class UpdateQueue {
   readonly #byKey = new Map<string, QueuedUpdate>();
-  /** By how often they were sent, acknowledged or under way; each in the order in which they are to go. */
+  /** Updates grouped by transmission count (acknowledged plus in flight). Each tier is in send order. */
   readonly #tiers: Set<QueuedUpdate>[] = [];
   readonly #depth: number;
   readonly depths: QueueDepths = { members: 0, intents: 0, events: 0 };
-  /** Updates that gave way to others since the start. */
+  /** The number of updates dropped on overflow since the start. */
   overflowed = 0;
 
   constructor(depth: number) {
@@ -50,7 +50,7 @@ export class UpdateQueue {
     return this.#byKey.size;
   }
 
-  /** The update that waits under this key. */
+  /** The queued update with this key. */
   get(key: string): QueuedUpdate | undefined {
     return this.#byKey.get(key);
   }
@@ -67,21 +67,21 @@ export class UpdateQueue {
     return item;
   }
 
-  /** Updates for one message, at most `bytes` of them but at least one, if any was sent less than `limit` times. */
+  /** Takes up to `bytes` of the updates that were sent fewer than `limit` times. The first always fits. */
   take(bytes: number, limit: number): QueuedUpdate[] {
     const taken = this.#select(bytes, limit);
     for (const item of taken) this.#move(item, 1);
     return taken;
   }
 
-  /** The same for an answer, which nobody acknowledges: it counts for nothing, but others come first next time. */
+  /** Like `take`, but for a reply. Replies are not acknowledged, so the updates are only rotated, not counted. */
   peek(bytes: number, limit: number): QueuedUpdate[] {
     const taken = this.#select(bytes, limit);
     for (const item of taken) this.#move(item, 0);
     return taken;
   }
 
-  /** A message with these was answered. Done are those that `limit` members have acknowledged. */
+  /** Counts an acknowledgement for each item, and removes those that reach `limit`. */
   acknowledge(items: readonly QueuedUpdate[], limit: number): void {
     for (const item of items) {
       item.underWay -= 1;
@@ -90,7 +90,7 @@ export class UpdateQueue {
     }
   }
 
-  /** A message with these was not answered. */
+  /** Undoes the transmission of these items after a failed call. */
   fail(items: readonly QueuedUpdate[]): void {
     for (const item of items) {
       if (item.queued) this.#move(item, -1);
@@ -113,7 +113,7 @@ export class UpdateQueue {
     return taken;
   }
 
-  /** The pool has shrunk: some may have been acknowledged by enough already. */
+  /** Removes updates that already meet the limit, which falls when the pool shrinks. */
   #trim(limit: number): void {
     for (let at = limit; at < this.#tiers.length; at += 1) {
       for (const item of this.#tiers[at] as Set<QueuedUpdate>) if (item.acknowledged >= limit) this.#remove(item);
@@ -126,7 +126,7 @@ export class UpdateQueue {
     return this.#tiers[at] as Set<QueuedUpdate>;
   }
 
-  /** To the end of its tier, or of another one when more or fewer are under way. */
+  /** Adjusts the in-flight count and moves the item to the end of the resulting tier. */
   #move(item: QueuedUpdate, by: number): void {
     this.#tier(item).delete(item);
     item.underWay += by;
@@ -140,7 +140,7 @@ export class UpdateQueue {
     this.#count(item, -1);
   }
 
-  /** Full: the one that has gone out most gives way, the oldest of several. */
+  /** Drops the most-sent update, or the oldest of them on a tie. */
   #makeRoom(): void {
     for (let at = this.#tiers.length - 1; at >= 0; at -= 1) {
       for (const item of this.#tiers[at] as Set<QueuedUpdate>) {
@@ -159,5 +159,5 @@ export class UpdateQueue {
   }
 }
 
-/** No update is smaller. */
+/** A lower bound on the size of an update. */
 const SMALLEST_BYTES = 20;

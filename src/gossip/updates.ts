@@ -1,4 +1,4 @@
-// What other members' updates lead to. A wrong one is dropped, and those beside it count.
+// Dispatches updates from other members. An invalid update is dropped without affecting the rest of its message.
 import type { GossipCore } from "./core.ts";
 import { onJoinIntent, onLeaveIntent } from "./intents.ts";
 import { onAlive, onDead, onSuspect } from "./membership.ts";
@@ -7,7 +7,7 @@ import { broadcast } from "./spreading.ts";
 import type { Update } from "./types.ts";
 import { onUserEvent } from "./user-events.ts";
 
-/** Takes in the updates of a message. */
+/** Applies the updates in a message. */
 export function onUpdates(core: GossipCore, updates: readonly Update[]): void {
   for (const update of updates) {
     if (isUpdate(update, core.options.limits)) onUpdate(core, update);
