@@ -1,4 +1,4 @@
-// The module of TCP sockets that workerd has, as far as this folder uses it.
+// Types for the part of workerd's TCP socket module that this folder uses.
 declare module "cloudflare:sockets" {
   export function connect(address: { hostname: string; port: number }): {
     readonly opened: Promise<unknown>;

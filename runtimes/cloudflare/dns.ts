@@ -1,5 +1,5 @@
-// DNS over HTTPS: messages as they are (RFC 8484), by GET and by POST, and the JSON form that public resolvers have
-// (https://developers.cloudflare.com/1.1.1.1/encryption/dns-over-https/make-api-requests/dns-json/).
+// DNS over HTTPS: the wire format (RFC 8484) by GET and POST, and the JSON format of public resolvers.
+// https://developers.cloudflare.com/1.1.1.1/encryption/dns-over-https/make-api-requests/dns-json/
 import { formatAddress } from "../../src/dns/address.ts";
 import { decodeMessage, encodeMessage, type Message } from "../../src/dns/message.ts";
 import { isWireName, withoutFinalDot } from "../../src/dns/name.ts";
@@ -13,7 +13,7 @@ const MESSAGE_TYPE = "application/dns-message";
 const JSON_TYPE = "application/dns-json";
 const MESSAGE_BYTES_MAX = 65_535;
 
-/** Answers one request; `from` is the asker's address. */
+/** Answers one request. `from` is the client's address. */
 export async function answerDns(dns: RunningAgent["dns"], request: Request, from: string): Promise<Response> {
   const { searchParams } = new URL(request.url);
   if (request.method !== "GET" && request.method !== "POST")
@@ -22,7 +22,7 @@ export async function answerDns(dns: RunningAgent["dns"], request: Request, from
   const packet = asJson ? questionOf(searchParams) : await packetOf(request, searchParams);
   if (packet instanceof Response) return packet;
   const answer = await dns(packet, "tcp", from);
-  // What a DNS server would not answer at all.
+  // A DNS server would drop this message silently.
   if (answer === null) return refused("The message is not a DNS query");
   const message = decodeMessage(answer);
   const headers = { "Cache-Control": `max-age=${message === null ? 0 : freshSeconds(message)}` };
@@ -33,7 +33,7 @@ export async function answerDns(dns: RunningAgent["dns"], request: Request, from
   });
 }
 
-/** The request that asks a message, for another object to answer. */
+/** Wraps a DNS message in a request, to forward it to another object. */
 export const packetRequest = (packet: Uint8Array<ArrayBuffer>, headers: Record<string, string>): Request =>
   new Request(`https://dns.internal${DNS_PATH}`, {
     method: "POST",
@@ -55,14 +55,14 @@ async function packetOf(request: Request, search: URLSearchParams): Promise<Uint
   return packet.length > MESSAGE_BYTES_MAX ? refused("The message is too large", 413) : packet;
 }
 
-/** The question of `?name=&type=`. */
+/** Builds a DNS query from `?name=&type=`. */
 function questionOf(search: URLSearchParams): Uint8Array | Response {
   const asked = search.get("name");
   if (asked === null) return refused("A question is missing: ?name=web.service.consul&type=A, or a message as ?dns=");
   const name = withoutFinalDot(asked);
   if (!isWireName(name)) return refused("name: not a domain name");
   const type = typeOf(search.get("type") ?? "A");
-  if (type === null) return refused("type: not a type of records");
+  if (type === null) return refused("type: not a record type");
   return encodeMessage({
     id: 0,
     response: false,
@@ -91,7 +91,7 @@ function typeOf(written: string): number | null {
   return /^\d{1,5}$/.test(written) && Number(written) <= 0xffff ? Number(written) : null;
 }
 
-/** How long an answer may be kept (RFC 8484 §5.1): its shortest TTL; of an empty one what its SOA says (RFC 2308). */
+/** How long an answer may be cached: its shortest TTL (RFC 8484 §5.1), or its SOA's if it is empty (RFC 2308). */
 function freshSeconds({ answers, authorities }: Message): number {
   const ttls = answers.flatMap((record) => (record.type === "OPT" ? [] : [record.ttl]));
   if (ttls.length > 0) return Math.min(...ttls);
@@ -124,7 +124,7 @@ function shownRecord(record: Exclude<ResourceRecord, { type: "OPT" }>): unknown 
   return { name: dotted(record.name), type, TTL: record.ttl, data: dataOf(record) };
 }
 
-/** The data in the form of master files (RFC 1035 §5, RFC 3597 for what is not known). */
+/** Formats record data as in master files (RFC 1035 §5; RFC 3597 for unknown types). */
 function dataOf(record: Exclude<ResourceRecord, { type: "OPT" }>): string {
   switch (record.type) {
     case "A":

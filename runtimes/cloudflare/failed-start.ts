@@ -1,13 +1,14 @@
-// Objects that cannot start: for a setting that is wrong, or with tables of a newer version. Who asks is told why. An alarm is set again: the
-// platform tries one six times within minutes and then drops it, and nothing would wake the object for what is due once it can start.
+// Handles objects that cannot start because of a bad setting or tables from a newer version. Requests get the reason,
+// and alarms are rescheduled. Cloudflare drops a failing alarm after six tries within minutes, so otherwise nothing
+// would wake the object for scheduled work once the problem is fixed.
 import { reasonOf } from "../../src/util/reason-of.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import type { ObjectState } from "./object-state.ts";
 
-/** When an object that did not start is woken again. */
+/** Delay before an alarm retries a failed start. */
 const RETRY_MS = 60_000;
 
-/** What `start` gives; null when it fails: then the log says why, and another alarm is set. */
+/** Returns the result of `start`. On failure, logs the reason, sets another alarm and returns null. */
 export async function startedByAlarm<T>(
   { storage }: Pick<ObjectState, "storage">,
   start: () => T | Promise<T>,
@@ -15,13 +16,13 @@ export async function startedByAlarm<T>(
   try {
     return await start();
   } catch (error) {
-    console.log(`[ERROR] the object cannot start, and tries again in a minute: ${reasonOf(error)}`);
+    console.log(`[ERROR] the object cannot start and will retry in a minute: ${reasonOf(error)}`);
     await storage.setAlarm(Date.now() + RETRY_MS);
     return null;
   }
 }
 
-/** What is answered where somebody can mend it. A bug is thrown on. */
+/** Turns an error that an operator can fix into a response. Rethrows bugs. */
 export function startRefusal(error: unknown): Response {
   if (!(error instanceof OperationalError)) throw error;
   return new Response(`${error.message}\n`, { status: 500 });

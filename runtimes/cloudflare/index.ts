@@ -1,4 +1,4 @@
-// What wrangler deploys (wrangler.toml): the Worker, and the classes of its objects, each a module that the Worker itself does not load.
+// The entry point that wrangler deploys (wrangler.toml): the Worker and its lazily loaded Durable Object classes.
 import { loadedObject, type ObjectClass } from "./worker/lazy-object.ts";
 import type { Environment } from "./settings.ts";
 import { answer } from "./worker/worker.ts";
@@ -9,15 +9,15 @@ export type { Environment } from "./settings.ts";
 export const DatacenterObject: ObjectClass = loadedObject(
   async () => (await import("./datacenter/datacenter-object.ts")).DatacenterObject,
 );
-/** What runs checks for one. */
+/** Runs checks for a datacenter. */
 export const CheckerObject: ObjectClass = loadedObject(
   async () => (await import("./checker/checker-object.ts")).CheckerObject,
 );
-/** What answers stale reads of one. */
+/** Answers stale reads for a datacenter. */
 export const ReplicaObject: ObjectClass = loadedObject(
   async () => (await import("./replica/replica-object.ts")).ReplicaObject,
 );
-/** The third vote of one that is elsewhere. */
+/** The third voter of a datacenter that runs elsewhere. */
 export const WitnessObject: ObjectClass = loadedObject(
   async () => (await import("./witness/witness-object.ts")).WitnessObject,
 );

@@ -1,39 +1,39 @@
-// What the Worker and its objects say to each other: headers, paths and words. Who asks an object needs nothing else of it, so that
-// the Worker in front is small.
+// The headers, paths and messages exchanged between the Worker and its objects. Callers need no other object code,
+// which keeps the Worker small.
 
-/** By which the Worker, and other objects of it, tell an object its datacenter. */
+/** Tells an object its datacenter. Set by the Worker and by its other objects. */
 export const DATACENTER_HEADER = "x-proconsul-datacenter";
-/** By which an object knows what another object of this Worker sent: the Worker takes it from all that comes from outside. */
+/** Marks a request from another object of this Worker. The Worker strips it from external requests. */
 export const CHECKER_HEADER = "x-proconsul-checker";
 
-/** On what a replica has answered: its region. */
+/** Names the region of the replica that answered. */
 export const REPLICA_HEADER = "X-Proconsul-Replica";
 /** The name of a replica's object. */
 export const replicaName = (datacenter: string, region: string): string => `${datacenter}:r:${region}`;
 
-/** Where DNS questions are asked: RFC 8484 leaves the path free, and this is what clients try. */
+/** The path for DNS queries. RFC 8484 does not fix one, but clients expect this. */
 export const DNS_PATH = "/dns-query";
 
-/** A text frame with this is answered with `PONG` by the platform: it neither wakes the object nor costs a request. */
+/** Cloudflare answers this text frame with `PONG`, without waking the object or billing a request. */
 export const PING = "ping";
-/** The answer to `PING`. It proves that the socket lives, and nothing about the agent behind it. */
+/** The reply to `PING`. It proves only that the socket is alive, not that the agent is. */
 export const PONG = "pong";
 
-/** Where watches are; streams of events are at the same paths. */
+/** The path prefix of watches, both as WebSockets and as event streams. */
 export const WATCH_PATH = "/v1/watch/";
-/** What the client of a watch says when it wants the next message. */
+/** Sent by a watch's client to request the next message. */
 export const NEXT = "next";
 
 /** Where the Worker opens a socket for a blocking query that it holds. */
 export const POLL_PATH = "/object/poll";
-/** By which it says what is asked: path and query. */
+/** Carries the path and query string of that blocking query. */
 export const TARGET_HEADER = "x-proconsul-target";
-/** What is longer the object holds itself: it would not be kept with a socket. */
+/** Longer targets do not fit in a socket's attachment, so the object holds those queries itself. */
 export const POLL_TARGET_CHARS_MAX = 8_000;
 
-/** What goes before the frames of the body that answers such a query. */
+/** Precedes the body frames of a blocking query's answer. */
 export interface PollHead {
-  /** This is what there is now; another one follows when it has changed. */
+  /** This is the current answer. Another one follows when it changes. */
   readonly IsHeld: boolean;
   readonly Status: number;
   readonly Headers: readonly string[];

@@ -1,13 +1,13 @@
-// The part of Cloudflare's API that this folder uses, in its own words, so that no package of types is needed:
-// https://developers.cloudflare.com/durable-objects/api/.
+// Types for the part of Cloudflare's API that this folder uses, to avoid depending on a types package:
+// https://developers.cloudflare.com/durable-objects/api/
 
-/** What may be bound to a statement, and what a column gives. */
+/** A bound parameter or a column value. */
 export type SqlValue = ArrayBuffer | Uint8Array | string | number | null;
 
-/** The rows that a statement gave. Read them before any `await`. */
+/** The result rows of a statement. Read them before any `await`. */
 export interface SqlCursor extends Iterable<Record<string, SqlValue>> {
   toArray(): Record<string, SqlValue>[];
-  /** The same without names, a row an array. */
+  /** Yields each row as an array, without column names. */
   raw(): IterableIterator<SqlValue[]>;
   readonly rowsWritten: number;
   readonly rowsRead: number;
@@ -19,10 +19,10 @@ export interface SqlStorage {
   readonly databaseSize: number;
 }
 
-/** The object's storage. What is written without an `await` between is durable together, and nothing leaves before. */
+/** The object's storage. Writes with no `await` between them are atomic, and output waits until they are durable. */
 export interface ObjectStorage {
   readonly sql: SqlStorage;
-  /** Runs it whole or, when it throws, not at all. */
+  /** Runs a transaction, and rolls it back if `run` throws. */
   transactionSync<T>(run: () => T): T;
   /** Epoch milliseconds; null when no alarm is set. */
   getAlarm(): Promise<number | null>;
@@ -30,14 +30,14 @@ export interface ObjectStorage {
   deleteAlarm(): Promise<void>;
 }
 
-/** A WebSocket as an object holds it. */
+/** An object's end of a WebSocket. */
 export interface ObjectSocket {
   /** 1 while it is open. */
   readonly readyState: number;
   /** @throws when it is not open */
   send(data: string | ArrayBuffer | Uint8Array): void;
   close(code?: number, reason?: string): void;
-  /** Kept by the platform, also while the object sleeps: 16 KiB at most. */
+  /** Stores up to 16 KiB that survive the object's sleep. */
   serializeAttachment(attachment: unknown): void;
   deserializeAttachment(): unknown;
 }
@@ -46,28 +46,28 @@ export interface ObjectSocket {
 export interface ObjectState {
   readonly storage: ObjectStorage;
   readonly id: { readonly name?: string };
-  /** Takes a socket over, so that the object may sleep while it is open. */
+  /** Accepts a socket in a way that lets the object sleep while it is open. */
   acceptWebSocket(socket: ObjectSocket, tags?: string[]): void;
-  /** Those that it has taken over, with a tag or all. */
+  /** Returns the accepted sockets, optionally filtered by tag. */
   getWebSockets(tag?: string): ObjectSocket[];
   getTags(socket: ObjectSocket): string[];
   setWebSocketAutoResponse(pair: WebSocketRequestResponsePair): void;
   getWebSocketAutoResponseTimestamp(socket: ObjectSocket): Date | null;
-  /** Ends this instance; the next event makes another one. */
+  /** Ends this instance. The next event creates a new one. */
   abort(reason?: string): void;
 }
 
 /** The end of a socket that a Worker has opened to an object. */
 export interface WorkerSocket extends EventTarget {
-  /** As what binary messages come: set it before `accept`. */
+  /** The type in which binary messages are delivered. Set it before `accept`. */
   binaryType: string;
-  /** Begins to take what comes. */
+  /** Starts receiving messages. */
   accept(): void;
   send(data: string): void;
   close(code?: number, reason?: string): void;
 }
 
-/** An object as a Worker reaches it. */
+/** A Worker's handle to an object. */
 export interface ObjectStub {
   fetch(request: Request): Promise<Response>;
 }
@@ -79,12 +79,12 @@ export interface ObjectNamespace {
 }
 
 declare global {
-  /** A text message that the platform answers by itself, and the answer. */
+  /** A text message that Cloudflare answers automatically, and the reply. */
   class WebSocketRequestResponsePair {
     constructor(request: string, response: string);
     readonly request: string;
   }
-  /** Two ends of one socket: the first for who asked, the second to be accepted. */
+  /** The two ends of a socket: the first goes to the client, and the object accepts the second. */
   class WebSocketPair {
     0: ObjectSocket;
     1: ObjectSocket;

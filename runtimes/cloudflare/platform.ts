@@ -1,6 +1,6 @@
-// The platform of a Durable Object. While something is asked of it, its one timer is `setTimeout`; a pending one would keep
-// the object in memory, and billed, for ever, so when it has been idle for a moment that timer is dropped, and the
-// object's one alarm stands for what must happen all the same.
+// The platform of a Durable Object. While the object is busy, its one timer is a `setTimeout`. A pending timeout would
+// keep it in memory, and billed, forever. So the timer is dropped after a short idle period, and the object's alarm
+// covers the work that must still happen.
 import { atLeast, formatText } from "../../src/agent/telemetry/logs.ts";
 import type { CheckSpec } from "../../src/check/spec.ts";
 import { TIMER_MS_MAX } from "../../src/util/duration.ts";
@@ -15,22 +15,22 @@ import { probes } from "./checker/probes.ts";
 import { writeMeta } from "./storage/schema.ts";
 import { SqlTables } from "./storage/tables.ts";
 
-/** What it is made with. */
+/** Options for `ObjectPlatform`. */
 export interface ObjectPlatformOptions {
   storage: ObjectStorage;
-  /** The objects of the Worker, by the names of their datacenters. */
+  /** The Worker's objects, by datacenter name. */
   objects: ObjectNamespace;
-  /** The sockets of agents on machines. */
+  /** The sockets of leaves. */
   anchor: Anchor;
-  /** The checkers of this datacenter; null where none can be made. */
+  /** This datacenter's checkers; null without a CHECKER binding. */
   checkers: Pick<ObjectCheckersOptions, "objects" | "datacenter" | "regions"> | null;
   /** Called when the timer goes off. */
   wake(): void;
-  /** Calls under way have begun or ended: `busy` says whether there are any. */
+  /** Called when `busy` changes. */
   busyChanged(): void;
 }
 
-/** The platform of one object, and of one instance of it. */
+/** The platform of one instance of an object. */
 export class ObjectPlatform implements Platform {
   readonly log: SqlLogStore;
   readonly blobs: SqlBlobs;
@@ -42,7 +42,7 @@ export class ObjectPlatform implements Platform {
   readonly checkers?: Checkers;
   readonly checkRefusal: (spec: CheckSpec) => string | null = checkRefusal;
   readonly report: (event: ReportEvent) => void;
-  /** What is less is not shown. */
+  /** The lowest level that is logged. */
   logLevel: LogLevel = "warn";
   readonly #options: ObjectPlatformOptions;
   #timer: ReturnType<typeof setTimeout> | undefined;
@@ -60,7 +60,7 @@ export class ObjectPlatform implements Platform {
     this.log = new SqlLogStore(storage);
     this.blobs = new SqlBlobs(storage);
     this.tables = new SqlTables(storage);
-    // Checks go by the network alone, never straight to another object.
+    // Checks always use the network, never a direct call to another object.
     const { http, tcp } = probes((request) => this.#underWay(() => fetch(request)));
     this.http = http;
     this.tcp = { connect: (...given) => this.#underWay(() => tcp.connect(...given)) };
@@ -97,7 +97,7 @@ export class ObjectPlatform implements Platform {
     this.#timer = setTimeout(() => this.#options.wake(), Math.min(delay, TIMER_MS_MAX));
   }
 
-  /** Moves the alarm forward to `at` (monotonic ms), if it is set for later or not at all: an early one is harmless. */
+  /** Sets the alarm to `at` (monotonic ms) unless it is set earlier already. An early alarm is harmless. */
   alarmAt(at: number | null): void {
     if (at === null || this.#alarmAt === undefined) return;
     const wall = Math.max(Date.now() + 1, Math.ceil(Date.now() + at - performance.now()));
@@ -106,17 +106,17 @@ export class ObjectPlatform implements Platform {
     void this.#options.storage.setAlarm(wall);
   }
 
-  /** Reads when the alarm is set for. */
+  /** Loads the alarm time from storage. */
   async readAlarm(): Promise<void> {
     this.#alarmAt = await this.#options.storage.getAlarm();
   }
 
-  /** The alarm has gone off: it is not set any more. */
+  /** Records that the alarm has fired and is no longer set. */
   alarmRang(): void {
     this.#alarmAt = null;
   }
 
-  /** Calls to others are under way. */
+  /** Whether outgoing calls are in flight. */
   get busy(): boolean {
     return this.#calls > 0;
   }
@@ -151,8 +151,8 @@ export class ObjectPlatform implements Platform {
   }
 
   /**
-   * Writes, so that the answer to what is asked now leaves only if this instance still owns the object: what is read from
-   * memory does not prove it.
+   * Writes a row, so that Cloudflare releases the current reply only if this instance still owns the object. A read
+   * from memory does not prove ownership.
    */
   barrier(): void {
     writeMeta(this.#options.storage.sql, "barrier", ++this.#barriers);

@@ -1,7 +1,8 @@
-// What a Worker can reach, by Cloudflare's documentation: `fetch` takes names and no IP addresses
-// (https://developers.cloudflare.com/workers/platform/known-issues/#fetch-to-ip-addresses), and TCP connects to no private address and
-// not to port 25 (https://developers.cloudflare.com/workers/runtime-apis/tcp-sockets/#considerations). What can never work is refused with
-// the reason. Loopback addresses pass: `wrangler dev` runs on a developer's machine and reaches them.
+// Refuses, with a reason, addresses that a Worker can never reach. According to Cloudflare's documentation, `fetch`
+// accepts no IP addresses, and TCP cannot connect to private addresses or port 25. Loopback addresses are allowed
+// because `wrangler dev` runs locally and can reach them.
+// https://developers.cloudflare.com/workers/platform/known-issues/#fetch-to-ip-addresses
+// https://developers.cloudflare.com/workers/runtime-apis/tcp-sockets/#considerations
 import { type IpAddress, type IpNetwork, networkContains, parseCidr, parseIp } from "../../src/util/ip-address.ts";
 
 const networks = (written: string): readonly IpNetwork[] =>
@@ -15,16 +16,16 @@ const SMTP = 25;
 const isIn = (ranges: readonly IpNetwork[], address: IpAddress): boolean =>
   ranges.some((range) => networkContains(range, address));
 
-/** Why `fetch` can never reach a URL from Cloudflare; null when it may. What is no URL is for others to refuse. */
+/** Why `fetch` can never reach a URL from Cloudflare; null if it might. Malformed URLs are refused elsewhere. */
 export function fetchRefusal(url: string): string | null {
-  // Parsed, a host is written in one way: 0x7f.1 and 2130706433 are 127.0.0.1.
+  // Parsing normalizes the host: 0x7f.1 and 2130706433 both become 127.0.0.1.
   const host = URL.parse(url)?.hostname.replace(/^\[|\]$/g, "") ?? "";
   const address = parseIp(host);
   if (address === null || isIn(LOOPBACK, address)) return null;
   return `Cloudflare Workers cannot fetch from an IP address (${host}): use a DNS name that points to it`;
 }
 
-/** Why a TCP connection to this host and port can never be made from Cloudflare; null when it may. */
+/** Why Cloudflare can never connect to this host and port by TCP; null if it might. */
 export function connectRefusal(host: string, port: number): string | null {
   const address = parseIp(host);
   if (address !== null && isIn(LOOPBACK, address)) return null;

@@ -1,9 +1,9 @@
-// Cloudflare's names for where an object is made (https://developers.cloudflare.com/durable-objects/reference/data-location/), and
-// which of them is near whom.
+// Cloudflare's regions for Durable Objects, and how to pick the one nearest to a client.
+// https://developers.cloudflare.com/durable-objects/reference/data-location/
 
 type Place = readonly [latitude: number, longitude: number];
 
-/** About the middle of where each region's data centres are. */
+/** The approximate midpoint of each region's data centres. */
 const REGIONS: ReadonlyMap<string, Place> = new Map([
   ["wnam", [39, -119]],
   ["enam", [40, -79]],
@@ -17,7 +17,7 @@ const REGIONS: ReadonlyMap<string, Place> = new Map([
   ["afr", [-27, 28]],
   ["me", [25, 55]],
 ]);
-/** Where most of those are who are known by their continent alone. */
+/** The likely location of a client when only its continent is known. */
 const CONTINENTS: ReadonlyMap<string, Place> = new Map([
   ["AF", [5, 20]],
   ["AN", [-78, 167]],
@@ -28,17 +28,17 @@ const CONTINENTS: ReadonlyMap<string, Place> = new Map([
   ["SA", [-20, -55]],
 ]);
 
-/** What the edge knows about who asks: `request.cf`. */
+/** The client's location according to the edge (`request.cf`). */
 export interface AskerPlace {
   readonly continent?: string;
   readonly latitude?: string;
   readonly longitude?: string;
 }
 
-/** Their names. */
+/** The names of all regions. */
 export const REGION_NAMES: readonly string[] = [...REGIONS.keys()];
 
-/** The region of these that is nearest to who asks; the first one when nothing is known of him. */
+/** Returns the region nearest to the client, or the first one if the client's location is unknown. */
 export function nearestRegion(regions: readonly string[], asker: AskerPlace | undefined): string {
   const from = placeOf(asker);
   let [nearest = ""] = regions;
@@ -56,7 +56,7 @@ function placeOf({ latitude = "", longitude = "", continent = "" }: AskerPlace =
   return latitude !== "" && longitude !== "" && place.every(Number.isFinite) ? place : CONTINENTS.get(continent);
 }
 
-/** Of the angle between two places, seen from the middle of the earth: the greater, the nearer. */
+/** The cosine of the central angle between two places. Larger means closer. */
 function cosine([latitudeA, longitudeA]: Place, [latitudeB, longitudeB]: Place): number {
   const [a, b, apart] = [latitudeA, latitudeB, longitudeA - longitudeB].map((degrees) => (degrees * Math.PI) / 180);
   const [x, y] = [a as number, b as number];

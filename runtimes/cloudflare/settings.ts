@@ -1,4 +1,4 @@
-// What the Worker's variables say: which datacenters there are, and where their objects are. What they say to an agent is in
+// Reads the Worker's variables: which datacenters exist, and where their objects run. Agent configuration is in
 // agent-settings.ts.
 import { OperationalError } from "../../src/types/error.ts";
 import type { ObjectNamespace, ObjectStub } from "./object-state.ts";
@@ -6,28 +6,28 @@ import { type AskerPlace, nearestRegion, REGION_NAMES } from "./regions.ts";
 
 /** The Worker's bindings, variables and secrets. */
 export interface Environment {
-  /** The objects, one a datacenter. */
+  /** One object per datacenter. */
   readonly DATACENTER: ObjectNamespace;
-  /** The datacenters that there are, by name, separated by commas; the first is who asks without saying which. */
+  /** Comma-separated datacenter names. The first is the default. */
   readonly DATACENTERS?: string;
-  /** Agent configuration in HCL or JSON, as in a file of it, for all of them. */
+  /** Agent configuration for all datacenters, in HCL or JSON as in a config file. */
   readonly CONFIG?: string;
   /** The origin of web pages that may use the API; `*` for all. None when it is not set. */
   readonly CORS_ORIGIN?: string;
-  /** Where new objects are made (`weur`, `enam`, …); near the first who asks when it is not set. */
+  /** Where new objects are created (`weur`, `enam`, …). Defaults to a location near the first client. */
   readonly LOCATION_HINT?: string;
   /** Objects that run checks; without them the datacenter's object runs its own. */
   readonly CHECKER?: ObjectNamespace;
-  /** Where checks are run from (`weur,enam`), by checkers; the datacenter's object itself runs them when it is not set. */
+  /** The regions that checkers run in (`weur,enam`). If unset, the datacenter object runs the checks. */
   readonly CHECKER_REGIONS?: string;
-  /** Objects that answer stale reads near who asks. */
+  /** Objects that answer stale reads close to the client. */
   readonly REPLICA?: ObjectNamespace;
-  /** Where there are such replicas (`enam,apac`); none when it is not set. */
+  /** The regions that have a replica (`enam,apac`). None by default. */
   readonly REPLICA_REGIONS?: string;
-  /** Objects that are the third vote of datacenters with two servers, which `WITNESS_FOR` names (`dc1,dc2`). */
+  /** Objects that act as the third voter for the two-server datacenters in `WITNESS_FOR` (`dc1,dc2`). */
   readonly WITNESS?: ObjectNamespace;
   readonly WITNESS_FOR?: string;
-  /** The secret that opens the API: `wrangler secret put PROCONSUL_TOKEN`. */
+  /** The secret that grants access to the API: `wrangler secret put PROCONSUL_TOKEN`. */
   readonly PROCONSUL_TOKEN?: string;
 }
 
@@ -43,10 +43,10 @@ export function datacentersOf({ DATACENTERS = "" }: Environment): [string, ...st
 export const objectOf = ({ DATACENTER, LOCATION_HINT = "" }: Environment, datacenter: string): ObjectStub =>
   DATACENTER.get(DATACENTER.idFromName(datacenter), LOCATION_HINT === "" ? {} : { locationHint: LOCATION_HINT });
 
-/** They are all asked at once, and an object has six connections at a time. */
+/** All regions are called concurrently, and an object may have only six connections open. */
 const CHECKER_REGIONS_MAX = 5;
 
-/** From where checks are run. @throws OperationalError that says what is wrong with CHECKER_REGIONS. */
+/** Returns the regions that run checks. @throws OperationalError if CHECKER_REGIONS is invalid. */
 export function checkerRegionsOf({ CHECKER_REGIONS, CHECKER }: Environment): string[] {
   const regions = regionsOf("CHECKER_REGIONS", CHECKER_REGIONS);
   const wrong = (what: string): OperationalError => new OperationalError("invalid-request", `CHECKER_REGIONS: ${what}`);
@@ -56,8 +56,8 @@ export function checkerRegionsOf({ CHECKER_REGIONS, CHECKER }: Environment): str
 }
 
 /**
- * Whose replica answers who asks from there; null when there is none, or the datacenter itself is nearer to him.
- * @throws OperationalError that says what is wrong with REPLICA_REGIONS.
+ * Returns the region of the replica nearest to the client; null if there is none or the datacenter is closer.
+ * @throws OperationalError if REPLICA_REGIONS is invalid.
  */
 export function replicaRegionOf(environment: Environment, asker: AskerPlace | undefined): string | null {
   const { REPLICA_REGIONS = "", REPLICA, LOCATION_HINT = "" } = environment;
@@ -74,11 +74,11 @@ function regionsOf(setting: string, written = ""): string[] {
   const regions = [...new Set(written.toLowerCase().split(/[\s,]+/))].filter((name) => name !== "");
   const unknown = regions.find((name) => !REGION_NAMES.includes(name));
   if (unknown === undefined) return regions;
-  throw new OperationalError("invalid-request", `${setting}: ${unknown} is none of ${REGION_NAMES.join(", ")}`);
+  throw new OperationalError("invalid-request", `${setting}: ${unknown} is not one of ${REGION_NAMES.join(", ")}`);
 }
 
 /**
- * The longest that a blocking query waits. A sixteenth is added at random, which makes 240 s: an answer without a byte for
- * five minutes is cut on its way.
+ * The maximum wait of a blocking query. Jitter adds up to a sixteenth, for a total under 240 s. A connection that is
+ * silent for five minutes gets dropped in transit.
  */
 export const WAIT_MAX_MS = 225_000;

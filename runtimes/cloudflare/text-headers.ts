@@ -1,12 +1,12 @@
-// Headers above ASCII. In a reply, as in all other runtimes, each character of a header is a byte; workerd takes it for text, and would
-// send it in UTF-8 once more.
+// Non-ASCII headers. In a `Reply`, each character of a header is one byte, as all other runtimes expect. workerd treats
+// headers as text and would encode them as UTF-8 a second time.
 import type { Reply } from "../../src/http/reply.ts";
 import type { RunningAgent } from "../../src/http/running-agent.ts";
 import { text } from "../../src/util/bytes.ts";
 
 const ABOVE_ASCII = /[\u0080-\u00ff]/;
 
-/** The agent, whose replies have text in their headers. */
+/** Wraps an agent so that its reply headers are decoded to text. */
 export function withTextHeaders(running: RunningAgent): RunningAgent {
   return {
     ...running,

@@ -1,6 +1,6 @@
-// Some 200 checks of a datacenter, run from one region by an object of their own: its alarm begins each round
-// (src/check/rounds.ts), and what it finds goes to the datacenter's object when it is news, until that has it. Between rounds nothing
-// keeps it in memory. What it is to run, and what must outlive a sleep of each check, stand in its SQLite.
+// A Durable Object that runs about 200 of a datacenter's checks from one region. Its alarm starts each round
+// (src/check/rounds.ts). Changed results are sent to the datacenter object until it acknowledges them. The checker can
+// sleep between rounds, because its tasks and their state are stored in SQLite.
 import { probe, type ProbeMeans } from "../../../src/agent/local/check-probe.ts";
 import type { CheckerAnswer, CheckerTask } from "../../../src/check/checker-orders.ts";
 import { type KeptResult, CheckRounds, type RoundsEffect, type RoundsInput } from "../../../src/check/rounds.ts";
@@ -15,16 +15,16 @@ import { probes } from "./probes.ts";
 import { createCheckerTables, readMeta, writeMeta } from "../storage/schema.ts";
 import { datacentersOf, type Environment } from "../settings.ts";
 
-/** Six connections at a time may an object open; one is for reports. */
+/** An object may have six connections open. One is reserved for reports. */
 const RUNS_MAX = 5;
-/** Within so many milliseconds after a whole multiple of their interval checks begin; each checker at another. */
+/** Checks start up to this long after a multiple of their interval. Each checker has its own offset. */
 const PHASE_MS = 1000n;
-/** How long one alarm may work: the platform ends it after 15 minutes. */
+/** Time limit for one alarm. Cloudflare kills the handler after 15 minutes. */
 const ALARM_MS_MAX = 5 * 60_000;
-/** When reports are sent again that were not taken. */
+/** Delay before failed reports are resent. */
 const RETRY_MS = 5000;
 const PLACE = "place";
-/** When the next round was to begin: what ran, ran in the rounds before. */
+/** Meta key for the scheduled start of the next round. All earlier rounds have run. */
 const NEXT = "next";
 
 /** The class to bind as `CHECKER`. */
@@ -38,19 +38,19 @@ export class CheckerObject {
     this.#environment = environment;
   }
 
-  /** Takes an order of the datacenter's object: nobody else reaches this one. */
+  /** Handles an order from the datacenter object, which is the only caller. */
   async fetch(request: Request): Promise<Response> {
     const { place, ...order } = (await request.json()) as PlacedOrder;
     return Response.json(await this.#started(place)?.take(order));
   }
 
-  /** Does the round that is due. */
+  /** Runs the round that is due. */
   async alarm(): Promise<void> {
     const work = await startedByAlarm(this.#state, () => this.#started(null));
     await work?.ring();
   }
 
-  /** What was said of its place when the object was first asked counts from then on; null before that. */
+  /** The first order fixes the checker's place permanently. Returns null until that order has arrived. */
   #started(asked: CheckerPlace | null): Work | null {
     if (this.#work !== null) return this.#work;
     const { sql } = this.#state.storage;
@@ -63,7 +63,7 @@ export class CheckerObject {
   }
 }
 
-/** What one instance of an object works with. */
+/** The in-memory state of one instance of the object. */
 class Work {
   readonly #state: ObjectState;
   readonly #environment: Environment;
@@ -75,9 +75,9 @@ class Work {
   readonly #running = new Map<string, AbortController>();
   readonly #means: ProbeMeans;
   #timer: ReturnType<typeof setTimeout> | undefined;
-  /** An alarm is at work: its timers run. */
+  /** True while the alarm handler runs. Timers fire only then. */
   #isRinging = false;
-  /** Cloudflare lets this alarm send nothing more, and these runs are for the next one. */
+  /** This alarm has reached Cloudflare's subrequest limit. The remaining runs are postponed to the next one. */
   #isSpent = false;
   #postponed: (RoundsEffect & { type: "run" })[] = [];
   /** How many checks this alarm has run. */
@@ -125,7 +125,7 @@ class Work {
     return work;
   }
 
-  /** Takes over an order; what it returns is written down. */
+  /** Applies an order. The tasks in the reply have been persisted. */
   async take({ set, remove }: Omit<PlacedOrder, "place">): Promise<CheckerAnswer> {
     for (const { id, revision } of remove) {
       const has = this.#rounds.revisionOf(id);
@@ -142,9 +142,9 @@ class Work {
     return { tasks: [...this.#rounds.ages(Date.now())] };
   }
 
-  /** Runs what is due, and reports what is new. */
+  /** Runs the checks that are due and reports changes. */
   async ring(): Promise<void> {
-    // A datacenter that was taken from the list costs nothing any more. Its next order begins anew.
+    // A datacenter removed from DATACENTERS must stop incurring costs. Its next order restarts the rounds.
     if (this.#isRinging || !datacentersOf(this.#environment).includes(this.#place.datacenter)) return;
     this.#isRinging = true;
     this.#isSpent = false;
@@ -163,13 +163,13 @@ class Work {
     } finally {
       this.#isRinging = false;
       clearTimeout(this.#timer);
-      // What still runs, or could not, goes on in the next alarm.
+      // Unfinished and postponed checks continue in the next alarm.
       if (this.#rounds.isBusy) await this.#setAlarm(Date.now());
       else await this.#setAlarm(isTold ? null : Date.now() + RETRY_MS);
     }
   }
 
-  /** The alarm rings at the next round, or at `at` if that is earlier; not at all when there is nothing to do. */
+  /** Sets the alarm for the next round, or for `at` if that is earlier. Clears it if there is no work. */
   async #setAlarm(at: number | null): Promise<void> {
     const { deadline } = this.#rounds;
     const due = at === null || (deadline !== null && deadline < at) ? deadline : at;
@@ -190,7 +190,7 @@ class Work {
       this.#timer = setTimeout(() => this.#timers.wake(), Math.max(0, at - Date.now()));
   }
 
-  /** Whether checks run, or may yet in this alarm. */
+  /** Whether checks are running or can still start in this alarm. */
   get #isWorking(): boolean {
     return this.#isSpent ? this.#running.size > 0 : this.#rounds.isBusy;
   }
@@ -203,7 +203,7 @@ class Work {
     void probe(spec, this.#means, controller.signal).then(({ status, output, bypass }) => {
       if (!controller.signal.aborted) {
         this.#running.delete(id);
-        // Where not even one check could run, another alarm would not help: its output says so.
+        // If no check could run at all, another alarm would not help. The check's output reports the limit.
         if (this.#isSpent && status === "critical" && this.#ran > 0) this.#postponed.push(effect);
         else {
           this.#ran += 1;
@@ -239,7 +239,7 @@ class Work {
     this.#sql.exec("DELETE FROM task WHERE id = ?", id);
   }
 
-  /** Sends what the datacenter does not know yet, until there is none. False when it could not be sent. */
+  /** Sends unreported results until none are left. Returns false if sending failed. */
   #report(): Promise<boolean> {
     this.#reporting ??= this.#sendReports().finally(() => {
       this.#reporting = null;
@@ -250,7 +250,7 @@ class Work {
 
   async #sendReports(): Promise<boolean> {
     for (;;) {
-      // Those of one turn go together.
+      // Batch the results of one turn.
       await Promise.resolve();
       const rows = [...this.#sql.exec("SELECT id, revision, kept FROM task WHERE told = 0").raw()];
       if (rows.length === 0) return true;
@@ -263,12 +263,12 @@ class Work {
         for (const { id, revision, status } of reports) {
           if (this.#rounds.revisionOf(id) !== revision) continue;
           if (gone.includes(id)) this.#remove(id);
-          // It may have changed again meanwhile.
+          // The status may have changed again during the call.
           else if (this.#rounds.resultOf(id)?.status === status)
             this.#sql.exec("UPDATE task SET told = 1 WHERE id = ?", id);
         }
       } catch (error) {
-        console.log(`${checkerName(this.#place)}: reports were not taken, will try again`, error);
+        console.log(`${checkerName(this.#place)}: failed to send reports, will retry`, error);
         return false;
       }
     }

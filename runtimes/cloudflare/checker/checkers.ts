@@ -1,5 +1,5 @@
-// Checkers as a datacenter's object reaches them, and how both know each other's requests. A checker is an object named
-// `<datacenter>:c:<region>:<shard>`, made where its region says.
+// The protocol between a datacenter object and its checkers. A checker is an object named
+// `<datacenter>:c:<region>:<shard>`, created in that region.
 import type { CheckerAnswer, CheckerOrder, CheckerReceipt, CheckerReport } from "../../../src/check/checker-orders.ts";
 import type { Checkers } from "../../../src/platform.ts";
 import { CHECKER_HEADER, DATACENTER_HEADER } from "../object-protocol.ts";
@@ -7,14 +7,14 @@ import type { ObjectNamespace } from "../object-state.ts";
 
 const REPORT_TIMEOUT_MS = 15_000;
 
-/** Who a checker is, as it is told with every order. */
+/** Identifies a checker. Sent with every order. */
 export interface CheckerPlace {
   datacenter: string;
   region: string;
   shard: number;
 }
 
-/** An order with whom it is for. */
+/** An order and the checker it is addressed to. */
 export interface PlacedOrder extends CheckerOrder {
   place: CheckerPlace;
 }
@@ -23,7 +23,7 @@ export interface PlacedOrder extends CheckerOrder {
 export const checkerName = ({ datacenter, region, shard }: CheckerPlace): string =>
   `${datacenter}:c:${region}:${shard}`;
 
-/** What `ObjectCheckers` is made with. */
+/** Options for `ObjectCheckers`. */
 export interface ObjectCheckersOptions {
   objects: ObjectNamespace;
   datacenter: string;
@@ -55,7 +55,7 @@ export class ObjectCheckers implements Checkers {
   }
 }
 
-/** Sends what is new to the datacenter's object. @throws Error when it was not taken. */
+/** Sends changed results to the datacenter object. @throws Error if they were not accepted. */
 export async function sendReports(
   objects: ObjectNamespace,
   { datacenter, region }: CheckerPlace,
@@ -73,7 +73,7 @@ export async function sendReports(
   }
 }
 
-/** What a checker's request to the datacenter's object says. */
+/** Parses a checker's request to the datacenter object. */
 export async function readReports(request: Request): Promise<{ region: string; reports: CheckerReport[] }> {
   return (await request.json()) as { region: string; reports: CheckerReport[] };
 }

@@ -1,17 +1,17 @@
-// HTTP and TCP checks as a Worker can do them: by `fetch` and by the sockets of workerd. What they cannot do is refused when a
-// check is registered (check-refusal.ts), rather than found critical for ever.
+// HTTP and TCP checks in a Worker, using `fetch` and workerd's sockets. Unsupported checks are refused at registration
+// (check-refusal.ts), so that they do not stay critical forever.
 import { followRedirects, type Redirectable } from "../../../src/agent/local/probe-redirects.ts";
 import type { HttpProbe, HttpProbeRequest, TcpProbe } from "../../../src/platform.ts";
 
-/** An alarm, as any other event, may send so many requests, redirects among them: 50 on Cloudflare's free plan. */
+/** Each event, including an alarm, has a subrequest limit: 50 on Cloudflare's free plan. Redirects count too. */
 const SPENT = /too many subrequests/i;
 const SPENT_REASON =
-  "not run: Cloudflare allows no more requests in this alarm (50 on its free plan): with CHECKER_REGIONS checkers share them out";
+  "not run: Cloudflare allows no more requests in this alarm (50 on its free plan): set CHECKER_REGIONS to spread the checks over several objects";
 
 /**
- * Both means of checks.
- * @param send the `fetch` that is used
- * @param spent is called when Cloudflare lets this event send nothing more: the check has then not run
+ * Creates the HTTP and TCP probes.
+ * @param send the `fetch` to use
+ * @param spent called when a check could not run because this event has reached its subrequest limit
  */
 export function probes(
   send: (request: Request) => Promise<Response>,
@@ -30,8 +30,8 @@ export function probes(
 }
 
 /**
- * Past Cloudflare's cache, which would answer for a service that is down. A Worker that is deployed with a compatibility date
- * before 2024-11-11 has no such option, and `Request` throws when it is given.
+ * Bypasses Cloudflare's cache, which would answer for a service that is down. With a compatibility date before
+ * 2024-11-11 the option does not exist, and `Request` throws if it is passed.
  */
 const UNCACHED: RequestInit = "cache" in Request.prototype ? { cache: "no-store" } : {};
 
@@ -54,7 +54,7 @@ async function sent(
 
 const tcp: TcpProbe = {
   async connect(host, port) {
-    // Loaded when it is needed: only workerd has it.
+    // Imported lazily because only workerd has this module.
     const { connect } = await import("cloudflare:sockets");
     const socket = connect({ hostname: host, port });
     try {

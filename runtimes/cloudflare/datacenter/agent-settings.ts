@@ -1,4 +1,4 @@
-// The configuration of the agent in a datacenter's object, by the Worker's variables.
+// Builds the configuration of a datacenter object's agent from the Worker's variables.
 import { buildConfig } from "../../../src/config/agent-config.ts";
 import type { AgentConfig } from "../../../src/config/config-types.ts";
 import { OperationalError } from "../../../src/types/error.ts";
@@ -8,12 +8,12 @@ import { objectAddress } from "./peers.ts";
 import { fetchRefusal } from "../reach.ts";
 import { datacentersOf, type Environment, WAIT_MAX_MS } from "../settings.ts";
 
-/** A value stands in one row together with what describes it. */
+/** A value and its metadata must fit in one row. */
 const VALUE_BYTES_MAX = 1_000_000;
-/** What Cloudflare takes as one variable or secret. `wrangler dev` takes more, and a deployment fails then. */
+/** Cloudflare's size limit for a variable or secret. `wrangler dev` accepts more, but deployment then fails. */
 const VARIABLE_BYTES_MAX = 5 * 1024;
 
-/** The configuration of a datacenter's agent. @throws OperationalError that says what is wrong with CONFIG. */
+/** Returns the configuration of a datacenter's agent. @throws OperationalError if CONFIG is invalid. */
 export function configOf(environment: Environment, datacenter: string): AgentConfig {
   const { CONFIG = "", CORS_ORIGIN: origin } = environment;
   const own = {
@@ -21,7 +21,7 @@ export function configOf(environment: Environment, datacenter: string): AgentCon
     node_name: `${datacenter}-object`,
     server: true,
     bootstrap: true,
-    // Where is for the platform to say; that there is one means that what is registered here is remembered.
+    // The path is unused. Setting one makes the agent persist its local registrations.
     data_dir: "/sqlite",
     bind_addr: "127.0.0.1",
     client_addr: "127.0.0.1",
@@ -30,8 +30,8 @@ export function configOf(environment: Environment, datacenter: string): AgentCon
     remote_datacenters: datacentersOf(environment)
       .filter((name) => name !== datacenter)
       .map((name) => ({ name, address: objectAddress(name) })),
-    // The log is not needed once it is applied. What is kept of it is in memory, of which there are 128 MB, and read at each waking:
-    // were it as much as that, the object could not start any more. An entry may be a megabyte.
+    // Applied entries are not needed. The retained log is loaded on every wake-up, and an entry can be a megabyte. If
+    // the log filled the 128 MB of memory, the object could never start again.
     raft_snapshot_threshold: 32,
     raft_trailing_logs: 1,
     log_level: "warn",
@@ -39,7 +39,7 @@ export function configOf(environment: Environment, datacenter: string): AgentCon
     default_query_time: `${WAIT_MAX_MS}ms`,
     http_config: { response_headers: origin === undefined ? {} : { "Access-Control-Allow-Origin": origin } },
   };
-  // The name of the object is the name of its datacenter, and the Worker lets in who knows the secret.
+  // CONFIG cannot override these: the object is named after its datacenter, and the Worker checks the secret.
   const fixed = { datacenter, server: true, bootstrap: true, gateway_token: "" };
   const result = buildConfig({
     sources: [
@@ -59,7 +59,7 @@ export function configOf(environment: Environment, datacenter: string): AgentCon
   return (result as { config: AgentConfig }).config;
 }
 
-/** What is right elsewhere and cannot work here. */
+/** Returns errors for settings that are valid elsewhere but cannot work on Cloudflare. */
 function unusable({ kvMaxValueBytes, remoteDatacenters, watches }: AgentConfig): string[] {
   const errors: string[] = [];
   if (kvMaxValueBytes > VALUE_BYTES_MAX) errors.push(`limits.kv_max_value_size is at most ${VALUE_BYTES_MAX} here`);
@@ -74,7 +74,7 @@ function unusable({ kvMaxValueBytes, remoteDatacenters, watches }: AgentConfig):
   return errors;
 }
 
-/** Why CONFIG cannot be deployed as it is, or may have been cut when it was; "" when it is short enough. */
+/** Returns a warning if CONFIG is too large to deploy or may have been truncated, otherwise "". */
 export function sizeNote({ CONFIG = "" }: Pick<Environment, "CONFIG">): string {
   const bytes = utf8(CONFIG).length;
   if (bytes < VARIABLE_BYTES_MAX) return "";

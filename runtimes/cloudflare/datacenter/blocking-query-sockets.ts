@@ -1,26 +1,26 @@
-// Blocking queries that the Worker holds (held-watches.ts): it asks over a socket, is told what there is now, lets the object sleep, and is
-// told again when that has changed. So whoever polls keeps nothing awake, and what a poll gives when its time is over is with
-// the Worker already.
+// The object's side of blocking queries held by the Worker (held-watches.ts). The object sends the current answer over
+// a socket, may then sleep, and sends another answer when it changes. A query therefore does not keep the object awake,
+// and the Worker already has the answer to return on timeout.
 import type { Reply, RunningAgent } from "../../../src/index.ts";
 import { POLL_PATH, POLL_TARGET_CHARS_MAX, type PollHead, TARGET_HEADER } from "../object-protocol.ts";
 import type { ObjectSocket } from "../object-state.ts";
 import { addressOf, SocketRequest } from "./socket-request.ts";
 import { attach, attachmentOf, hangUp, type SocketPurpose } from "./sockets.ts";
 
-/** A frame has at most so much. */
+/** Maximum size of a frame. */
 export const FRAME_BYTES: number = 512 * 1024;
 
-/** What is kept of a poll. */
+/** The state of a query, stored in its socket's attachment. */
 interface KeptPoll {
   readonly target: string;
   readonly from: string;
-  /** The Worker knows what there is. */
+  /** The Worker has received the current answer. */
   readonly isHeld: boolean;
 }
 
 const polls = new WeakMap<ObjectSocket, AbortController>();
 
-/** The purpose. */
+/** Handles the sockets of blocking queries. */
 export const pollSockets: SocketPurpose = {
   name: "poll",
   serves: (path) => path === POLL_PATH,
@@ -37,7 +37,7 @@ export const pollSockets: SocketPurpose = {
     for (const socket of sockets) void poll(socket, running);
   },
 
-  message: (socket) => hangUp(socket, 1003, "a poll takes no message"),
+  message: (socket) => hangUp(socket, 1003, "a blocking query's socket accepts no messages"),
 
   closed(socket) {
     polls.get(socket)?.abort();
@@ -55,7 +55,7 @@ async function poll(socket: ObjectSocket, running: RunningAgent): Promise<void> 
       const answered = { yet: false };
       void asked.then(() => (answered.yet = true));
       const now = await running.handle(new SocketRequest(withoutIndex(target), from, over.signal));
-      // What is an error is the answer's to say.
+      // Errors are left for the final answer to report.
       if (now.status < 500 && !answered.yet) {
         await send(socket, now, true);
         attach(socket, { target, from, isHeld: true });
@@ -68,7 +68,7 @@ async function poll(socket: ObjectSocket, running: RunningAgent): Promise<void> 
   }
 }
 
-/** The same question, without waiting for anything. */
+/** Returns the non-blocking form of a query. */
 function withoutIndex(target: string): string {
   const url = new URL(target, "http://object");
   url.searchParams.delete("index");
@@ -88,7 +88,7 @@ async function send(socket: ObjectSocket, { status, headers, body }: Reply, isHe
   for (const frame of framesOf(bytes)) socket.send(frame);
 }
 
-/** A body as it goes over a socket, in parts. */
+/** Splits a body into socket frames. */
 export function* framesOf(bytes: Uint8Array<ArrayBuffer>): Generator<Uint8Array<ArrayBuffer>> {
   for (let at = 0; at < bytes.length; at += FRAME_BYTES) yield bytes.slice(at, at + FRAME_BYTES);
 }

@@ -1,4 +1,4 @@
-// Which checks a Worker cannot run. They are refused when they are registered: accepted, they would be critical for ever.
+// Detects checks that a Worker cannot run. They are refused at registration because they would stay critical forever.
 import { splitAddress } from "../../../src/check/outcome.ts";
 import type { CheckSpec } from "../../../src/check/spec.ts";
 import { connectRefusal, fetchRefusal } from "../reach.ts";

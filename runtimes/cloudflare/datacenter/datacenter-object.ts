@@ -1,6 +1,6 @@
-// A datacenter as one Durable Object, named by it: an ordinary agent as the only voter of its group, its log and its state in
-// the object's SQLite. The platform keeps one instance of it at a time and lets no answer out before what was written
-// for it is durable; between requests the object sleeps, and its alarm wakes it for what is due.
+// A datacenter as one Durable Object of the same name. It runs an ordinary agent as the only voter of its group, with
+// the log and the store in SQLite. Cloudflare runs one instance at a time and holds back each reply until its writes
+// are durable. The object sleeps between requests, and its alarm wakes it for scheduled work.
 import { WebRequest } from "../../../src/http/web-request.ts";
 import { type Reply, toResponse } from "../../../src/http/reply.ts";
 import { type RunningAgent, startAgent } from "../../../src/http/running-agent.ts";
@@ -22,14 +22,14 @@ import { addressOf } from "./socket-request.ts";
 import { ObjectSockets, type SocketPurpose } from "./sockets.ts";
 import { withTextHeaders } from "../text-headers.ts";
 
-/** How long after the last request the timer is dropped: what was asked for may have work to do after its answer. */
+/** The timer stays armed this long after the last request, since work may continue after the reply. */
 const IDLE_MS = 1000;
-/** How long an alarm's work may take: the platform ends it after 15 minutes. */
+/** Time limit for one alarm. Cloudflare kills the handler after 15 minutes. */
 const ALARM_MS_MAX = 5 * 60_000;
 
 type Chunk = Uint8Array<ArrayBuffer>;
 
-/** A request whose answer is not compressed: the edge does that, once, for who takes it. */
+/** A request whose reply is never compressed here. The edge compresses it for clients that accept that. */
 class ObjectRequest extends WebRequest {
   override header(name: string): string | null {
     return name === "accept-encoding" ? null : super.header(name);
@@ -45,17 +45,17 @@ export class DatacenterObject {
   #starting: Promise<RunningAgent> | null = null;
   #inFlight = 0;
   #idleTimer: ReturnType<typeof setTimeout> | undefined;
-  /** Called when nothing is under way any more. */
+  /** Called when the last outgoing call has finished. */
   #quiet: (() => void) | null = null;
 
-  /** Costs nothing: it runs at each waking, before anything is asked. */
+  /** Must stay cheap: it runs on every wake-up, before the first request. */
   constructor(state: ObjectState, environment: Environment, purposes: readonly SocketPurpose[] = PURPOSES) {
     this.#state = state;
     this.#environment = environment;
     this.#sockets = new ObjectSockets(state, purposes);
   }
 
-  /** Answers a request of the Worker. */
+  /** Handles a request from the Worker. */
   async fetch(request: Request): Promise<Response> {
     this.#enter();
     let isStreamed = false;
@@ -72,7 +72,7 @@ export class DatacenterObject {
     }
   }
 
-  /** Does what is due. The platform may call it late, early, or twice for one alarm. */
+  /** Runs the timers that are due. Cloudflare may call this late, early, or twice for one alarm. */
   async alarm(): Promise<void> {
     this.#enter();
     try {
@@ -91,7 +91,7 @@ export class DatacenterObject {
     }
   }
 
-  /** A message of a socket that this instance, or one before it, has accepted. */
+  /** Handles a message on a socket accepted by this instance or an earlier one. */
   async webSocketMessage(socket: ObjectSocket, data: string | ArrayBuffer): Promise<void> {
     await this.#heard((running) => this.#sockets.message(socket, data, running));
   }
@@ -126,16 +126,16 @@ export class DatacenterObject {
     return running.handle(new ObjectRequest(request, () => from));
   }
 
-  /** A checker says what is new. */
+  /** Handles a checker's report of changed results. */
   async #take({ agent }: RunningAgent, request: Request): Promise<Response> {
     const { region, reports } = await readReports(request);
     return Response.json(agent.local.checks.report(region, reports));
   }
 
-  /** The agent, started when it is not there: once, however many ask. */
+  /** Returns the agent, starting it if needed. Concurrent callers share one start. */
   #started(datacenter: string | null): Promise<RunningAgent> {
     this.#starting ??= this.#start(datacenter).catch((error: unknown) => {
-      // The next one who asks tries anew.
+      // Let the next caller retry.
       this.#starting = null;
       throw error;
     });
@@ -155,7 +155,7 @@ export class DatacenterObject {
       checkers: CHECKER === undefined ? null : { objects: CHECKER, datacenter, regions },
       anchor: anchorOf(this.#sockets),
       wake: () => running?.wake(),
-      busyChanged: () => this.#look(),
+      busyChanged: () => this.#checkIdle(),
     });
     await platform.readAlarm();
     const settings = configOf(this.#environment, datacenter);
@@ -167,7 +167,7 @@ export class DatacenterObject {
     const stopped = (): void => this.#state.abort("the agent has stopped: the log says why");
     running = withTextHeaders(await startAgent({ config, platform, stopped }, null));
     this.#platform = platform;
-    // A timer that went off while the agent was being made is not lost.
+    // Run any timer that fired while the agent was starting.
     running.wake();
     await this.#sockets.woken(running).catch((error: unknown) => {
       // There must not be a second agent in this instance.
@@ -177,7 +177,7 @@ export class DatacenterObject {
     return running;
   }
 
-  /** Something is asked of it: its timer runs. */
+  /** Marks the start of an event and resumes the timer. */
   #enter(): void {
     this.#inFlight += 1;
     clearTimeout(this.#idleTimer);
@@ -186,11 +186,11 @@ export class DatacenterObject {
 
   #exit(): void {
     this.#inFlight -= 1;
-    this.#look();
+    this.#checkIdle();
   }
 
-  /** Nothing is asked and nobody is called: soon the object may sleep. */
-  #look(): void {
+  /** Lets the object sleep soon if no request or outgoing call is in flight. */
+  #checkIdle(): void {
     clearTimeout(this.#idleTimer);
     const platform = this.#platform;
     if (platform?.busy !== true) this.#quiet?.();
@@ -198,7 +198,7 @@ export class DatacenterObject {
     this.#idleTimer = setTimeout(() => platform.pause(), IDLE_MS);
   }
 
-  /** Waits until no call that this alarm made is under way. */
+  /** Waits for this alarm's outgoing calls to finish. */
   #untilQuiet(): Promise<void> {
     if (this.#platform?.busy !== true) return Promise.resolve();
     return new Promise((resolve) => {
@@ -211,7 +211,7 @@ export class DatacenterObject {
     });
   }
 
-  /** A body that is being read is a request under way. */
+  /** Counts the request as in flight until its reply body has been read. */
   #untilRead(signal: AbortSignal): TransformStream<Chunk, Chunk> {
     let isOpen = true;
     const end = (): void => {
@@ -223,7 +223,7 @@ export class DatacenterObject {
   }
 }
 
-/** What was said when the object was first asked, and counts from then on. */
+/** Returns a permanent meta value, creating it on first use. */
 function kept(sql: SqlStorage, name: string, make: () => string | null): string {
   const before = readMeta(sql, name);
   if (typeof before === "string") return before;

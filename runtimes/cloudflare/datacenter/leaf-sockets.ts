@@ -1,5 +1,6 @@
-// Agents on machines as clients of an object's datacenter: each holds a WebSocket open to it, by which the object knows that they
-// live (src/agent/pool/anchor-pool.ts). What an agent has said of itself is its socket's attachment; its pings are answered by the platform.
+// The sockets of leaves: client agents on machines that belong to this datacenter. Each holds a WebSocket open to show
+// that it is alive (src/agent/pool/anchor-pool.ts). Its member record is stored in the socket's attachment, and
+// Cloudflare answers its pings.
 import { CLOSED, LEAF_PATH } from "../../../src/agent/pool/leaf-messages.ts";
 import type { Anchor, AnchorLink } from "../../../src/platform.ts";
 import type { ObjectSocket } from "../object-state.ts";
@@ -15,21 +16,21 @@ interface Attachment {
   readonly sinceMs: number;
 }
 
-/** Sockets of agents. */
+/** Handles the sockets of leaves. */
 export const leaves: SocketPurpose = {
   name: NAME,
   serves: (path) => path === LEAF_PATH,
   admit: () => ({ attachment: { id: crypto.randomUUID(), record: "", sinceMs: Date.now() } satisfies Attachment }),
   message(socket, data, { running, sockets }) {
     if (typeof data === "string") running.agent.lan.anchor?.message(linkOf(socket, sockets), data);
-    else hangUp(socket, CLOSED.refused, "agents send text");
+    else hangUp(socket, CLOSED.refused, "agents must send text frames");
   },
   closed(socket, _code, _reason, { running, sockets }) {
     running.agent.lan.anchor?.closed(linkOf(socket, sockets));
   },
 };
 
-/** An object as the anchor of agents. */
+/** Implements `Anchor` on the object's sockets. */
 export const anchorOf = (sockets: ObjectSockets): Anchor => ({
   links: () => sockets.of(NAME).flatMap((socket) => (socket.readyState === OPEN ? [linkOf(socket, sockets)] : [])),
 });
@@ -46,7 +47,7 @@ function linkOf(socket: ObjectSocket, sockets: ObjectSockets): AnchorLink {
     },
     keep: (record) => attach(socket, { id, record, sinceMs } satisfies Attachment),
     send(text) {
-      // Of one that is being closed nobody needs to hear.
+      // Messages to a closing socket can be dropped.
       if (socket.readyState === OPEN) socket.send(text);
     },
     close: (code, reason) => hangUp(socket, code, reason),

@@ -1,21 +1,21 @@
-// Calls between an object and other datacenters: web requests alone, at the gateway of each (`remote_datacenters`). The objects
-// of one Worker know each other without being told, and call each other without leaving it.
+// Calls between an object and other datacenters. All are HTTP requests to a gateway (`remote_datacenters`). Objects of
+// the same Worker need no configuration to find each other, and their calls stay inside the Worker.
 import type { Peers } from "../../../src/platform.ts";
 import type { RunningAgent } from "../../../src/index.ts";
 import { OperationalError } from "../../../src/types/error.ts";
 import { DATACENTER_HEADER } from "../object-protocol.ts";
 import type { ObjectNamespace } from "../object-state.ts";
 
-/** What one call may carry: the memory of an object is 128 MB. */
+/** Maximum size of a call. An object has 128 MB of memory. */
 const CALL_BYTES_MAX = 32 * 1024 * 1024;
 const PREFIXES = ["/rpc/", "/raft/", "/gossip/"];
-/** The end of the hosts by which the objects of one Worker name each other. */
+/** The host suffix by which objects of one Worker address each other. */
 const OBJECT_HOST = ".object.internal";
 
-/** What agents call; the API has other paths. */
+/** Whether a path is for calls between agents rather than for the API. */
 export const isCallPath = (path: string): boolean => PREFIXES.some((prefix) => path.startsWith(prefix));
 
-/** Answers one call of another datacenter, which the Worker has let in; `from` is the address that it comes from. */
+/** Serves a call from another datacenter at address `from`. The Worker has already authenticated it. */
 export async function serveCall(
   gateway: RunningAgent["gateway"],
   request: Request,
@@ -31,16 +31,16 @@ export async function serveCall(
   return new Response(answer as Uint8Array<ArrayBuffer>, { headers: { "Content-Type": "application/octet-stream" } });
 }
 
-/** What a call carries; null when that is too much. */
+/** Reads the body of a call. Returns null if it is too large. */
 export async function readCallBody(request: Request): Promise<Uint8Array | null> {
   if (Number(request.headers.get("content-length") ?? 0) > CALL_BYTES_MAX) return null;
   return new Uint8Array(await request.arrayBuffer());
 }
 
-/** Where the object of a datacenter is called by the others of its Worker. */
+/** The address of a datacenter object within its Worker. */
 export const objectAddress = (datacenter: string): string => `https://${datacenter}${OBJECT_HOST}`;
 
-/** Sends a request to another object of this Worker, if it is for one; null when it is not. */
+/** Sends a request to another object of this Worker. Returns null if it is addressed elsewhere. */
 export function toObject(objects: ObjectNamespace, request: Request): Promise<Response> | null {
   const { hostname } = new URL(request.url);
   if (!hostname.endsWith(OBJECT_HOST)) return null;
@@ -50,7 +50,7 @@ export function toObject(objects: ObjectNamespace, request: Request): Promise<Re
   return objects.get(objects.idFromName(datacenter)).fetch(inner);
 }
 
-/** An object is the only agent of its datacenter: there is nobody to call but gateways, which are called by `fetch`. */
+/** An object is the only server of its datacenter. It calls only gateways, and uses `fetch` for that. */
 export const noPeers: Peers = {
   call: (address) =>
     Promise.reject(

@@ -1,6 +1,6 @@
-// Replicas as the datacenter's object sees them: each has one socket, by which it asks all its questions (replica.ts). An ask names the
-// answer that the replica has; it is told another one as soon as there is one, once, and asks again. Nothing of it is
-// kept while the object sleeps: whoever wakes it is told to the replicas, and they ask again.
+// The datacenter object's side of replicas (replica.ts). Each replica sends all its queries over one socket, with the
+// version of the answer it has. The object sends one new answer as soon as it differs, and the replica asks again.
+// Pending queries are lost during sleep, so on wake-up the object tells the replicas to resend them.
 import type { Reply, RunningAgent } from "../../../src/index.ts";
 import { crc32c } from "../../../src/util/crc32c.ts";
 import type { ObjectSocket } from "../object-state.ts";
@@ -10,37 +10,37 @@ import { hangUp, type SocketPurpose } from "./sockets.ts";
 
 /** Where a replica opens its socket. */
 export const REPLICA_PATH = "/object/replica";
-/** The largest answer that a replica keeps. */
+/** The largest answer that a replica caches. */
 const ANSWER_BYTES_MAX = 1024 * 1024;
 
-/** A question, and the version of its answer that the replica has; "" when it has none. Without a target it is taken back. */
+/** A query and the version that the replica has cached ("" if none). An empty target cancels the query. */
 export type ReplicaAsk = readonly [id: number, target: string, version: string];
 
-/** What the object says. */
+/** A message from the datacenter object to a replica. */
 export interface ReplicaTold {
-  /** Which question; `ALL` when this object has begun anew and knows of none. */
+  /** The query's ID, or `ALL` if the object has restarted and lost all queries. */
   readonly ID: number;
-  /** That of the answer, or one of the two below. */
+  /** The answer's HTTP status, `AS_IT_WAS` or `ASK_DIRECTLY`. */
   readonly Status: number;
   readonly Version: string;
   readonly Index: number;
   readonly Headers: readonly string[];
-  /** How many frames follow with the body. */
+  /** The number of body frames that follow. */
   readonly Frames: number;
 }
-/** No question has it. */
+/** A reserved ID that refers to all queries. */
 export const ALL = 0;
-/** The answer is as the replica has it. When that changes, it is told. */
+/** The cached answer is current. Another message follows when it changes. */
 export const AS_IT_WAS = 304;
-/** No answer to keep: who asks is to ask the object. */
+/** The answer cannot be cached. Requests must go to the datacenter object. */
 export const ASK_DIRECTLY = 0;
 
 const NOTHING = { Version: "", Index: 0, Headers: [], Frames: 0 };
 
-/** What each replica waits for. */
+/** The pending queries of each replica. */
 const asked = new WeakMap<ObjectSocket, Map<number, AbortController>>();
 
-/** The purpose. */
+/** Handles the sockets of replicas. */
 export const replicaSockets: SocketPurpose = {
   name: "replica",
   serves: (path) => path === REPLICA_PATH,
@@ -52,7 +52,7 @@ export const replicaSockets: SocketPurpose = {
     let waiting = asked.get(socket);
     if (waiting === undefined) asked.set(socket, (waiting = new Map()));
     const asks = asksOf(data);
-    if (asks === null) return hangUp(socket, 1003, "a replica asks by lists of [id, target, version]");
+    if (asks === null) return hangUp(socket, 1003, "a replica must send lists of [id, target, version]");
     for (const ask of asks) {
       const [id, target] = ask;
       waiting.get(id)?.abort();
@@ -78,7 +78,7 @@ function asksOf(data: string | ArrayBuffer): ReplicaAsk[] | null {
   }
 }
 
-/** Waits until the answer is another than the replica has, and sends it. */
+/** Waits until the answer differs from the replica's version, then sends it. */
 async function tell(
   socket: ObjectSocket,
   [id, target, version]: ReplicaAsk,
@@ -94,7 +94,7 @@ async function tell(
     if (over.aborted) return;
     if (bytes === null || bytes.length > ANSWER_BYTES_MAX)
       return say(socket, { ...NOTHING, ID: id, Status: ASK_DIRECTLY });
-    // A store that was put back may have the same index for something else.
+    // After a restore, the same index may refer to different data.
     const now = `${index}.${crc32c(bytes)}`;
     if (now !== version) {
       const { status, headers } = reply;
@@ -108,7 +108,7 @@ async function tell(
   }
 }
 
-/** What a blocking query of it goes by; 0 when it is an error or has none. */
+/** Returns the index to block on, or 0 if the reply is an error or has no index. */
 function indexOf({ status, headers }: Reply): number {
   if (status !== 200 && status !== 404) return 0;
   return Number(headers[headers.indexOf("X-Consul-Index") + 1]) || 0;

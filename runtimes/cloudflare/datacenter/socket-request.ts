@@ -1,9 +1,9 @@
-// A GET that is asked on behalf of a socket, once when it is opened and again after each sleep of the object.
+// A GET made on behalf of a socket: once when it opens, and again after each wake-up of the object.
 import type { HttpRequest } from "../../../src/http/request.ts";
 
 const EMPTY = new Uint8Array(0);
 
-/** One of them. What it waits for ends with `over`. */
+/** A socket's request. Aborting `over` cancels it. */
 export class SocketRequest implements HttpRequest {
   readonly method: string = "GET";
   readonly target: string;
@@ -11,7 +11,7 @@ export class SocketRequest implements HttpRequest {
   readonly #over: AbortSignal;
   readonly #headers: Headers | null;
 
-  /** @param headers of the request that opened the socket, while that is known */
+  /** @param headers those of the upgrade request, if still available */
   constructor(target: string, remoteAddress: string, over: AbortSignal, headers: Headers | null = null) {
     this.target = target;
     this.remoteAddress = remoteAddress;
@@ -33,5 +33,5 @@ export class SocketRequest implements HttpRequest {
   }
 }
 
-/** The address that a request comes from; by no network, in `wrangler dev`. */
+/** The client's address. Falls back to loopback under `wrangler dev`. */
 export const addressOf = (request: Request): string => request.headers.get("cf-connecting-ip") ?? "127.0.0.1";

@@ -1,45 +1,45 @@
-// WebSockets that outlast the memory of their object (https://developers.cloudflare.com/durable-objects/best-practices/websockets/):
-// the platform holds them while the object sleeps, answers their pings without waking it, and wakes it for a message. What each
-// is for stands in its tag, and what there is to know about it in its attachment; the handlers are found anew by the tag.
+// WebSockets that stay open while their object sleeps. Cloudflare answers pings itself and wakes the object for other
+// messages. A socket's tag selects its handler, and its attachment holds its state.
+// https://developers.cloudflare.com/durable-objects/best-practices/websockets/
 import type { RunningAgent } from "../../../src/index.ts";
 import { assert } from "../../../src/util/assert.ts";
 import { PING, PONG } from "../object-protocol.ts";
 import type { ObjectSocket, ObjectState } from "../object-state.ts";
 
-/** What a platform lets an attachment be: 16 KiB; some are for the structure around it. */
+/** Cloudflare limits attachments to 16 KiB. This leaves room for serialization overhead. */
 const ATTACHMENT_CHARS_MAX = 15_000;
 
-/** The object as a handler sees it. */
+/** The parts of the object that a handler can use. */
 export interface SocketContext {
   readonly running: RunningAgent;
   readonly sockets: ObjectSockets;
 }
 
-/** One socket that is to be accepted. */
+/** The decision to accept a socket. */
 export interface Admission {
-  /** Kept with the socket while the object sleeps: plain data, small. `attachmentOf` gives it back. */
+  /** Small, plain data that survives the object's sleep. Read it with `attachmentOf`. */
   readonly attachment: unknown;
-  /** Tags besides the purpose, by which `of` finds sockets: nine at most, of 256 characters. */
+  /** Extra tags for lookups with `of`: at most nine, of up to 256 characters each. */
   readonly tags?: readonly string[];
 }
 
 /**
- * What sockets are for. One value of it serves all sockets of its purpose, also those that were opened before the object
- * slept: what it keeps in its fields is gone after that, as is the agent.
+ * The handler for all sockets of one kind, including those opened before the object slept. Its in-memory state is lost
+ * during sleep, like the agent's.
  */
 export interface SocketPurpose {
   /** The tag of its sockets. */
   readonly name: string;
-  /** Whether a request to open a WebSocket at this path is for it. */
+  /** Whether it handles upgrade requests for this path. */
   serves(path: string): boolean;
-  /** Decides on a request to open one: how to keep it, or the answer that refuses it. */
+  /** Accepts an upgrade request, or returns the response that refuses it. */
   admit(request: Request, context: SocketContext): Admission | Response | Promise<Admission | Response>;
-  /** The socket was accepted; what is sent now comes first. `admission` is what `admit` gave. */
+  /** Called after accepting, with the result of `admit`. Messages sent here arrive first. */
   opened?(socket: ObjectSocket, context: SocketContext, admission: Admission): void | Promise<void>;
-  /** An instance of the object has started, and these sockets are from before. */
+  /** Called when a new instance of the object starts, with the sockets it inherited. */
   woken?(sockets: readonly ObjectSocket[], context: SocketContext): void | Promise<void>;
   message(socket: ObjectSocket, data: string | ArrayBuffer, context: SocketContext): void | Promise<void>;
-  /** It is closed, by the other end or by an error. */
+  /** Called when the peer or an error has closed the socket. */
   closed(socket: ObjectSocket, code: number, reason: string, context: SocketContext): void | Promise<void>;
 }
 
@@ -48,14 +48,14 @@ export class ObjectSockets {
   readonly #state: ObjectState;
   readonly #purposes: ReadonlyMap<string, SocketPurpose>;
 
-  /** Cheap: it runs at each waking. */
+  /** Must stay cheap: it runs on every wake-up. */
   constructor(state: ObjectState, purposes: readonly SocketPurpose[]) {
     this.#state = state;
     this.#purposes = new Map(purposes.map((purpose) => [purpose.name, purpose]));
     if (purposes.length > 0) state.setWebSocketAutoResponse(new WebSocketRequestResponsePair(PING, PONG));
   }
 
-  /** Answers a request to open a WebSocket; null when it is none, or no purpose has its path. */
+  /** Handles a WebSocket upgrade. Returns null for other requests, and for paths without a handler. */
   async open(request: Request, path: string, running: RunningAgent): Promise<Response | null> {
     if (request.headers.get("upgrade")?.toLowerCase() !== "websocket") return null;
     const purpose = [...this.#purposes.values()].find((one) => one.serves(path));
@@ -70,17 +70,17 @@ export class ObjectSockets {
     return new Response(null, { status: 101, webSocket: client } as ResponseInit);
   }
 
-  /** The open sockets that have this tag: a purpose, or one of what `admit` gave. */
+  /** Returns the open sockets with this tag: a purpose's name, or a tag returned by `admit`. */
   of(tag: string): ObjectSocket[] {
     return this.#state.getWebSockets(tag);
   }
 
-  /** When the platform last answered a ping of this socket, in epoch milliseconds; null when it never did. */
+  /** When Cloudflare last answered a ping on this socket, in epoch milliseconds; null if never. */
   pingedAt(socket: ObjectSocket): number | null {
     return this.#state.getWebSocketAutoResponseTimestamp(socket)?.getTime() ?? null;
   }
 
-  /** Tells each purpose which of its sockets are from before this instance. */
+  /** Passes each handler the sockets inherited from an earlier instance. */
   async woken(running: RunningAgent): Promise<void> {
     for (const purpose of this.#purposes.values()) {
       const sockets = purpose.woken === undefined ? [] : this.of(purpose.name);
@@ -88,38 +88,38 @@ export class ObjectSockets {
     }
   }
 
-  /** Hands on what the platform reports: `webSocketMessage` of the object. */
+  /** Dispatches the object's `webSocketMessage` event. */
   async message(socket: ObjectSocket, data: string | ArrayBuffer, running: RunningAgent): Promise<void> {
     await this.#purposeOf(socket)?.message(socket, data, { running, sockets: this });
   }
 
-  /** The same of `webSocketClose` and `webSocketError`. */
+  /** Dispatches the object's `webSocketClose` and `webSocketError` events. */
   async closed(socket: ObjectSocket, code: number, reason: string, running: RunningAgent): Promise<void> {
     await this.#purposeOf(socket)?.closed(socket, code, reason, { running, sockets: this });
     hangUp(socket, code, reason);
   }
 
-  /** A Worker that was deployed since may have no such purpose any more: its sockets end. */
+  /** Finds a socket's handler. Closes the socket if a later deployment has removed the handler. */
   #purposeOf(socket: ObjectSocket): SocketPurpose | undefined {
     const purpose = this.#purposes.get(this.#state.getTags(socket)[0] ?? "");
-    if (purpose === undefined) hangUp(socket, 1012, "this datacenter does not serve such sockets any more");
+    if (purpose === undefined) hangUp(socket, 1012, "this datacenter no longer serves this kind of socket");
     return purpose;
   }
 }
 
-/** Sets what is known about a socket after the object has slept. */
+/** Stores state with a socket, so that it survives the object's sleep. */
 export function attach(socket: ObjectSocket, attachment: unknown): void {
   const written = JSON.stringify(attachment);
-  assert(written.length <= ATTACHMENT_CHARS_MAX, "an attachment that the platform would refuse");
+  assert(written.length <= ATTACHMENT_CHARS_MAX, "socket attachment exceeds Cloudflare's size limit");
   socket.serializeAttachment(written);
 }
 
-/** What was last set. */
+/** Returns the state last stored by `attach`. */
 export function attachmentOf<T>(socket: ObjectSocket): T {
   return JSON.parse(socket.deserializeAttachment() as string) as T;
 }
 
-/** Codes that no end may send: they stand for a close without one. */
+/** Reserved close codes, which must not be sent. */
 const UNSAID = new Set([1004, 1005, 1006, 1015]);
 
 /** Closes a socket, if it is not closed already. */
@@ -127,6 +127,6 @@ export function hangUp(socket: ObjectSocket, code: number, reason: string): void
   try {
     socket.close(UNSAID.has(code) ? 1000 : code, reason.slice(0, 100));
   } catch {
-    // It was closed already.
+    // Already closed.
   }
 }

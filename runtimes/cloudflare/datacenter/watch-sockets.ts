@@ -1,6 +1,6 @@
-// Watches over WebSockets (docs/watching.md): the messages of /v1/watch, one a frame, each after the client has said `next`, so that
-// nothing piles up for one who is slow. Where a watch is stands with its socket: while nothing changes the object sleeps, and
-// whoever wakes it, a write or an alarm, wakes the watches too, which go on from there.
+// Watches over WebSockets (docs/watching.md). Each frame carries one /v1/watch message and is sent only after the
+// client's `next`, so nothing piles up for a slow client. A watch's position is stored with its socket. The object
+// sleeps while nothing changes, and watches resume when a write or an alarm wakes it.
 import type { Feed } from "../../../src/http/change-feed.ts";
 import { feedOf } from "../../../src/http/event-stream.ts";
 import { toResponse } from "../../../src/http/reply.ts";
@@ -10,21 +10,21 @@ import type { ObjectSocket } from "../object-state.ts";
 import { addressOf, SocketRequest } from "./socket-request.ts";
 import { type Admission, attach, attachmentOf, hangUp, type SocketContext, type SocketPurpose } from "./sockets.ts";
 
-/** Of one target: it is kept with the socket, together with what is around it. */
+/** The target must fit in the socket's attachment, along with the other fields. */
 const TARGET_CHARS_MAX = 8_000;
 
-/** Whoever was told something so lately needs no sign that nothing has changed: the object was woken by something else. */
+/** On wake-up, a client that got a message this recently is not sent a progress event. */
 const QUIET_MS = 5 * 60_000;
 
-/** What is kept of a watch. */
+/** The state of a watch, stored in its socket's attachment. */
 interface KeptWatch {
   readonly target: string;
   readonly from: string;
-  /** Where it is; "" at the beginning. */
+  /** The position to resume from; "" at the start. */
   readonly id: string;
-  /** The client waits for a message. */
+  /** The client is waiting for a message. */
   readonly isAsked: boolean;
-  /** When it was last told something, in epoch milliseconds. */
+  /** When the last message was sent, in epoch milliseconds. */
   readonly toldMs: number;
 }
 
@@ -34,11 +34,11 @@ interface Session {
   readonly over: AbortController;
 }
 
-/** Those that this isolate knows. */
+/** The watches running in this isolate. */
 const sessions = new WeakMap<ObjectSocket, Session>();
 const admitted = new WeakMap<Admission, Session>();
 
-/** The purpose. */
+/** Handles the sockets of watches. */
 export const watchSockets: SocketPurpose = {
   name: "watch",
   serves: (path) => path.startsWith(WATCH_PATH),
@@ -69,11 +69,11 @@ export const watchSockets: SocketPurpose = {
   message(socket, data, { running }) {
     if (data !== NEXT) {
       sessions.get(socket)?.over.abort();
-      hangUp(socket, 1003, `a watch takes "${NEXT}" and "ping" alone`);
+      hangUp(socket, 1003, `a watch accepts only "${NEXT}" and "ping"`);
       return;
     }
     const kept = attachmentOf<KeptWatch>(socket);
-    // Asked for twice, the next one comes once.
+    // A repeated `next` still yields only one message.
     if (kept.isAsked) return;
     attach(socket, { ...kept, isAsked: true });
     void (sessions.has(socket) ? pull(socket) : goOn(socket, running));
@@ -85,7 +85,7 @@ export const watchSockets: SocketPurpose = {
   },
 };
 
-/** Begins a watch where it is; the answer that refuses it when it cannot. */
+/** Starts a watch at its stored position, or returns the response that refuses it. */
 async function begun(running: RunningAgent, kept: KeptWatch, headers: Headers | null): Promise<Session | Response> {
   const { target, from, id } = kept;
   const over = new AbortController();
@@ -95,7 +95,7 @@ async function begun(running: RunningAgent, kept: KeptWatch, headers: Headers | 
   return feed === null ? toResponse(reply) : { feed, over };
 }
 
-/** Takes up a watch of before the object slept. */
+/** Resumes a watch after the object has slept. */
 async function goOn(socket: ObjectSocket, running: SocketContext["running"]): Promise<void> {
   const session = await begun(running, attachmentOf<KeptWatch>(socket), null).catch(() => null);
   if (session === null || session instanceof Response) {
@@ -108,7 +108,7 @@ async function goOn(socket: ObjectSocket, running: SocketContext["running"]): Pr
   await pull(socket, true);
 }
 
-/** Sends the one message that was asked for, when there is one. */
+/** Waits for the next message and sends it. */
 async function pull(socket: ObjectSocket, isResumed = false): Promise<void> {
   const session = sessions.get(socket) as Session;
   try {
@@ -124,7 +124,7 @@ async function pull(socket: ObjectSocket, isResumed = false): Promise<void> {
     if (next.done !== true && say(socket, next.value.text)) {
       const { event, id } = next.value;
       const kept = attachmentOf<KeptWatch>(socket);
-      // In the middle of a state there is no place to go on from: it would begin anew.
+      // A partly sent state has no position to resume from, so the watch would start over.
       const place = event === "state" ? id : id || kept.id;
       attach(socket, { ...kept, id: place, isAsked: false, toldMs: Date.now() });
       if (event !== "end") return;

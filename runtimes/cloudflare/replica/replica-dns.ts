@@ -1,5 +1,5 @@
-// DNS at a replica: names of services and nodes are made from the answers that it keeps, by the agent's own DNS service and settings.
-// What it cannot answer so (prepared queries, names of addresses, other datacenters) it sends on to the datacenter's object.
+// DNS at a replica. Service and node names are resolved from cached answers, with the agent's DNS service and settings.
+// Prepared queries, reverse lookups and names in other datacenters are forwarded to the datacenter object.
 import { dnsConfig, dnsQueryOptions } from "../../../src/agent/dns/dns-settings.ts";
 import { RCODE } from "../../../src/dns/record.ts";
 import { DnsService } from "../../../src/dns/service.ts";
@@ -15,19 +15,19 @@ import type { Environment } from "../settings.ts";
 const RCODE_MASK = 15;
 const RCODE_AT = 3;
 
-/** What it is made with. */
+/** Options for `ReplicaDns`. */
 export interface ReplicaDnsOptions {
   readonly environment: Environment;
   readonly datacenter: string;
-  /** A stale read by its path and query; null when only the datacenter can answer it. */
+  /** Makes a stale read of a path and query string. Returns null if only the datacenter can answer. */
   read(path: string, maxStaleMs: number): Promise<Kept | null>;
-  /** That read would give the same again. */
+  /** Whether this is still the cached answer. */
   has(kept: Kept): boolean;
-  /** Has the datacenter's object answer. */
+  /** Forwards a message to the datacenter object. */
   sendOn(packet: Uint8Array<ArrayBuffer>): Promise<Uint8Array>;
 }
 
-/** What was read, and whether it would be read again. */
+/** The result of a read, with a test for whether it is still current. */
 interface Found<T> {
   readonly value: T | null;
   isFresh(): boolean;
@@ -56,7 +56,7 @@ export class ReplicaDns {
     });
   }
 
-  /** Null when there is nothing to answer. */
+  /** Returns null if the message should be dropped. */
   async handle(packet: Uint8Array, transport: "udp" | "tcp", from: string): Promise<Uint8Array | null> {
     const answer = this.#isStale ? await this.#service.handle(packet, transport, from) : undefined;
     if (answer === null) return null;
@@ -84,7 +84,7 @@ export class ReplicaDns {
         const path = `/v1/catalog/node/${encodeURIComponent(name)}?stale`;
         const { value, isFresh } = await read<{ Node: Node }>(path, datacenter, peer);
         const found = value?.Node;
-        // A node's ID finds it in the API, not here.
+        // The API also finds a node by its ID, but DNS must not.
         return { node: found?.Node.toLowerCase() === name.toLowerCase() ? found : null, isFresh };
       },
       nodeByAddress: notHere,
@@ -95,7 +95,7 @@ export class ReplicaDns {
   }
 }
 
-/** Becomes a SERVFAIL, by which `handle` knows what to send on. */
+/** Causes a SERVFAIL, which makes `handle` forward the query. */
 function notHere(): never {
   throw new OperationalError("unreachable", "only the datacenter itself can answer this");
 }

@@ -1,31 +1,31 @@
-// A replica's one connection to its datacenter's object (replica-sockets.ts). A ping each second, which the platform answers though the
-// object sleeps, says until when nothing can have happened unheard.
+// A replica's connection to its datacenter object (replica-sockets.ts). It pings every second, and Cloudflare replies
+// even while the object sleeps. Each pong proves that no change before that ping was missed.
 import { concat } from "../../../src/util/bytes.ts";
 import { PING, PONG } from "../object-protocol.ts";
 import type { ObjectStub, WorkerSocket } from "../object-state.ts";
 import { REPLICA_PATH, type ReplicaAsk, type ReplicaTold } from "../datacenter/replica-sockets.ts";
 
-/** A ping that is not answered for so long is an end of the connection. */
+/** The connection is closed if a ping goes unanswered for this long. */
 export const SILENT_MS = 5000;
 
-/** What a connection is told to. */
+/** Receives a connection's events. */
 export interface LinkListener {
   told(told: ReplicaTold, body: Uint8Array<ArrayBuffer>): void;
-  /** It is gone; once. */
+  /** Called once, when the connection ends. */
   lost(): void;
 }
 
 /** One connection. */
 export interface Link {
-  /** Whatever the object had said by then has come (epoch ms). */
+  /** Everything the object sent before this time has arrived (epoch ms). */
   readonly heardAtMs: number;
   ask(asks: readonly ReplicaAsk[]): void;
-  /** Asks for a sign of life. To be called each second: it also looks for the answer to the last one. */
+  /** Sends a ping, or checks whether the previous one has timed out. Call it every second. */
   beat(): void;
   close(): void;
 }
 
-/** Opens one. @throws when the object cannot be reached, or opens none. */
+/** Opens a connection. @throws if the object is unreachable or refuses the upgrade. */
 export async function openLink(
   object: ObjectStub,
   datacenter: Record<string, string>,
@@ -42,7 +42,7 @@ export async function openLink(
 class SocketLink implements Link {
   readonly #socket: WorkerSocket;
   readonly #listener: LinkListener;
-  /** What was said last, while its body is still coming. */
+  /** The message whose body frames are still arriving. */
   #told: ReplicaTold | null = null;
   #frames: Uint8Array[] = [];
   #pingedAtMs: number | null = null;
@@ -76,7 +76,7 @@ class SocketLink implements Link {
     try {
       this.#socket.close(1000, "done");
     } catch {
-      // It was closed already.
+      // Already closed.
     }
     this.#listener.lost();
   }

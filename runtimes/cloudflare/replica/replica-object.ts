@@ -1,5 +1,5 @@
-// Stale reads of a datacenter, answered near who asks: an object for each datacenter and region, named `<datacenter>:r:<region>`. It keeps
-// answers (replica.ts) and nothing else: it writes no row, and what it had when it is put out of memory it asks for again.
+// Answers stale reads close to the client. Each datacenter has one object per region, named `<datacenter>:r:<region>`.
+// It only caches answers in memory (replica.ts), and fetches them again after it has been evicted.
 import { Timers } from "../../../src/host/timers.ts";
 import { answerDns, packetRequest } from "../dns.ts";
 import { held } from "../worker/held-watches.ts";
@@ -27,7 +27,7 @@ export class ReplicaObject {
     this.#timers = new Timers({ now: () => Date.now(), wakeAt: (at) => this.#wakeAt(at) });
   }
 
-  /** Answers a read that the Worker has let in. */
+  /** Answers a read that the Worker has authenticated. */
   async fetch(request: Request): Promise<Response> {
     const datacenter = request.headers.get(DATACENTER_HEADER) ?? "";
     const object = (): ObjectStub => objectOf(this.#environment, datacenter);

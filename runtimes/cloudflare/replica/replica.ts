@@ -1,41 +1,41 @@
-// A replica of answers, not of the state, which would not fit: it keeps what was last asked of it, and the datacenter's object says when
-// one of the answers has changed (replica-sockets.ts). Cut off from there it goes on with what it has, as a Consul server without
-// its leader does, and says how old that is.
+// A replica of answers, since the whole store would not fit. It caches recent queries, and the datacenter object pushes
+// changes (replica-sockets.ts). When disconnected, it keeps serving its cache and reports each answer's age, like a
+// Consul server without a leader.
 import type { Timers } from "../../../src/host/timers.ts";
 import type { Link, LinkListener } from "./replica-link.ts";
 import { SILENT_MS } from "./replica-link.ts";
 import { ALL, AS_IT_WAS, ASK_DIRECTLY, type ReplicaAsk, type ReplicaTold } from "../datacenter/replica-sockets.ts";
 import type { StaleQuestion } from "../worker/stale-reads.ts";
 
-/** An answer that nobody has asked for in so long is forgotten. */
+/** An answer that has not been requested for this long is evicted. */
 export const IDLE_MS = 60_000;
-/** What is kept at most: the least lately asked for goes first. */
+/** Cache limits. The least recently used answer is evicted first. */
 const ANSWERS_MAX = 2000;
 const BYTES_MAX = 32 * 1024 * 1024;
-/** How long a first answer is waited for; then who asks is to ask the datacenter. */
+/** How long to wait for a first answer before forwarding the request to the datacenter. */
 const FIRST_MS = 10_000;
 const BEAT_MS = 1000;
 const RETRY_MIN_MS = 250;
 const RETRY_MAX_MS = 8000;
-/** An attempt to connect of which nothing was heard for so long is given up. */
+/** Timeout for a connection attempt. */
 const OPENING_MS = 15_000;
 const JITTER_DIVISOR = 16;
 
-/** An answer as it was told. */
+/** A cached answer, as received. */
 export interface Kept extends ReplicaTold {
   readonly body: Uint8Array<ArrayBuffer>;
 }
 
-/** The same with what is to be said of it now. */
+/** A cached answer with its current freshness. */
 export interface StaleAnswer {
   readonly kept: Kept;
-  /** It was true so long ago, and perhaps since. */
+  /** Time since the answer was last known to be current. */
   readonly ageMs: number;
-  /** The datacenter can be heard. */
+  /** Whether the datacenter is reachable. */
   readonly isLinked: boolean;
 }
 
-/** What a replica is made with. */
+/** Options for `RegionReplica`. */
 export interface ReplicaOptions {
   readonly timers: Timers;
   /** Epoch milliseconds. */
@@ -44,20 +44,20 @@ export interface ReplicaOptions {
   open(listener: LinkListener): Promise<Link>;
 }
 
-/** One question that is followed. */
+/** A query whose answer is kept up to date. */
 class Followed {
   readonly id: number;
   readonly target: string;
-  /** Null until the first one has come, and when it is the datacenter alone who can answer. */
+  /** Null until the first answer arrives, or if only the datacenter can answer. */
   kept: Kept | null = null;
   isDirect = false;
-  /** The object has confirmed the answer, and says when it changes. */
+  /** The object has confirmed the answer and will report the next change. */
   isHeld = false;
-  /** The answer was true then, whatever the connection says. */
+  /** When the answer was last known to be current, not counting the connection's pings. */
   trueAtMs = 0;
   sentAtMs = 0;
   askedAtMs = 0;
-  /** Those who wait for news. */
+  /** Callbacks of requests that are waiting for a change. */
   readonly waiting = new Set<() => void>();
 
   constructor(id: number, target: string) {
@@ -73,15 +73,15 @@ class Followed {
 /** The answers of one datacenter in one region. */
 export class RegionReplica {
   readonly #options: ReplicaOptions;
-  /** By their targets, the least lately asked for first. */
+  /** Keyed by target, least recently used first. */
   readonly #followed = new Map<string, Followed>();
   readonly #byId = new Map<number, Followed>();
   #lastId = ALL;
   #bytes = 0;
   #link: Link | null = null;
-  /** What nobody asks for any more; said with the next questions, since to say it alone would wake the object for nothing. */
+  /** Cancellations. They are sent with the next queries, to avoid waking the object just for them. */
   #takenBack: ReplicaAsk[] = [];
-  /** When the attempt to connect began that is under way; null when there is none. */
+  /** When the current connection attempt started; null if there is none. */
   #openingAtMs: number | null = null;
   #retryAtMs = 0;
   #retryMs = RETRY_MIN_MS;
@@ -91,19 +91,19 @@ export class RegionReplica {
     this.#options = options;
   }
 
-  /** How many answers are kept. */
+  /** The number of cached answers. */
   get size(): number {
     return this.#followed.size;
   }
 
-  /** It would give the same answer again. */
+  /** Whether this is still the cached answer. */
   has(kept: Kept): boolean {
     return this.#byId.get(kept.ID)?.kept === kept;
   }
 
   /**
-   * Answers from what is kept, and follows the question from then on; one that waits for news is answered when there is some.
-   * Null when only the datacenter can answer.
+   * Answers from the cache and keeps the answer up to date from then on. A blocking query waits for a change. Returns
+   * null if only the datacenter can answer.
    */
   async ask({ target, index, waitMs, maxStaleMs }: StaleQuestion): Promise<StaleAnswer | null> {
     const { now } = this.#options;
@@ -112,11 +112,11 @@ export class RegionReplica {
     if (followed.kept === null && canCome) await this.#news(followed, FIRST_MS);
     const { kept } = followed;
     if (kept === null || this.#ageMs(followed) > maxStaleMs) return null;
-    // He has seen more than there is here: the datacenter knows more, too, if it can be heard.
+    // The client is ahead of this replica, so let the datacenter answer if it is reachable.
     if (index > kept.Index && this.#isLinked) return null;
     if (index >= kept.Index) {
       const untilMs = now() + waitMs * (1 + Math.random() / JITTER_DIVISOR);
-      // Connected again, the replica may first be told what he has seen.
+      // After reconnecting, the replica may first receive the answer that the client already has.
       const isSeen = (one: Kept | null): boolean => one === kept || one?.Index === index;
       while (isSeen(followed.kept) && now() < untilMs) await this.#news(followed, untilMs - now());
       followed.askedAtMs = now();
@@ -127,7 +127,7 @@ export class RegionReplica {
       : { kept: followed.kept, ageMs, isLinked: this.#isLinked };
   }
 
-  /** The datacenter's object says something. */
+  /** Handles a message from the datacenter object. */
   #told(told: ReplicaTold, body: Uint8Array<ArrayBuffer>): void {
     if (told.ID === ALL) {
       this.#unheld();
@@ -143,7 +143,7 @@ export class RegionReplica {
       return;
     }
     followed.isHeld = false;
-    // Asked twice while the object woke.
+    // A duplicate: the query was sent twice while the object was waking.
     if (followed.kept?.Version === told.Version) return;
     this.#bytes += body.length - (followed.kept?.body.length ?? 0);
     if (told.Status === ASK_DIRECTLY) {
@@ -173,7 +173,7 @@ export class RegionReplica {
     return this.#link !== null && this.#options.now() - this.#link.heardAtMs < SILENT_MS;
   }
 
-  /** For how long the answer may have been wrong. */
+  /** The longest that the answer can have been out of date. */
   #ageMs({ isHeld, trueAtMs }: Followed): number {
     const heardAtMs = isHeld && this.#link !== null ? this.#link.heardAtMs : 0;
     return Math.max(0, this.#options.now() - Math.max(trueAtMs, heardAtMs));
@@ -207,7 +207,7 @@ export class RegionReplica {
     followed.tell();
   }
 
-  /** Waits for another answer, or the end of this one, and no longer than that. */
+  /** Waits until the answer changes or is evicted, for at most `timeoutMs`. */
   #news(followed: Followed, timeoutMs: number): Promise<void> {
     const { timers } = this.#options;
     return new Promise((resolve) => {
@@ -221,11 +221,11 @@ export class RegionReplica {
     });
   }
 
-  /** Each second while anything is kept. */
+  /** Runs every second while the cache is not empty. */
   #beat(): void {
     const { timers, now } = this.#options;
     for (const followed of this.#followed.values()) {
-      // What could not be kept once may be by now.
+      // Uncacheable queries expire even while in use, since they may have become cacheable.
       const { isDirect, trueAtMs, askedAtMs, waiting } = followed;
       if (waiting.size === 0 && now() - (isDirect ? trueAtMs : askedAtMs) >= IDLE_MS) this.#forget(followed);
     }
@@ -245,7 +245,7 @@ export class RegionReplica {
     if (this.#link !== null || this.#followed.size === 0 || startedMs < this.#retryAtMs) return;
     if (this.#openingAtMs !== null && startedMs - this.#openingAtMs < OPENING_MS) return;
     this.#openingAtMs = startedMs;
-    // One that is lost as soon as it is there is not opened again at once.
+    // Avoid a tight reconnect loop if the connection drops immediately.
     this.#retryAtMs = startedMs + RETRY_MIN_MS;
     let link: Link | null = null;
     const isIt = (): boolean => link !== null && link === this.#link;
@@ -255,7 +255,7 @@ export class RegionReplica {
     };
     this.#options.open(listener).then(
       (opened) => {
-        // One that was given up has come all the same.
+        // An abandoned attempt has succeeded after all.
         if (this.#link !== null) return opened.close();
         this.#openingAtMs = null;
         this.#link = link = opened;
@@ -266,13 +266,13 @@ export class RegionReplica {
         this.#openingAtMs = null;
         this.#retryAtMs = this.#options.now() + this.#retryMs;
         this.#retryMs = Math.min(2 * this.#retryMs, RETRY_MAX_MS);
-        // Why, the datacenter's object says to who asks it.
+        // Waiting requests fall back to the datacenter object, which reports the error.
         for (const followed of this.#followed.values()) if (followed.kept === null) this.#forget(followed);
       },
     );
   }
 
-  /** From now on the connection says nothing about the answers. */
+  /** Marks all answers as unconfirmed, so that pings no longer refresh their age. */
   #unheld(): void {
     const heardAtMs = this.#link?.heardAtMs ?? 0;
     for (const followed of this.#followed.values()) {

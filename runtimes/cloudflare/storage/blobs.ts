@@ -1,4 +1,4 @@
-// Named byte strings in an object's SQLite: what fits one row is in its row, what does not is cut into parts beside it.
+// Named byte strings in an object's SQLite. A blob that does not fit in one row is split into parts in a second table.
 import { assertBlobName } from "../../../src/host/memory-store.ts";
 import type { Blobs, BlobWriter } from "../../../src/platform.ts";
 import { assert } from "../../../src/util/assert.ts";
@@ -8,7 +8,7 @@ import { bytesOf, first, PART_BYTES } from "./schema.ts";
 
 type Storage = Pick<ObjectStorage, "sql" | "transactionSync">;
 
-/** What a reader is given at a time. */
+/** The chunk size for streaming reads. */
 const PIECE_BYTES = 64 * 1024;
 const SET =
   "INSERT INTO blob (name, data, parts) VALUES (?, ?, ?) " +
@@ -19,7 +19,7 @@ export class SqlBlobs implements Blobs {
   readonly #storage: Storage;
   readonly #sql: SqlStorage;
 
-  /** Forgets what was being written when a former instance ended. */
+  /** Deletes the parts of writes that an earlier instance left unfinished. */
   constructor(storage: Storage) {
     this.#storage = storage;
     this.#sql = storage.sql;
@@ -47,7 +47,7 @@ export class SqlBlobs implements Blobs {
   }
 
   async list(prefix: string): Promise<string[]> {
-    // The names that begin so: all of them are below the prefix with the greatest character that a name may have after it.
+    // \x7f sorts after every character allowed in a name, so this range covers the prefix.
     const rows = this.#sql.exec(
       "SELECT name FROM blob WHERE name >= ? AND name < ? ORDER BY name",
       prefix,
@@ -81,7 +81,7 @@ export class SqlBlobs implements Blobs {
     return new SqlBlobWriter(this.#storage, name);
   }
 
-  /** A statement for each part: none is open while others wait. */
+  /** Uses one statement per part, so that no cursor stays open across an `await`. */
   *#parts(id: number): Generator<Uint8Array<ArrayBuffer>> {
     for (let part = 0; ; part++) {
       const row = first(this.#sql, "SELECT data FROM blob_part WHERE id = ? AND part = ?", id, part);
@@ -150,7 +150,7 @@ class SqlBlobWriter implements BlobWriter {
     this.#chunks = null;
   }
 
-  /** After `commit` it does nothing, so that it may stand in a `finally`. */
+  /** Does nothing after `commit`, so it is safe to call in a `finally`. */
   async abort(): Promise<void> {
     if (this.#chunks === null) return;
     this.#chunks = null;

@@ -1,5 +1,5 @@
-// The Raft log in an object's SQLite. Every method is done when it returns: the object's output gate lets no answer out
-// before what it wrote is durable, and resets the object when it cannot be.
+// The Raft log in an object's SQLite. Writes are synchronous. The object's output gate holds back replies until the
+// writes are durable, and resets the object if that fails.
 import { OperationalError } from "../../../src/types/error.ts";
 import type { LoadedLog, LogBatch, LogStore } from "../../../src/platform.ts";
 import type { Entry, EntryKind, HardState } from "../../../src/raft/types.ts";
@@ -11,7 +11,7 @@ import { bytesOf, PART_BYTES, readMeta, writeMeta } from "./schema.ts";
 const HARD_STATE = "hard-state";
 const BASE = "log-base";
 
-/** The log of the one server that lives in an object. */
+/** The log of the object's server. */
 export class SqlLogStore implements LogStore {
   readonly #storage: Pick<ObjectStorage, "sql" | "transactionSync">;
   readonly #sql: SqlStorage;
@@ -44,10 +44,7 @@ export class SqlLogStore implements LogStore {
       const index = at as number;
       const expected = (entries.at(-1)?.index ?? this.#base.index) + 1;
       if (index !== expected)
-        throw new OperationalError(
-          "storage-failed",
-          `The log has a gap: entry ${index} stands where ${expected} should`,
-        );
+        throw new OperationalError("storage-failed", `The log has a gap: found entry ${index}, expected ${expected}`);
       entries.push({ index, term: term as number, kind: kind as EntryKind, data: parts[0] as Uint8Array });
     }
     finish();

@@ -1,15 +1,15 @@
-// The tables of an object's SQLite, and what is read and written of them in few words. A row in production holds at most
-// 2 MB, where the local runtime takes 4: what may be larger is cut into parts of PART_BYTES.
+// The schema of an object's SQLite, and small query helpers. A row holds at most 2 MB in production (4 MB locally), so
+// values that can be larger are split into parts of PART_BYTES.
 import { OperationalError } from "../../../src/types/error.ts";
 import type { ObjectStorage, SqlStorage, SqlValue } from "../object-state.ts";
 
-/** The largest value that one row is given. */
+/** The largest value stored in one row. */
 export const PART_BYTES: number = 1024 * 1024;
 
 /**
- * The form of the tables and of what stands in them. This one has no mark, as version 0.1.0 wrote it. A version that writes what this one
- * would not read sets `meta`'s FORMAT to a greater number, in the transaction in which it first does: who does not know that number
- * leaves the tables as they are.
+ * The storage format. Format 1 is that of version 0.1.0 and has no marker. A version that writes incompatible data must
+ * raise FORMAT in `meta`, in the same transaction as its first such write. Versions that do not know the number leave
+ * the tables untouched.
  */
 const FORMAT_KNOWN = 1;
 const FORMAT = "format";
@@ -20,13 +20,13 @@ const TABLES: readonly string[] = [
   // Only the first part of an entry has a term and a kind.
   "CREATE TABLE IF NOT EXISTS raft_log " +
     "(at INTEGER, part INTEGER, term INTEGER, kind TEXT, data BLOB, PRIMARY KEY (at, part)) WITHOUT ROWID",
-  // The state: a row a record, under its table. The weight stands before the value, so that it is read without it.
+  // The store: one row per record, keyed by table. The weight precedes the value, so it can be read on its own.
   "CREATE TABLE IF NOT EXISTS state (t TEXT, k BLOB, w INTEGER, v BLOB, PRIMARY KEY (t, k)) WITHOUT ROWID",
   "CREATE TABLE IF NOT EXISTS blob (name TEXT PRIMARY KEY, data BLOB, parts INTEGER) WITHOUT ROWID",
   "CREATE TABLE IF NOT EXISTS blob_part (id INTEGER, part INTEGER, data BLOB, PRIMARY KEY (id, part)) WITHOUT ROWID",
 ];
 
-/** @throws OperationalError when a newer version has written the tables; nothing is changed then. */
+/** @throws OperationalError, without changing anything, if a newer version wrote the tables. */
 function createMeta(sql: SqlStorage): void {
   sql.exec(META);
   const format = readMeta(sql, FORMAT) ?? FORMAT_KNOWN;
@@ -39,13 +39,13 @@ function createMeta(sql: SqlStorage): void {
   }
 }
 
-/** Makes what is not there yet; costs one look when all is. @throws as `createMeta` */
+/** Creates any missing tables. Cheap if they all exist. @throws see `createMeta` */
 export function createTables(sql: SqlStorage): void {
   createMeta(sql);
   for (const table of TABLES) sql.exec(table);
 }
 
-/** The same for a checker: what it is to run, what must outlive a sleep of each check, and whether the datacenter knows. */
+/** Creates a checker's tables: its tasks, each check's saved state, and whether that has been reported. */
 export function createCheckerTables(sql: SqlStorage): void {
   createMeta(sql);
   sql.exec(
@@ -54,7 +54,7 @@ export function createCheckerTables(sql: SqlStorage): void {
   );
 }
 
-/** Deletes what those tables hold. */
+/** Empties the tables created by `createTables`. */
 export function forgetAll(storage: Pick<ObjectStorage, "sql" | "transactionSync">): void {
   storage.transactionSync(() => {
     for (const table of ["meta", "raft_log", "state", "blob", "blob_part"]) storage.sql.exec(`DELETE FROM ${table}`);
@@ -71,7 +71,7 @@ export function writeMeta(sql: SqlStorage, key: string, value: SqlValue): void {
   sql.exec("INSERT INTO meta (k, v) VALUES (?, ?) ON CONFLICT (k) DO UPDATE SET v = excluded.v", key, value);
 }
 
-/** The first row that a query gives. */
+/** Returns the first row of a query's result. */
 export function first(sql: SqlStorage, query: string, ...bindings: SqlValue[]): SqlValue[] | undefined {
   for (const row of sql.exec(query, ...bindings).raw()) return row;
   return undefined;

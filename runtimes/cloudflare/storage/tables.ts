@@ -1,6 +1,6 @@
-// The state's tables in an object's SQLite. They are one table there, so that waking makes and looks up as little as can be;
-// a key is bytes that sort as UTF-16 code units do. A record that no row holds goes on in another one: other datacenters let such values
-// pass, and what is in the log but cannot be written would end every start.
+// The store's tables in an object's SQLite. They share one SQL table, to keep wake-ups cheap. Keys are bytes that sort
+// like UTF-16 code units. An oversized record continues in another row: other datacenters may accept such values, and a
+// log entry that cannot be applied would make every start fail.
 import type { StoredTable, TableStorage } from "../../../src/state/stored-tables.ts";
 import { concat, utf8 } from "../../../src/util/bytes.ts";
 import type { ObjectStorage, SqlStorage, SqlValue } from "../object-state.ts";
@@ -29,7 +29,7 @@ export class SqlTables implements TableStorage {
 class SqlTable implements StoredTable {
   readonly #sql: SqlStorage;
   readonly #name: string;
-  /** How many rows there are, once that was counted. */
+  /** The row count; null until first needed. */
   #size: number | null = null;
   #more: SqlTable | null = null;
 
@@ -43,7 +43,7 @@ class SqlTable implements StoredTable {
     return this.#size;
   }
 
-  /** Has, under the same keys, what follows the first PART_BYTES of a record. */
+  /** The overflow table. It holds the bytes beyond PART_BYTES of each record, under the same key. */
   get #rest(): SqlTable {
     return (this.#more ??= new SqlTable(this.#sql, `${this.#name}+`));
   }
@@ -158,7 +158,7 @@ function range(
 const SURROGATE = /[\ud800-\udfff]/;
 const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
 
-/** UTF-8, but for surrogates, which are three bytes each, alone or in pairs (CESU-8): bytes then sort as code units do. */
+/** Encodes as CESU-8 (UTF-8 with three bytes for each surrogate), so that the bytes sort like code units. */
 function encodeKey(key: string): Uint8Array<ArrayBuffer> {
   if (!SURROGATE.test(key)) return utf8(key);
   const bytes: number[] = [];
@@ -173,7 +173,7 @@ function encodeKey(key: string): Uint8Array<ArrayBuffer> {
 
 function decodeKey(column: SqlValue | undefined): string {
   const bytes = bytesOf(column);
-  // 0xED begins the surrogates, and few other characters.
+  // Only surrogates and a few other characters start with 0xED.
   if (!bytes.includes(0xed)) return decoder.decode(bytes);
   let key = "";
   for (let at = 0; at < bytes.length;) {

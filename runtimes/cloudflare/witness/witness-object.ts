@@ -1,6 +1,6 @@
-// The third vote of a datacenter that has two servers (src/server/witness/witness.ts), as one Durable Object, named by the datacenter. It
-// does nothing but answer their calls, and sleeps between them: the only timer it has is that of a campaign, or of a leadership that it
-// is about to hand over.
+// The third voter of a two-server datacenter (src/server/witness/witness.ts), as a Durable Object named after the
+// datacenter. It only answers the servers' calls and sleeps in between. It needs a timer only while it campaigns or
+// hands over leadership.
 import { Timers } from "../../../src/host/timers.ts";
 import { Witness } from "../../../src/server/witness/witness.ts";
 import { SqlBlobs } from "../storage/blobs.ts";
@@ -20,12 +20,12 @@ export class WitnessObject {
   #starting: Promise<Witness> | null = null;
   #calls = 0;
 
-  /** Costs nothing: it runs at each waking. */
+  /** Must stay cheap: it runs on every wake-up. */
   constructor(state: ObjectState) {
     this.#state = state;
   }
 
-  /** Answers a call of a server, which the Worker has let in. */
+  /** Handles a server's call, which the Worker has authenticated. */
   async fetch(request: Request): Promise<Response> {
     const { datacenter, path } = witnessPathOf(new URL(request.url).pathname) ?? { datacenter: "", path: "" };
     if (request.method === "DELETE" && path === "") return this.#forgotten();
@@ -34,8 +34,8 @@ export class WitnessObject {
     if (body === null) return new Response(null, { status: 413 });
     const witness = await this.#started(datacenter).catch(startRefusal);
     if (witness instanceof Response) return witness;
-    // The platform lets no answer out before what was written is durable, nor any of an instance that was replaced by another
-    // without knowing it. Heartbeats write nothing, and a leader rests on their answers all the same.
+    // A write makes Cloudflare hold back the reply until it is durable, and drop it if this instance has been replaced.
+    // Heartbeats would otherwise write nothing, yet the leader relies on their replies.
     this.#calls += 1;
     writeMeta(this.#state.storage.sql, "calls", this.#calls);
     const answer = await witness.handle(path, body, addressOf(request));
@@ -77,7 +77,7 @@ export class WitnessObject {
         if (level === "warn" || level === "error") console.log(`[${level.toUpperCase()}] witness: ${message}`, fields);
       },
       failed: (error) => {
-        console.log(`[ERROR] witness: it cannot go on, and starts anew: ${String(error)}`);
+        console.log(`[ERROR] witness: restarting after a fatal error: ${String(error)}`);
         this.#state.abort(String(error));
       },
     });
@@ -93,6 +93,6 @@ export class WitnessObject {
   async #forgotten(): Promise<Response> {
     createTables(this.#state.storage.sql);
     await this.#forget();
-    return new Response("forgotten: the next servers that call have a new witness\n");
+    return new Response("forgotten: the next servers to call will get a new witness\n");
   }
 }

@@ -1,6 +1,6 @@
-// Who may ask at all: one secret of the Worker, sent as `X-Consul-Token`, as a bearer token or as `?token=`, opens everything.
-// Without one nothing is open, so that nobody deploys a control plane for all the world by mistake; `wrangler dev`, which
-// only this machine reaches, needs none; the pages that its browsers show reach it too, and stay outside.
+// Access control. One secret grants full access, sent as `X-Consul-Token`, a bearer token or `?token=`. If no secret is
+// set, all requests are refused, so a public control plane cannot be deployed by accident. `wrangler dev` is local and
+// needs no secret, but it refuses cross-origin requests from pages in a local browser.
 import { equal, utf8 } from "../../../src/util/bytes.ts";
 import type { Environment } from "../settings.ts";
 
@@ -8,9 +8,9 @@ const LOOPBACK = new Set(["localhost", "127.0.0.1", "[::1]"]);
 const FOREIGN = "Cross-origin request refused: CORS_ORIGIN does not name the origin of this page\n";
 const TO_DO =
   "This datacenter is closed: no secret is set.\n" +
-  "Set one with `npx wrangler secret put PROCONSUL_TOKEN`, and send it as X-Consul-Token (or CONSUL_HTTP_TOKEN of the command).\n";
+  "Set one with `npx wrangler secret put PROCONSUL_TOKEN`, and send it as X-Consul-Token (or CONSUL_HTTP_TOKEN for the CLI).\n";
 
-/** Why a request is refused; null when it may pass. */
+/** Returns the response that refuses a request, or null if the request is allowed. */
 export async function refusalOf(request: Request, environment: Environment): Promise<Response | null> {
   const { PROCONSUL_TOKEN: secret, CORS_ORIGIN: welcome } = environment;
   if (secret === undefined || secret === "") {
@@ -24,12 +24,12 @@ export async function refusalOf(request: Request, environment: Environment): Pro
     : refused("Permission denied: this is not the secret of this datacenter\n");
 }
 
-/** A request that came over no network: Cloudflare's edge marks all that it lets in. */
+/** Whether a request is local. Cloudflare's edge adds `cf-ray` to every request that passes through it. */
 function isLocal(request: Request): boolean {
   return !request.headers.has("cf-ray") && LOOPBACK.has(new URL(request.url).hostname);
 }
 
-/** A browser lets any page post, as an agent would call, and open a WebSocket, of which it reads what comes. */
+/** Browsers let any page send a POST that looks like an agent's call, or open and read a WebSocket. */
 function isForeignPage(request: Request, welcome: string | undefined): boolean {
   const origin = request.headers.get("origin");
   return origin !== null && welcome !== "*" && origin !== welcome && origin !== new URL(request.url).origin;
@@ -42,7 +42,7 @@ function tokenOf(request: Request): string | null {
   return bearer ?? new URL(request.url).searchParams.get("token");
 }
 
-/** Takes as long whatever they have in common. */
+/** Compares in a time that does not depend on how much of the secret matches. */
 async function isSame(given: string, secret: string): Promise<boolean> {
   const [a, b] = await Promise.all([given, secret].map((text) => crypto.subtle.digest("SHA-256", utf8(text))));
   return equal(new Uint8Array(a as ArrayBuffer), new Uint8Array(b as ArrayBuffer));

@@ -1,5 +1,5 @@
-// What the Worker holds, so that the datacenter's object may sleep meanwhile: streams of events and blocking queries. Each has one
-// WebSocket to the object, which outlasts the object's memory (sockets.ts); a ping of it is answered by the platform.
+// Holds event streams and blocking queries in the Worker, so that the datacenter object can sleep. Each has one
+// WebSocket to the object that stays open during sleep (sockets.ts). Cloudflare answers its pings.
 import type { FeedEvent } from "../../../src/http/change-feed.ts";
 import { EVENT_STREAM, eventText } from "../../../src/http/event-stream.ts";
 import { utf8 } from "../../../src/util/bytes.ts";
@@ -17,17 +17,17 @@ import type { ObjectStub, WorkerSocket } from "../object-state.ts";
 import { WAIT_MAX_MS } from "../settings.ts";
 import { durationMs } from "./stale-reads.ts";
 
-/** A stream without a byte for longer is cut on its way, and its reader gives it up. */
+/** Keep-alive interval. Proxies and clients drop a stream that stays silent for longer. */
 const ALIVE_MS = 25_000;
 /** How long a ping may take. */
 const PONG_MS = 5_000;
-/** What Consul's blocking queries are, by their paths. */
+/** The paths that support blocking queries in Consul. */
 const BLOCKING = /^\/v1\/(?:kv|catalog|health|session|coordinate|query|config|event)\//;
 
-/** Reaches the object; anew after it was lost. */
+/** Returns a fresh stub, since an old one is unusable once the object has been lost. */
 type Reach = () => ObjectStub;
 
-/** Answers a GET that waits; null for any other request: that is the object's alone. `inner` is what the object is to be asked. */
+/** Serves a watch or a blocking query. Returns null for other requests. `inner` is the request for the object. */
 export function held(request: Request, inner: Request, object: Reach): Promise<Response> | null {
   if (request.method !== "GET" || request.headers.has("upgrade")) return null;
   const { pathname, search, searchParams } = new URL(inner.url);
@@ -37,7 +37,7 @@ export function held(request: Request, inner: Request, object: Reach): Promise<R
   return answerOf(inner, object);
 }
 
-/** What comes over a socket, message by message. */
+/** A queue of the messages received on a socket. */
 class Messages {
   readonly #socket: WorkerSocket;
   readonly #come: (string | ArrayBuffer)[] = [];
@@ -59,7 +59,7 @@ class Messages {
     socket.accept();
   }
 
-  /** The next one; null when the socket is closed, undefined when none came in time. */
+  /** Returns the next message, null if the socket is closed, or undefined on timeout. */
   async next(timeoutMs: number): Promise<string | ArrayBuffer | null | undefined> {
     if (this.#come.length === 0 && !this.#isClosed) {
       await new Promise<void>((resolve) => {
@@ -83,12 +83,12 @@ class Messages {
     try {
       this.#socket.close(1000, "done");
     } catch {
-      // It was closed already.
+      // Already closed.
     }
   }
 }
 
-/** Opens a socket to the object; the object's answer when it opens none. */
+/** Opens a socket to the object. Returns the object's response if it refuses. */
 async function opened(inner: Request, object: Reach): Promise<Messages | Response> {
   const asked = new Request(inner);
   asked.headers.set("Upgrade", "websocket");
@@ -118,7 +118,7 @@ async function eventsOf(request: Request, inner: Request, object: Reach): Promis
               isAsked = false;
               return controller.enqueue(utf8(eventOf(message)) as Uint8Array<ArrayBuffer>);
             }
-            // The object is gone, or says nothing: who watches asks again, from the last id.
+            // The object is gone or silent. The client will reconnect with its last ID.
             if (message !== undefined || isPinged) break;
             messages.send(PING);
             isPinged = true;
@@ -138,7 +138,7 @@ async function eventsOf(request: Request, inner: Request, object: Reach): Promis
   });
 }
 
-/** A frame as an event: its name and its id are the first of its fields. */
+/** Converts a frame to a server-sent event. The event name and ID are the frame's first two fields. */
 function eventOf(message: string): string {
   const [, event = "", id = ""] = /^\{"Event":"(\w*)","ID":"([^"]*)"/.exec(message) ?? [];
   return eventText({ event: event as FeedEvent, id, text: message });
@@ -149,7 +149,7 @@ async function answerOf(inner: Request, object: Reach): Promise<Response> {
   const asked = new Request(origin + POLL_PATH, { headers: inner.headers });
   asked.headers.set(TARGET_HEADER, pathname + search);
   const messages = await opened(asked, object).catch(() => null);
-  // What is refused as a poll is answered as a request; so is what the object was lost with.
+  // Fall back to an ordinary request if the socket was refused or the object was lost.
   if (messages === null || messages instanceof Response) return object().fetch(inner);
   try {
     const waitMs = waitOf(searchParams.get("wait")) * (1 + Math.random() / 16);
@@ -158,7 +158,7 @@ async function answerOf(inner: Request, object: Reach): Promise<Response> {
     for (;;) {
       const head = await messages.next(Math.max(0, until - Date.now()));
       if (head === undefined && known !== null && (await isAlive(messages))) return known;
-      // Its time is over and the object has not said anything, or the object was lost: it is asked what there is.
+      // The wait ended without an answer, or the object was lost. Fetch the current answer.
       if (typeof head !== "string") return await object().fetch(withoutWait(inner));
       if (head === PONG) continue;
       const answer = await answerFrom(JSON.parse(head) as PollHead, messages);
@@ -187,20 +187,20 @@ async function answerFrom(
   return { isHeld: IsHeld, response: new Response(body, { status: Status, headers }) };
 }
 
-/** Whether the object is at the other end still. What else comes meanwhile would be newer than what is known. */
+/** Whether the object is still connected. Any message other than a pong means that the held answer is outdated. */
 async function isAlive(messages: Messages): Promise<boolean> {
   messages.send(PING);
   return (await messages.next(PONG_MS)) === PONG;
 }
 
-/** The same question, answered at once. */
+/** Returns the non-blocking form of a query. */
 function withoutWait(inner: Request): Request {
   const url = new URL(inner.url);
   url.searchParams.delete("index");
   return new Request(url.href, inner);
 }
 
-/** What is wrong with it the object says. */
+/** An invalid `wait` is left for the object to report. */
 function waitOf(wait: string | null): number {
   const ms = durationMs(wait) ?? 0;
   return ms > 0 ? Math.min(ms, WAIT_MAX_MS) : WAIT_MAX_MS;

@@ -1,9 +1,9 @@
-// Objects whose code is loaded with the first of them. The Worker in front of them is started wherever somebody asks, and the
-// platform compiles of its modules those that are imported: so it starts without a datacenter's code.
+// Loads an object class when its first instance is created. The Worker starts at every location that gets a request,
+// and Cloudflare compiles only imported modules, so the Worker starts without the datacenter's code.
 import type { ObjectSocket, ObjectState } from "../object-state.ts";
 import type { Environment } from "../settings.ts";
 
-/** What the platform calls of an object. */
+/** The methods that Cloudflare calls on an object. */
 interface Handlers {
   fetch(request: Request): Promise<Response>;
   alarm?(): Promise<void>;
@@ -12,10 +12,10 @@ interface Handlers {
   webSocketError?(socket: ObjectSocket, error: unknown): Promise<void>;
 }
 
-/** A class of objects, as the platform makes them. */
+/** A Durable Object class. */
 export type ObjectClass = new (state: ObjectState, environment: Environment) => Handlers;
 
-/** The class that `load` gives, to be exported before it is there. Events wait for it in their order. */
+/** Returns a proxy class that can be exported before `load` has run. Events wait for the real class, in order. */
 export function loadedObject(load: () => Promise<ObjectClass>): ObjectClass {
   return class implements Required<Handlers> {
     readonly #object: Promise<Handlers>;

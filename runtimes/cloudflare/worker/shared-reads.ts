@@ -1,20 +1,20 @@
-// Equal reads that this isolate of the Worker has under way are one: the first asks, the others are given its answer too.
+// Coalesces identical concurrent reads within one Worker isolate. The first is sent, and the others share its answer.
 
-/** An answer that others may be given. */
+/** An answer that can be shared. */
 interface Shared {
   readonly status: number;
   readonly headers: Headers;
   readonly body: ArrayBuffer;
 }
 
-/** The first one's client may have gone, and the read with it: whoever waited so long asks for himself. */
+/** The first read may be cancelled if its client disconnects. After this long, waiters send their own. */
 const PATIENCE_MS = 1000;
 
 const flights = new Map<string, Promise<Shared | null>>();
 
 /**
- * Asks, or waits for who asks the same already.
- * @param isShared whether others may be given this answer: it is then read whole.
+ * Sends a read, or waits for an identical one that is in flight.
+ * @param isShared whether an answer can be shared. If so, its body is buffered.
  */
 export async function together(
   question: string,
@@ -43,7 +43,7 @@ export async function together(
   }
 }
 
-/** Undefined when it did not come in time. */
+/** Resolves to undefined on timeout. */
 function inTime<T>(promise: Promise<T>): Promise<T | undefined> {
   return new Promise((resolve, reject) => {
     const timer = setTimeout(() => resolve(undefined), PATIENCE_MS);

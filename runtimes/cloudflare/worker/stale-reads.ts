@@ -1,27 +1,27 @@
-// Which reads a replica may answer (replica.ts): those that ask for no more than a stale answer, of state that tells by its index when it
-// has changed.
+// Decides which reads a replica may answer (replica.ts): those that allow a stale answer and whose index reveals every
+// change.
 import { parseDuration } from "../../../src/util/duration.ts";
 import { WAIT_MAX_MS } from "../settings.ts";
 
 const READS = /^\/v1\/(?:kv|catalog|health|session|coordinate|config)\//;
-/** Meant for the agent, or saying that not any answer will do. */
+/** Parameters that the agent must handle, or that rule out a stale answer. */
 const OTHERS: readonly string[] = ["consistent", "cached", "datacenter"];
-/** What is longer is asked of the datacenter itself. */
+/** Longer queries go straight to the datacenter. */
 const TARGET_CHARS_MAX = 2000;
 const NANOSECONDS_PER_MS = 1e6;
 
-/** A stale read, apart from when and how old its answer may be. */
+/** A stale read, with its blocking and staleness options separated from the target. */
 export interface StaleQuestion {
-  /** Path and query: the same text for the same question. */
+  /** The normalized path and query string, identical for equivalent reads. */
   readonly target: string;
-  /** What the asker has seen; 0 when he does not wait for news. */
+  /** The last index that the client saw; 0 if the read does not block. */
   readonly index: number;
   readonly waitMs: number;
   /** Infinity when any age will do. */
   readonly maxStaleMs: number;
 }
 
-/** What is asked; null when it is no stale read of this datacenter, or has a fault that the datacenter is to tell. */
+/** Parses a stale read of this datacenter. Returns null for other or invalid requests, which the datacenter handles. */
 export function staleQuestionOf({ pathname, search }: URL, datacenter: string): StaleQuestion | null {
   if (!search.includes("stale") || search.length > TARGET_CHARS_MAX || !READS.test(pathname)) return null;
   const query = new URLSearchParams(search);
@@ -42,7 +42,7 @@ export function staleQuestionOf({ pathname, search }: URL, datacenter: string): 
   };
 }
 
-/** A parameter's milliseconds: 0 when it is not set, null when it is no duration. */
+/** Parses a duration parameter to milliseconds. Returns 0 if it is unset, and null if it is invalid. */
 export function durationMs(written: string | null): number | null {
   try {
     return written === null || written === "" ? 0 : parseDuration(written) / NANOSECONDS_PER_MS;

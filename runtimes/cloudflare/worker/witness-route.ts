@@ -1,8 +1,8 @@
-// The way to witnesses: `/witness/<datacenter>/…`, of datacenters that the Worker is to have one for.
+// Routes `/witness/<datacenter>/…` to the witness of a datacenter listed in WITNESS_FOR.
 import { WITNESS_PREFIX } from "../../../src/config/witness.ts";
 import type { Environment } from "../settings.ts";
 
-/** The datacenter whose witness a path is for, and what is called there; null for all other paths. */
+/** Splits a witness path into the datacenter and the call's path. Returns null for other paths. */
 export function witnessPathOf(path: string): { datacenter: string; path: string } | null {
   if (!path.startsWith(WITNESS_PREFIX)) return null;
   const rest = path.slice(WITNESS_PREFIX.length);
@@ -10,7 +10,7 @@ export function witnessPathOf(path: string): { datacenter: string; path: string 
   return end < 0 ? { datacenter: rest, path: "" } : { datacenter: rest.slice(0, end), path: rest.slice(end) };
 }
 
-/** Answers a call for a witness, which the Worker has let in; null when it is for something else. */
+/** Passes an authenticated call to its witness. Returns null if the path is not a witness path. */
 export function answerWitness(request: Request, path: string, environment: Environment): Promise<Response> | null {
   const datacenter = witnessPathOf(path)?.datacenter;
   if (datacenter === undefined) return null;

@@ -1,5 +1,5 @@
-// The Worker in front of the objects: lets in who knows the secret, and hands each request to the object of its datacenter, or a stale
-// read to a replica near who asks; what waits it holds itself.
+// The Worker in front of the objects. It checks the secret and passes each request to its datacenter object, or to a
+// nearby replica for stale reads. It holds watches and blocking queries itself.
 import { EVENT_STREAM } from "../../../src/http/event-stream.ts";
 import { together } from "./shared-reads.ts";
 import { refusalOf } from "./guard.ts";
@@ -11,12 +11,12 @@ import { datacentersOf, type Environment, objectOf, replicaRegionOf } from "../s
 import { staleQuestionOf } from "./stale-reads.ts";
 import { answerWitness } from "./witness-route.ts";
 
-/** Says that the Worker is there. It asks no object, so it costs nothing and tells nothing. */
+/** The Worker's liveness check. It calls no object, so it costs nothing and reveals nothing. */
 const LIVENESS_PATH = "/livez";
 const ALLOWED_HEADERS = "Authorization, Content-Type, X-Consul-Index, X-Consul-Token";
 /**
- * Headers by which the secret comes: the agent would take it for a token of its own, and keep it. And what marks requests of
- * other objects of the Worker.
+ * Headers stripped from external requests. Two carry the secret, which the agent would mistake for an ACL token and
+ * store. The third marks requests from the Worker's own objects.
  */
 const NOT_FROM_OUTSIDE = ["x-consul-token", "authorization", CHECKER_HEADER];
 
@@ -25,7 +25,7 @@ export async function answer(request: Request, environment: Environment): Promis
   const url = new URL(request.url);
   if (url.pathname === LIVENESS_PATH) return new Response("ok\n");
   const origin = environment.CORS_ORIGIN ?? "";
-  // A browser asks whether it may ask, and sends no secret with that.
+  // A CORS preflight carries no secret.
   if (origin !== "" && request.method === "OPTIONS" && request.headers.has("access-control-request-method"))
     return preflight(origin);
   const refusal = await refusalOf(request, environment);
@@ -35,14 +35,14 @@ export async function answer(request: Request, environment: Environment): Promis
   }
   const witnessed = answerWitness(request, url.pathname, environment);
   if (witnessed !== null) return witnessed;
-  // The agent would say the same, but of a query that has lost the secret.
+  // The agent would redirect too, but to a URL without the secret.
   if (url.pathname.includes("//")) return moved(url.pathname.replace(/\/+/g, "/") + url.search, origin);
   const datacenter = datacenterOf(url, environment);
   const inner = new Request(withoutToken(url, request), request);
   for (const name of NOT_FROM_OUTSIDE) inner.headers.delete(name);
   inner.headers.set(DATACENTER_HEADER, datacenter);
   const object = (): ObjectStub => objectOf(environment, datacenter);
-  // What another datacenter waits for, the object must wait for with it.
+  // Blocking queries for an external datacenter must be held by the object, which forwards them.
   const isElsewhere = !datacentersOf(environment).includes(url.searchParams.get("dc") ?? datacenter);
   const response =
     (isElsewhere ? null : await stale(inner, datacenter, environment, placeOf(request))) ??
@@ -52,10 +52,10 @@ export async function answer(request: Request, environment: Environment): Promis
   return response;
 }
 
-/** Where the edge thinks that the asker is. */
+/** The client's location according to the edge. */
 const placeOf = (request: Request): AskerPlace | undefined => (request as Request & { cf?: AskerPlace }).cf;
 
-/** What a replica says to a stale read; null when there is none to ask, or it was lost with the question. */
+/** Sends a stale read to a replica. Returns null if no replica applies or the call fails. */
 async function stale(
   inner: Request,
   datacenter: string,
@@ -81,7 +81,7 @@ async function stale(
   try {
     if (question === null) return await ask();
     const { target, index, maxStaleMs } = question;
-    // Each who waits for news does so for his own time.
+    // Blocking queries are not coalesced, because each has its own deadline.
     if (index > 0) return await ask();
     return await together(`${name} ${maxStaleMs} ${target}`, ask, ({ headers }) => headers.has(REPLICA_HEADER));
   } catch {
@@ -90,8 +90,8 @@ async function stale(
 }
 
 /**
- * Which of the datacenters is asked: the one that `?dc=` names, else the one that the host's first label names, else the
- * first. Only names of the list make objects; another `?dc=` is for the agent to know.
+ * Picks the datacenter: from `?dc=`, else from the host's first label, else the default. Only names in DATACENTERS
+ * create objects. Any other `?dc=` is left to the agent.
  */
 function datacenterOf({ hostname, searchParams }: URL, environment: Environment): string {
   const known = datacentersOf(environment);
@@ -99,7 +99,7 @@ function datacenterOf({ hostname, searchParams }: URL, environment: Environment)
   return asked ?? known[0];
 }
 
-/** The same URL, as it was written, when the secret is not in it. */
+/** Removes `?token=`. A URL without it is returned exactly as written. */
 function withoutToken(url: URL, request: Request): string {
   if (!url.searchParams.has("token")) return request.url;
   url.searchParams.delete("token");

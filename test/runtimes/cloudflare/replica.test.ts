@@ -102,7 +102,7 @@ test("a stale read goes to the nearest replica, if the datacenter is not nearer;
     await ask("/v1/kv/a?stale", { ...both, REPLICA: objects("broken") }),
     "broken dc1:r:enam, datacenter dc1",
   );
-  assert.match(await ask("/v1/kv/a?stale", { REPLICA_REGIONS: "mars" }), /^REPLICA_REGIONS: mars is none of wnam, /);
+  assert.match(await ask("/v1/kv/a?stale", { REPLICA_REGIONS: "mars" }), /^REPLICA_REGIONS: mars is not one of wnam, /);
   assert.equal(await ask("/v1/kv/a", { REPLICA_REGIONS: "mars" }), "datacenter dc1");
 });
 
