@@ -1,8 +1,8 @@
-// What callers send is held until it is whole: only then can a call be told from nonsense. Who restores a snapshot sends a gigabyte, and
-// so can who holds no key, on each of thousands of connections. So all that is being read together has a bound.
+// Limits the total size of the call bodies being read. A body must be buffered in full before it can be authenticated.
+// A snapshot restore can be a gigabyte, and a caller without a key could send that much on thousands of connections.
 import type { Readable } from "node:stream";
 
-/** Room for the bodies that a listener is reading. */
+/** The memory budget for the bodies that a listener is reading. */
 export class BodyBudget {
   readonly #bytesMax: number;
   readonly #held = new Map<Readable, number>();
@@ -12,7 +12,7 @@ export class BodyBudget {
     this.#bytesMax = bytesMax;
   }
 
-  /** Counts what comes of a message while it is being read. @throws what `reading` does, also for want of room. */
+  /** Counts a message's bytes while it is read. @throws if `reading` fails, which includes exceeding the budget. */
   async hold<T>(message: Readable, reading: Promise<T>): Promise<T> {
     const came = (chunk: Uint8Array): void => this.#grow(message, chunk.length);
     message.on("data", came);
@@ -24,14 +24,14 @@ export class BodyBudget {
     }
   }
 
-  /** Without room the largest is given up: what agents say to each other all the time is small. */
+  /** When over budget, drops the largest body. Routine calls between agents are small. */
   #grow(message: Readable, bytes: number): void {
     this.#held.set(message, (this.#held.get(message) ?? 0) + bytes);
     this.#total += bytes;
     if (this.#total <= this.#bytesMax) return;
     const [largest] = [...this.#held].reduce((a, b) => (b[1] > a[1] ? b : a));
     this.#release(largest);
-    largest.destroy(new Error("no room"));
+    largest.destroy(new Error("call bodies exceed the memory budget"));
   }
 
   #release(message: Readable): void {

@@ -1,5 +1,5 @@
-// `Deno.serve` for as long as it is wanted. It ends for good when it cannot take a connection, for want of a descriptor, while what
-// is connected already is served on.
+// Keeps `Deno.serve` listening. If it runs out of file descriptors while accepting a connection, it stops listening
+// permanently and serves only the existing connections.
 interface DenoServer {
   readonly addr: { port: number };
   readonly finished: Promise<void>;
@@ -15,7 +15,7 @@ declare const Deno: DenoGlobal;
 /** How long to wait before it listens again. */
 const AGAIN_MS = 250;
 
-/** What is served, until `close`. */
+/** A running listener. */
 export interface Serving {
   readonly port: number;
   close(): Promise<void>;
@@ -23,8 +23,8 @@ export interface Serving {
 
 /**
  * Listens and serves.
- * @param interrupted is told each time that it had to listen anew.
- * @throws Error of Deno's when the address cannot be listened on, its `code` as Node has it.
+ * @param interrupted called each time the listener has to be reopened
+ * @throws Deno's error, with a Node-style `code`, if the address cannot be bound.
  */
 export function serveOn<Info>(
   { address, port, interrupted }: { address: string; port: number; interrupted?: () => void },

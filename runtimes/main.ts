@@ -1,11 +1,11 @@
-// Which runtime this is, and the command line on it. Each runtime's own code is imported only there.
-// Before all else: it notes which shell started this process.
+// Detects the runtime and runs the command line on it. Only that runtime's code is imported.
+// This import must come first: it records which shell started the process.
 import "./script-shell.ts";
 
 declare const Bun: unknown;
 declare const Deno: unknown;
 
-/** Runs one command line and ends the process with its exit code. @param args the words after the program's name. */
+/** Runs a command, then exits the process. @param args the arguments after the program name */
 export async function main(args: readonly string[]): Promise<void> {
   const runtime =
     typeof Bun !== "undefined"

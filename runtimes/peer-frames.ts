@@ -1,13 +1,13 @@
 // The frames of a stream between two agents: many calls and their answers, in any order, on one connection.
-//   frame   length u32 of what follows · kind u8 · id u32 · the rest by kind; big-endian
-//   beat    0: nothing more; a client sends one each second and is sent one back. Its id is 0
+//   frame   length u32 of the rest · kind u8 · id u32 · payload; big-endian
+//   beat    0: no payload. The caller sends one every second, and the listener echoes it. Its id is 0
 //   call    1: length of the path u8 · path · body
-//   answer  2: the body's end, or all of it
-//   part    3: a piece of a large answer; more comes
-//   failed  4: nothing more; the call was not answered, and what it did is unknown
-// What comes is not trusted: whatever is none of these ends the stream.
+//   answer  2: the whole body, or its last part
+//   part    3: part of a large answer; more follows
+//   failed  4: no payload. The call was not answered, and its outcome is unknown
+// Input is untrusted: any other frame closes the stream.
 
-/** What a frame is. */
+/** A heartbeat. */
 export const BEAT = 0;
 /** A call. */
 export const CALL = 1;
@@ -18,16 +18,16 @@ export const PART = 3;
 /** A call that was not answered. */
 export const FAILED = 4;
 
-/** Calls with larger bodies go by requests of their own. */
+/** Larger calls are sent as separate HTTP requests. */
 export const CALL_BYTES_MAX: number = 1024 * 1024;
-/** Larger answers come in pieces, so that small ones get between them. */
+/** Larger answers are split into parts, so that small ones can be interleaved. */
 export const PART_BYTES: number = 256 * 1024;
 /** Kind and id. */
 const HEAD_BYTES = 5;
 const LENGTH_BYTES = 4;
 const FRAME_BYTES_MAX = CALL_BYTES_MAX + 1024;
 
-/** One frame. `payload` is a view into what came. */
+/** One frame. `payload` is a view of the received bytes. */
 export interface Frame {
   kind: number;
   id: number;
@@ -59,17 +59,17 @@ const u32 = (bytes: Uint8Array, at: number): number =>
 /** Cuts a stream of bytes into frames. */
 export class PeerFrameReader {
   readonly #take: (frame: Frame) => void;
-  /** What came of a frame whose end is not there yet. */
+  /** The bytes received so far of an incomplete frame. */
   #held: Uint8Array[] = [];
   #heldBytes = 0;
-  /** How many bytes make it worth looking again. */
+  /** The number of bytes needed before parsing can continue. */
   #wanted = LENGTH_BYTES;
 
   constructor(take: (frame: Frame) => void) {
     this.#take = take;
   }
 
-  /** @throws Error when what came is no frame; the stream is then of no use any more. */
+  /** @throws Error on a malformed frame, after which the stream is unusable. */
   push(chunk: Uint8Array): void {
     if (this.#heldBytes === 0) {
       this.#cut(chunk);

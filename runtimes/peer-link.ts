@@ -1,16 +1,16 @@
-// One end of a stream between two agents: frames in, frames out. What is sent in one turn of the event loop leaves in one
-// write, and what the other end does not take waits here, small frames before the pieces of large answers.
+// One end of a stream between two agents. Frames sent in one turn of the event loop share one write. Under backpressure
+// they queue here, with small frames ahead of the parts of large answers.
 import { ANSWER, BEAT, CALL, type Frame, PeerFrameReader, frameHead, PART, PART_BYTES } from "./peer-frames.ts";
 
-/** Where the bytes go; whoever made it tells the link what comes, what is taken, and the end. */
+/** A link's output. Its creator must also call the link's `chunk`, `drained` and `close`. */
 export interface LinkSink {
-  /** False: wait for `drained`. The parts belong together, `bytes` of them. */
+  /** Writes `parts`, `bytes` in total, as one unit. Returns false if the link must wait for `drained`. */
   write(parts: readonly Uint8Array[], bytes: number): boolean;
   /** Ends the connection, both ways. */
   close(): void;
 }
 
-/** What may wait for the other end to take it; beyond it the stream has no use. */
+/** The stream is closed if its unsent bytes exceed this. */
 const WAITING_BYTES_MAX = 64 * 1024 * 1024;
 const NOTHING = new Uint8Array(0);
 
@@ -21,7 +21,7 @@ interface Large {
   at: number;
 }
 
-/** One end. */
+/** One end of a stream. */
 export class PeerLink {
   readonly #sink: LinkSink;
   readonly #reader: PeerFrameReader;
@@ -32,9 +32,9 @@ export class PeerLink {
   #isBlocked = false;
   #isArmed = false;
   isClosed = false;
-  /** Monotonic time of the last bytes that came. */
+  /** When bytes last arrived, in monotonic time. */
   heardMs: number = performance.now();
-  /** Counts writes, so that who sent something can tell whether it has left. */
+  /** Counts writes, so that a caller can tell whether its frame has been sent. */
   writes = 0;
 
   /**
@@ -51,7 +51,7 @@ export class PeerLink {
     this.#push(BEAT, 0, NOTHING);
   }
 
-  /** @param path its bytes behind their length. */
+  /** @param path the length-prefixed path */
   call(id: number, path: Uint8Array, body: Uint8Array): void {
     this.#parts.push(frameHead(CALL, id, path.length + body.length), path, body);
     this.#grown(path.length + body.length);
@@ -65,23 +65,23 @@ export class PeerLink {
     }
   }
 
-  /** A frame without anything more. */
+  /** Sends a frame without a payload. */
   say(kind: number, id: number): void {
     this.#push(kind, id, NOTHING);
   }
 
-  /** Bytes came. */
+  /** Handles received bytes. */
   chunk(bytes: Uint8Array): void {
     if (this.isClosed) return;
     this.heardMs = performance.now();
     try {
       this.#reader.push(bytes);
     } catch (error) {
-      this.close(`what came is no frame: ${(error as Error).message}`);
+      this.close(`invalid frame: ${(error as Error).message}`);
     }
   }
 
-  /** The other end takes bytes again. */
+  /** Called when the sink accepts bytes again. */
   drained(): void {
     this.#isBlocked = false;
     if (this.#bytes > 0 || this.#large.length > 0) this.#arm();
@@ -104,7 +104,7 @@ export class PeerLink {
 
   #grown(bytes: number): void {
     this.#bytes += bytes + 9;
-    if (this.#bytes > WAITING_BYTES_MAX) this.close("the other end does not take what is sent");
+    if (this.#bytes > WAITING_BYTES_MAX) this.close("the peer is not reading from the stream");
     else this.#arm();
   }
 

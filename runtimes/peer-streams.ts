@@ -1,14 +1,14 @@
-// Calls between servers on streams: to each address one for Raft and one for everything else, so that no number of forwarded
-// requests holds up a heartbeat. A stream is opened beside the calls: until it is open, when it cannot be, for large bodies
-// and for what goes to many agents (gossip) a call is a request of its own, which is right by itself. A stream over which
-// nothing comes is given up, and what was under way on it has an unknown outcome, as with a connection that broke.
+// Calls between servers over streams. Each address has one stream for Raft and one for the rest, so forwarded requests
+// cannot delay a heartbeat. Streams are an optimization and open in the background. A call uses a separate HTTP request
+// if no stream is open, if its body is large, or if it is gossip, which goes to many agents. A silent stream is closed,
+// and its pending calls have an unknown outcome, as on a broken connection.
 import type { Peers } from "../src/platform.ts";
 import { OperationalError } from "../src/types/error.ts";
 import { PEER_BODY_BYTES_MAX } from "./peer-handle.ts";
 import { ANSWER, BEAT, CALL_BYTES_MAX, FAILED, type Frame, PART } from "./peer-frames.ts";
 import type { PeerLink } from "./peer-link.ts";
 
-/** What a stream tells of itself while it is open, and once at its end. */
+/** A stream's callbacks: one for each frame, and one when it ends. */
 export interface StreamEvents {
   take(frame: Frame): void;
   ended(why: string): void;
@@ -17,33 +17,33 @@ export interface StreamEvents {
 /** An open stream. */
 export interface OpenStream {
   readonly link: PeerLink;
-  /** Whether it keeps the process alive: while a call is under way. */
+  /** Sets whether the stream keeps the process alive. It should while a call is in flight. */
   hold(isHeld: boolean): void;
 }
 
-/** Opens a stream to an address; rejects when the other side knows none, or cannot be reached. */
+/** Opens a stream to an address. Rejects if the peer is unreachable or does not support streams. */
 export type OpenPeerStream = (address: string, events: StreamEvents) => Promise<OpenStream>;
 
 const RAFT_PREFIX = "/raft/";
 const RPC_PREFIX = "/rpc/";
 const SNAPSHOT_SUFFIX = "/snapshot";
 const BEAT_MS = 1000;
-/** Nothing heard for this long, though beats were sent: the stream leads nowhere. */
+/** A stream is considered dead if heartbeats get no response for this long. */
 const SILENCE_MS = 10_000;
-/** Raft has nothing to lose by a new one. */
+/** Shorter for Raft, which loses nothing by reconnecting. */
 const RAFT_SILENCE_MS = 3500;
 /** A stream without calls is closed after this long. */
 const IDLE_MS = 60_000;
-/** When opening failed: how long until it is tried again, at first and at most. */
+/** Initial and maximum backoff after a stream fails to open. */
 const RETRY_MIN_MS = 100;
 const RETRY_MAX_MS = 10_000;
-/** Addresses that are remembered; more are never servers. */
+/** Closed streams are forgotten beyond this count. No cluster has this many servers. */
 const ADDRESSES_MAX = 1024;
 
 const encoder = new TextEncoder();
 const pathBytes = new Map<string, Uint8Array>();
 
-/** The bytes of a path behind their length. Paths of calls are few. */
+/** Returns the length-prefixed bytes of a path. Cached, since there are few paths. */
 function bytesOf(path: string): Uint8Array {
   let bytes = pathBytes.get(path);
   if (bytes === undefined) {
@@ -56,7 +56,7 @@ function bytesOf(path: string): Uint8Array {
   return bytes;
 }
 
-/** Calls by streams where that is possible, else by requests. */
+/** Sends calls over streams where possible, and as separate requests otherwise. */
 export class StreamPeers implements Peers {
   readonly #requests: Peers;
   readonly #open: OpenPeerStream;
@@ -74,7 +74,7 @@ export class StreamPeers implements Peers {
 
   call(address: string, path: string, body: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
     const isRaft = path.startsWith(RAFT_PREFIX);
-    // Snapshots come in pieces that no heartbeat should wait for.
+    // Snapshot chunks must not delay heartbeats.
     if (path.endsWith(SNAPSHOT_SUFFIX)) return this.#requests.call(address, path, body, timeoutMs);
     if (body.length > CALL_BYTES_MAX || (!isRaft && !path.startsWith(RPC_PREFIX)))
       return this.#requests.call(address, path, body, timeoutMs);
@@ -99,7 +99,7 @@ interface Pending {
   reject(error: OperationalError): void;
   timer: ReturnType<typeof setTimeout>;
   sentMs: number;
-  /** It has left once the link has written more often than this. */
+  /** The call has been sent once the link's write count exceeds this. */
   writes: number;
   parts: Uint8Array[] | null;
   bytes: number;
@@ -128,7 +128,7 @@ class Stream {
     return this.#stream !== null;
   }
 
-  /** Begins to open it, unless it is being opened, or could not be a moment ago. */
+  /** Starts opening the stream, unless it is already opening or backing off. */
   open(): void {
     if (this.#isOpening || performance.now() < this.#retryAtMs) return;
     this.#isOpening = true;
@@ -172,14 +172,14 @@ class Stream {
     if (kind === BEAT) return;
     if (kind !== ANSWER && kind !== PART && kind !== FAILED) throw new Error(`a frame of kind ${kind}`);
     const pending = this.#pending.get(id);
-    // Its call was given up.
+    // The call has timed out.
     if (pending === undefined) return;
     if (kind === PART) {
       pending.parts ??= [];
-      // The bytes come in one piece of memory with others: what is kept for longer is kept alone.
+      // Copy the payload, so that it does not pin the larger buffer it arrived in.
       pending.parts.push(payload.slice());
       pending.bytes += payload.length;
-      if (pending.bytes > PEER_BODY_BYTES_MAX) throw new Error("an answer larger than any");
+      if (pending.bytes > PEER_BODY_BYTES_MAX) throw new Error("the reply is too large");
       return;
     }
     this.#end(id, pending);
@@ -198,18 +198,19 @@ class Stream {
     if (pending === undefined) return;
     this.#end(id, pending);
     pending.reject(this.#error("timeout", "no answer in time"));
-    // Not a word since: what is lost on the way comes late or never, and a new connection may do better. Only Raft can
-    // stand that what else is under way is given up.
+    // If nothing has arrived since the call, packets are being lost and a new connection may do better. Only Raft
+    // tolerates losing the other pending calls.
     const link = this.#stream?.link;
     if (this.#isRaft && link !== undefined && link.heardMs < pending.sentMs)
-      link.close("no answer, and nothing else, in time");
+      link.close("a call timed out and the stream was silent");
   }
 
   #beat(): void {
     const link = (this.#stream as OpenStream).link;
     const nowMs = performance.now();
-    if (nowMs - link.heardMs > (this.#isRaft ? RAFT_SILENCE_MS : SILENCE_MS)) link.close("nothing was heard for long");
-    else if (this.#pending.size === 0 && nowMs - this.#usedMs > IDLE_MS) link.close("not used for long");
+    if (nowMs - link.heardMs > (this.#isRaft ? RAFT_SILENCE_MS : SILENCE_MS))
+      link.close("the peer was silent for too long");
+    else if (this.#pending.size === 0 && nowMs - this.#usedMs > IDLE_MS) link.close("idle timeout");
     else link.beat();
   }
 

@@ -1,15 +1,15 @@
-// An agent that a script of package.json runs (`npm run agent`, `npx proconsul agent`) is the child of a shell. Who ends npm by a signal ends
-// that shell with it, and the agent would hear nothing: it would go on, with its ports. `exec` in the script helps only where there is one:
-// not in Windows' cmd, nor in Deno's tasks.
+// An agent started by `npm run agent` or `npx proconsul agent` is the child of a shell. A signal to npm kills that
+// shell but not the agent, which would keep running and hold its ports. `exec` in the script would solve this, but
+// Windows' cmd and Deno's tasks do not have it.
 
 const LOOK_MS = 250;
-/** A script that is one command: its shell waits for the agent. In others it may end first, and the agent is to go on. */
+/** Matches single-command scripts, whose shell waits for the agent. Other scripts may leave it running on purpose. */
 const ONE_COMMAND = /^(?:proconsul\b|node agent\.ts\b)[^&|;]*$/;
 
-/** Taken when the program has just begun: the shell may be ended while the rest is loaded. */
+/** Recorded early, because the shell may be killed while the rest of the program loads. */
 const shell = process.ppid;
 
-/** Calls `ended` once the shell that waits for this process has gone. @returns stops looking */
+/** Calls `ended` when the shell that waits for this process exits. @returns a function that stops watching */
 export function whenShellEnds(ended: () => void): () => void {
   if (!ONE_COMMAND.test(process.env.npm_lifecycle_script ?? "")) return () => {};
   const timer = setInterval(() => {

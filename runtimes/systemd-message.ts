@@ -1,7 +1,7 @@
-// The message by which a service tells systemd that it has started: a datagram to the socket that NOTIFY_SOCKET names (sd_notify(3)).
-// Bun and Deno have no such sockets, but may call the C library.
+// A service tells systemd that it has started by sending a datagram to NOTIFY_SOCKET (sd_notify(3)). Bun and Deno have
+// no Unix datagram sockets, but they can call the C library.
 
-/** What is used of the C library. */
+/** The C library functions that are used here. */
 export interface SocketCalls {
   socket(family: number, type: number, protocol: number): number;
   sendto(
@@ -15,15 +15,15 @@ export interface SocketCalls {
   close(socket: number): number;
 }
 
-/** The C library of systemd's distributions. */
+/** The C library on distributions that use systemd. */
 export const LIBRARY = "libc.so.6";
 const AF_UNIX = 1;
 const SOCK_DGRAM = 2;
 
 /**
- * Sends READY=1 when systemd waits for it.
+ * Sends READY=1 if systemd expects it.
  * @param load opens the C library, and may throw
- * @returns why it could not; null when it is done, or when nobody waits
+ * @returns the reason for a failure; null if the message was sent or is not expected
  */
 export function sendReady(load: () => SocketCalls): string | null {
   const path = takeNotifySocket();
@@ -43,21 +43,24 @@ export function sendReady(load: () => SocketCalls): string | null {
   }
 }
 
-/** Where systemd waits for messages, "" when it does not. Programs that the agent starts are not to know: they would speak for it. */
+/** Returns NOTIFY_SOCKET ("" if unset) and removes it, so that child processes cannot notify on the agent's behalf. */
 export function takeNotifySocket(): string {
   const { NOTIFY_SOCKET: path = "" } = process.env;
   delete process.env.NOTIFY_SOCKET;
   return path;
 }
 
-/** Why this is not the service's main process, the only one that systemd listens to as a rule; null when it is, or nobody knows. */
+/**
+ * Returns an explanation if this is known not to be the service's main process, otherwise null. systemd normally
+ * ignores messages from other processes.
+ */
 export function anotherMain(): string | null {
   const { SYSTEMD_EXEC_PID: main } = process.env;
   if (main === undefined || main === String(process.pid)) return null;
   return `the unit starts process ${main}, which started this one: let it start the agent itself, without npm or a shell`;
 }
 
-/** As `struct sockaddr_un` has it on Linux. A name that begins with "@" is no file: its first byte is 0. */
+/** Builds Linux's `struct sockaddr_un`. A leading "@" marks an abstract socket and becomes a zero byte. */
 function socketAddress(path: string): Uint8Array {
   const name = Buffer.from(path.startsWith("@") ? `\0${path.slice(1)}` : `${path}\0`);
   const family = new Uint8Array(Uint16Array.of(AF_UNIX).buffer);

@@ -1,6 +1,6 @@
-// What the listeners of Bun and Deno have in common. Their servers give requests, not connections: none can be counted or
-// refused as it opens. So what one client may hold is limited by its requests under way: a blocking query, a body that
-// drips in, a log being followed. What is answered at once is not counted, and costs nothing here.
+// Code shared by the HTTP listeners of Bun and Deno. Their servers do not expose connections, so those cannot be
+// counted or refused. The per-client limit applies to requests in flight instead, such as blocking queries, slow
+// uploads and log streams. Requests that are answered synchronously are not counted and cost nothing here.
 import { type Reply, textReply, toResponse } from "../src/http/reply.ts";
 import { WebRequest } from "../src/http/web-request.ts";
 import type { DescriptorBudget } from "./node/descriptors.ts";
@@ -8,11 +8,11 @@ import { BUSY_TEXT, FULL_TEXT, type Handle } from "./node/http.ts";
 
 type Chunk = Uint8Array<ArrayBuffer>;
 
-/** How a runtime tells of a request's connection; `C` is what it hands over beside the request. */
+/** A runtime's access to a request's connection. `C` is the context that it passes with each request. */
 export interface ConnectionFacts<C> {
   /** The client's address, without port. */
   address(request: Request, context: C): string;
-  /** The request is held from now on, or no longer: until then its connection may be silent. */
+  /** Called when a request starts or stops being held. Its connection may be silent in between. */
   held?(request: Request, context: C, held: boolean): void;
 }
 
@@ -20,16 +20,13 @@ export class WebAnswers<C> {
   readonly #handle: Handle;
   readonly #facts: ConnectionFacts<C>;
   readonly #room: DescriptorBudget | undefined;
-  /** Requests under way of all clients together. */
+  /** Limit on requests in flight across all clients. */
   readonly #heldMax: number;
   #max: number;
   #held = 0;
   readonly #heldBy = new Map<string, number>();
 
-  /**
-   * @param max requests under way of one address; 0 for any number
-   * @param room what is left of the process's descriptors
-   */
+  /** @param max limit on requests in flight per address; 0 for no limit @param room the process's descriptor budget */
   constructor(handle: Handle, max: number, facts: ConnectionFacts<C>, room?: DescriptorBudget) {
     this.#handle = handle;
     this.#room = room;
@@ -43,7 +40,7 @@ export class WebAnswers<C> {
     this.#max = max;
   }
 
-  /** Answers a request, at once when the answer is at hand. @param target as it was sent */
+  /** Answers a request, synchronously if possible. @param target the request target, exactly as sent */
   answer(request: Request, target: string, context: C): Response | Promise<Response> {
     const address = (): string => this.#facts.address(request, context);
     if (this.#max > 0 && this.#held >= this.#max && (this.#heldBy.get(address()) ?? 0) >= this.#max)
@@ -57,7 +54,7 @@ export class WebAnswers<C> {
     return reply.body instanceof ReadableStream ? released(reply, this.#hold(request, context)) : toResponse(reply);
   }
 
-  /** The agent never answers a blocking query whose client goes away. Deno keeps the connection until somebody does. */
+  /** The agent never answers an abandoned blocking query, but Deno keeps the connection until it gets a response. */
   #answerLater(reply: Promise<Reply>, request: Request, context: C): Promise<Response> {
     return new Promise((resolve) => {
       let isGone = false;
@@ -73,7 +70,10 @@ export class WebAnswers<C> {
     });
   }
 
-  /** Gives how to let go of it. @param gone called when the client of a GET goes away */
+  /**
+   * Counts a request as in flight, and returns a function that releases it.
+   * @param gone called when the client of a GET disconnects
+   */
   #hold(request: Request, context: C, gone: () => void = () => {}): () => void {
     const facts = this.#facts;
     const address = facts.address(request, context);
@@ -99,7 +99,7 @@ export class WebAnswers<C> {
   }
 }
 
-/** A stream is under way until it has ended or its reader has gone; anything else is done. */
+/** Calls `release` when a streamed body ends or is cancelled, and immediately for any other body. */
 function released(reply: Reply, release: () => void): Response {
   const { body } = reply;
   if (body instanceof ReadableStream) return toResponse({ ...reply, body: told(body, release) });

@@ -1,5 +1,5 @@
-// Named byte strings in IndexedDB, by idb-keyval: what an agent in a page keeps, its id and its services and checks. Each
-// write is one transaction that is on the disk before it counts, which browsers leave to whoever asks for it.
+// Named byte strings in IndexedDB, using idb-keyval. A browser agent stores its ID, services and checks here. Each
+// write is one transaction with strict durability, which browsers provide only on request.
 import { createStore, del, get, keys, set, type UseStore } from "idb-keyval";
 import { assertBlobName } from "../../src/host/memory-store.ts";
 import type { Blobs, BlobWriter } from "../../src/platform.ts";
@@ -14,7 +14,7 @@ const PIECE_BYTES = 64 * 1024;
 export class IdbBlobs implements Blobs {
   readonly #store: UseStore;
 
-  /** @param database its name, nobody else's; opened by the first use */
+  /** @param database the name of a dedicated database, opened on first use */
   constructor(database: string) {
     this.#store = strictStore(database);
   }
@@ -68,9 +68,9 @@ export class IdbBlobs implements Blobs {
   }
 }
 
-/** As `createStore`, but a transaction is complete only when it would survive a power cut. */
+/** Like `createStore`, but a transaction completes only once it would survive a power cut. */
 function strictStore(database: string): UseStore {
-  // It makes the store when there is none.
+  // This creates the store if it is missing.
   const relaxed = createStore(database, STORE);
   return (mode, use) =>
     relaxed("readonly", ({ transaction: { db } }) => {
@@ -82,7 +82,7 @@ function strictStore(database: string): UseStore {
     });
 }
 
-/** Says an error of the browser as an agent expects it. */
+/** Converts browser errors to `OperationalError`. */
 async function storing<T>(name: string, act: Promise<T>): Promise<T> {
   try {
     return await act;

@@ -1,13 +1,13 @@
-// AES-256-GCM by Web Crypto, which pages have where they are served by HTTPS or from localhost.
+// AES-256-GCM using Web Crypto, which is available to pages served over HTTPS or from localhost.
 import type { Cipher } from "../../src/platform.ts";
 
 type Bytes = Uint8Array<ArrayBuffer>;
 
-/** Everything later: Web Crypto knows nothing else. */
+/** Always asynchronous, because Web Crypto has no synchronous API. */
 export const webCipher: Cipher = {
   key(bytes) {
     const imported = crypto.subtle.importKey("raw", bytes as Bytes, "AES-GCM", false, ["encrypt", "decrypt"]);
-    // Whoever seals or opens hears of it.
+    // `seal` and `open` report the error.
     imported.catch(() => {});
     return {
       async seal(nonce, aad, plain, headBytes) {

@@ -1,5 +1,5 @@
-// `proconsul/browser`: a client agent in a page, a worker or a service worker. It joins a datacenter as a leaf, which calls and
-// is not called, answers the whole API from inside the page, and keeps its id, services and checks in IndexedDB.
+// `proconsul/browser`: a client agent in a page, worker or service worker. It joins a datacenter as a leaf, so it makes
+// calls but receives none. It serves the whole API locally and stores its ID, services and checks in IndexedDB.
 import { buildConfig } from "../../src/config/agent-config.ts";
 import { createAgent, type RunningAgent } from "../../src/index.ts";
 import { OperationalError } from "../../src/types/error.ts";
@@ -11,32 +11,33 @@ export { IdbBlobs } from "./blobs.ts";
 export type { BrowserPlatformOptions } from "./platform.ts";
 export { BrowserPlatform } from "./platform.ts";
 
-/** How an agent in a browser is made. */
+/** Options for `startBrowserAgent`. */
 export interface BrowserAgentOptions {
-  /** Unlike any other node's, and the same each time: what is kept belongs to it. */
+  /** Must be unique and stable: stored data is keyed by it. */
   nodeName: string;
   /** Servers or clients to join, as `address:port` of their LAN port. */
   retryJoin: readonly string[];
   /**
-   * Where a call to another agent goes. Pages may only call their own origin and who lets them, and agents let no page: put a
-   * proxy on the page's origin that posts on to the agents' ports, for those whom it trusts. `(address, path) => "/peers/" + address + path`
+   * Returns the URL for a call to another agent. Agents refuse cross-origin calls, so run a proxy on the page's origin
+   * that forwards calls from trusted users. Example: `(address, path) => "/peers/" + address + path`
    */
   peerUrl(address: string, path: string): string;
-  /** More of an agent's configuration, by its keys: `datacenter`, `encrypt`, `services`, … */
+  /** Additional agent configuration: `datacenter`, `encrypt`, `services`, … */
   config?: Readonly<Record<string, unknown>>;
 }
 
 /**
- * Starts a client agent. Its `fetch` answers requests to the API: of a service worker, `event.respondWith(agent.fetch(event.request))`; of
- * a client, `createClient({ fetch: (url, init) => agent.fetch(new Request(url, init)) })`.
- * @throws OperationalError that says what is wrong
+ * Starts a client agent. Its `fetch` answers API requests:
+ * - in a service worker: `event.respondWith(agent.fetch(event.request))`
+ * - for a client: `createClient({ fetch: (url, init) => agent.fetch(new Request(url, init)) })`
+ * @throws OperationalError with the reason if it cannot start
  */
 export async function startBrowserAgent(options: BrowserAgentOptions): Promise<RunningAgent> {
   const { nodeName, retryJoin, peerUrl } = options;
   const own = {
     node_name: nodeName,
     server: false,
-    // Where is for the platform to say; that there is one means that what is registered here is remembered.
+    // The path is unused. Setting one makes the agent persist its local registrations.
     data_dir: "/idb",
     bind_addr: "127.0.0.1",
     client_addr: "127.0.0.1",
@@ -68,7 +69,7 @@ export async function startBrowserAgent(options: BrowserAgentOptions): Promise<R
     wake: () => running?.wake(),
   });
   running = await createAgent({ config: { ...result.config, nodeId }, platform, stopped: () => {} });
-  // A timer that went off while the agent was being made is not lost.
+  // Run any timer that fired while the agent was starting.
   running.wake();
   return running;
 }

@@ -1,4 +1,4 @@
-// The platform of an agent in a page, a worker or a service worker. It calls and is not called: to the others it is a leaf.
+// The platform of an agent in a page, worker or service worker. The agent is a leaf: it makes calls but receives none.
 import { atLeast, formatText } from "../../src/agent/telemetry/logs.ts";
 import { MemoryLogStore } from "../../src/host/memory-store.ts";
 import { TIMER_MS_MAX } from "../../src/util/duration.ts";
@@ -6,17 +6,17 @@ import type { Blobs, Cipher, LogLevel, LogStore, Peers, Platform, ReportEvent } 
 import { OperationalError } from "../../src/types/error.ts";
 import { webCipher } from "./cipher.ts";
 
-/** What the platform is made with. */
+/** Options for `BrowserPlatform`. */
 export interface BrowserPlatformOptions {
   blobs: Blobs;
-  /** Where a call to the agent at an address goes: pages may only call what lets them. */
+  /** Returns the URL for a call to an agent. It must be one that the page is allowed to fetch. */
   peerUrl(address: string, path: string): string;
   logLevel: LogLevel;
-  /** Called when the one timer goes off. */
+  /** Called when the platform's timer fires. */
   wake(): void;
 }
 
-/** Clocks, the one timer, and calls by `fetch`. */
+/** Provides clocks, the timer, and calls over `fetch`. */
 export class BrowserPlatform implements Platform {
   /** A client agent has no log. */
   readonly log: LogStore = new MemoryLogStore();
@@ -73,7 +73,7 @@ async function call(url: string, address: string, body: Uint8Array, timeoutMs: n
     throw new OperationalError("outcome-unknown", `${address}: it answered ${response.status}`);
   } catch (error) {
     if (error instanceof OperationalError) throw error;
-    // A browser does not say whether anything was sent.
+    // Browsers do not reveal whether the request was sent.
     const isTimeout = (error as Error).name === "TimeoutError";
     const code = isTimeout ? "timeout" : "outcome-unknown";
     throw new OperationalError(code, `${address}: ${isTimeout ? "no answer in time" : String(error)}`, {

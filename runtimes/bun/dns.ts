@@ -1,4 +1,4 @@
-// The DNS listener on Bun: UDP by Bun's own socket, which answers half as much again as its node:dgram, the rest as on Node.
+// The DNS listener on Bun. UDP uses Bun's own socket, which is 50% faster than its node:dgram. TCP works as on Node.
 
 import {
   type DnsHandle,
@@ -12,10 +12,10 @@ import {
 export { recurse } from "../node/dns.ts";
 export type { DnsHandle, DnsListener, DnsListenOptions } from "../node/dns.ts";
 
-/** What is used of Bun's UDP socket (https://bun.sh/docs/api/udp). */
+/** The part of Bun's UDP socket that is used here (https://bun.sh/docs/api/udp). */
 interface BunUdpSocket {
   readonly port: number;
-  /** False when the kernel has no room: the datagram is lost, as UDP's may be. */
+  /** Returns false if the kernel's buffer is full. The datagram is then dropped, which UDP allows. */
   send(data: Uint8Array, port: number, address: string): boolean;
   close(): void;
 }
@@ -31,7 +31,7 @@ interface BunGlobal {
 }
 declare const Bun: BunGlobal;
 
-/** Listens on UDP and TCP, as `listenDns` of Node does. */
+/** Listens on UDP and TCP, like `listenDns` on Node. */
 export function listenDns(handle: DnsHandle, options: DnsListenOptions): Promise<DnsListener> {
   return listenBoth(listenDnsUdp, handle, options);
 }
@@ -42,7 +42,7 @@ async function listenDnsUdp(handle: DnsHandle, options: DnsListenOptions): Promi
     try {
       socket?.send(answer, port, address);
     } catch {
-      // A client that is gone.
+      // The client is gone.
     }
   });
   try {

@@ -1,5 +1,5 @@
-// The HTTP listener by `Bun.serve`, which answers more than twice as many requests as Bun's node:http. What it lacks is
-// said in web-answers.ts. A connection that sends no whole header is ended by Bun itself, after some ten seconds.
+// The HTTP listener on `Bun.serve`, which is more than twice as fast as Bun's node:http. See web-answers.ts for its
+// limitations. Bun itself closes a connection whose headers are incomplete after about ten seconds.
 import http from "node:http";
 import type { Handle, HttpListener, HttpListenerOptions } from "../node/http.ts";
 import { HEADERS_BYTES_MAX, IDLE_MS, listenError } from "../node/http.ts";
@@ -9,7 +9,7 @@ interface BunServer {
   readonly port: number;
   stop(closeActive: boolean): Promise<void>;
   requestIP(request: Request): { address: string } | null;
-  /** How long the request's connection may be silent; 0 for ever. */
+  /** Sets the idle timeout of the request's connection; 0 disables it. */
   timeout(request: Request, seconds: number): void;
 }
 interface BunGlobal {
@@ -23,17 +23,17 @@ interface BunGlobal {
 }
 declare const Bun: BunGlobal;
 
-/** The most that Bun takes. */
+/** The maximum that Bun accepts. */
 const IDLE_SECONDS_MAX = 255;
 
-/** @throws OperationalError naming the address when it cannot be listened on. */
+/** Starts the listener. @throws OperationalError with the address if it cannot be bound. */
 export function listenHttp(handle: Handle, options: HttpListenerOptions): Promise<HttpListener> {
-  // Without end for an idle timeout of 0, as with node:http.
+  // 0 disables the idle timeout, as in node:http.
   const idleSeconds = Math.min(IDLE_SECONDS_MAX, Math.ceil((options.idleTimeoutMs ?? IDLE_MS) / 1000));
   const facts = {
     address: (request: Request, server: BunServer) => server.requestIP(request)?.address ?? "",
     held: (request: Request, server: BunServer, held: boolean) => {
-      // A blocking query is silent for as long as it is held; a body that stops coming may not be.
+      // A blocking query may stay silent while it is held, but a stalled upload must time out.
       if (request.method === "GET") server.timeout(request, held ? 0 : idleSeconds);
     },
   };
@@ -44,7 +44,7 @@ export function listenHttp(handle: Handle, options: HttpListenerOptions): Promis
       hostname: options.address,
       port: options.port,
       idleTimeout: idleSeconds,
-      // The API has its own limits, route by route; a snapshot is the largest body there is.
+      // Each route enforces its own limit. Snapshots are the largest bodies.
       maxRequestBodySize: Number.MAX_SAFE_INTEGER,
       fetch: (request, self) => answers.answer(request, targetOf(request.url), self),
     });
@@ -54,12 +54,12 @@ export function listenHttp(handle: Handle, options: HttpListenerOptions): Promis
   }
 }
 
-/** Bun has one limit for all headers of a process, and node:http sets it. */
+/** Bun has one header size limit per process, set through node:http. */
 function allowHeaders(bytes: number): void {
   (http as { maxHeaderSize: number }).maxHeaderSize = bytes;
 }
 
-/** The target in a URL that Bun made of it and of the Host header: of the target alone when the two made none. */
+/** Extracts the request target from Bun's URL. If Host and target form no valid URL, Bun passes the bare target. */
 function targetOf(url: string): string {
   if (!url.startsWith("http")) return url;
   const slash = url.indexOf("/", url.indexOf("//") + 2);

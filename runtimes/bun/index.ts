@@ -1,4 +1,4 @@
-// `proconsul/bun`: what an agent needs on Bun, ready made. Platform, stores and configuration are Node's, which Bun runs.
+// `proconsul/bun`: everything an agent needs on Bun. The platform, stores and configuration are shared with Node.
 export {
   acquireDataDir,
   listenGossip,

@@ -1,6 +1,6 @@
-// Calls between agents: streams, and HTTP POST requests beside them. The listener is `Bun.serve` for both; the client is a
-// socket for a stream, which costs less than half of a request, and for a request Bun's own `fetch`, which keeps its
-// connections and costs less than `node:http` does there.
+// Calls between agents on Bun, over streams or single HTTP POSTs. `Bun.serve` accepts both. Outgoing streams use a
+// socket, where a call costs less than half as much as a POST. Outgoing POSTs use Bun's `fetch`, which reuses
+// connections and is cheaper than its `node:http`.
 import { listenError } from "../node/http.ts";
 import type { PeerListener } from "../node/peers.ts";
 import { PEER_BODY_BYTES_MAX, type PeerHandle } from "../peer-handle.ts";
@@ -24,7 +24,7 @@ interface BunGlobal {
 }
 declare const Bun: BunGlobal;
 
-/** @throws OperationalError naming the address when it cannot be listened on. */
+/** Starts the listener. @throws OperationalError with the address if it cannot be bound. */
 export function listenPeers(
   handle: PeerHandle,
   { address, port }: { address: string; port: number },
@@ -33,7 +33,7 @@ export function listenPeers(
     const server = Bun.serve({
       hostname: address,
       port,
-      // A forwarded blocking query waits for longer than Bun would.
+      // A forwarded blocking query can outlast Bun's idle timeout.
       idleTimeout: 0,
       maxRequestBodySize: PEER_BODY_BYTES_MAX,
       fetch: (request, bun) => servePeer(handle, request, bun.requestIP(request)?.address ?? ""),
@@ -44,5 +44,5 @@ export function listenPeers(
   }
 }
 
-/** This runtime's way to other agents. */
+/** Creates this runtime's transport for calls to other agents. */
 export const httpPeers = (): StreamPeers => new StreamPeers(fetchPeers, openPeerSocket);

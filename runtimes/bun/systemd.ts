@@ -1,16 +1,16 @@
 // Tells systemd that the agent has started, on Bun.
 import { LIBRARY, sendReady, type SocketCalls } from "../systemd-message.ts";
 
-/** What is used of https://bun.com/docs/runtime/ffi. */
+/** The part of https://bun.com/docs/runtime/ffi that is used here. */
 interface BunFfi {
   dlopen(library: string, symbols: Record<keyof SocketCalls, object>): { symbols: SocketCalls };
 }
 
-/** Says that the API answers, if systemd waits for that. @returns why it could not, or null */
+/** Tells systemd that the API is ready, if it expects that. @returns the reason for a failure, or null */
 export const tellReady = (): string | null => sendReady(openLibrary);
 
 function openLibrary(): SocketCalls {
-  // Not by `import`: the other runtimes, and what bundles this file, do not know the module.
+  // Avoid `import`: bundlers and the other runtimes cannot resolve this module.
   const ffi = process.getBuiltinModule("bun:ffi") as unknown as BunFfi;
   return ffi.dlopen(LIBRARY, {
     socket: { args: ["i32", "i32", "i32"], returns: "i32" },

@@ -1,5 +1,5 @@
-// The DNS listener on Deno: UDP by Deno.listenDatagram where `--unstable-net` gives it (60,000 answers a second against
-// 3,000 by node:dgram), by node:dgram otherwise; the rest as on Node.
+// The DNS listener on Deno. UDP uses Deno.listenDatagram if `--unstable-net` enables it (60,000 answers per second),
+// and node:dgram otherwise (3,000). TCP works as on Node.
 
 import {
   type DnsHandle,
@@ -19,7 +19,7 @@ interface NetAddress {
   hostname: string;
   port: number;
 }
-/** What is used of https://docs.deno.com/api/deno/~/Deno.DatagramConn. */
+/** The part of https://docs.deno.com/api/deno/~/Deno.DatagramConn that is used here. */
 interface DatagramConnection {
   readonly addr: NetAddress;
   receive(into: Uint8Array): Promise<[Uint8Array, NetAddress]>;
@@ -33,7 +33,7 @@ declare const Deno: DenoGlobal;
 
 const PACKET_BYTES_MAX = 65_535;
 
-/** Listens on UDP and TCP, as `listenDns` of Node does. */
+/** Listens on UDP and TCP, like `listenDns` on Node. */
 export function listenDns(handle: DnsHandle, options: DnsListenOptions): Promise<DnsListener> {
   return listenBoth(Deno.listenDatagram === undefined ? listenNodeUdp : listenDatagrams, handle, options);
 }
@@ -46,7 +46,7 @@ function listenDatagrams(handle: DnsHandle, options: DnsListenOptions): Promise<
     return Promise.reject(udpListenError(error, options));
   }
   const udp = new UdpAnswers(handle, options.onError, (answer, port, hostname) => {
-    // A client that is gone.
+    // A failure only means that the client is gone.
     connection.send(answer, { transport: "udp", hostname, port }).catch(() => {});
   });
   let open = true;
@@ -68,7 +68,7 @@ async function receiveAll(connection: DatagramConnection, udp: UdpAnswers, isOpe
       const [packet, sender] = await connection.receive(buffer);
       udp.answer(packet, sender.port, sender.hostname);
     } catch {
-      // Closed, which ends the loop; or an earlier packet was refused by its client, which does not matter.
+      // Either the socket was closed, which ends the loop, or a client refused an earlier packet, which is harmless.
       if (isOpen()) await new Promise((resolve) => setTimeout(resolve, 1));
     }
   }

@@ -1,6 +1,5 @@
-// The HTTP listener by `Deno.serve`, which answers about twice as many requests as Deno's node:http, on the loopback
-// interface. It has no time limit of any kind and no limit of its own for connections, so an address that other machines
-// can reach is served by node:http, which has both.
+// The HTTP listener on Deno. Loopback addresses use `Deno.serve`, which is about twice as fast as Deno's node:http. It
+// has no timeouts and no connection limit, so all other addresses use node:http, which has both.
 import type { Handle, HttpListener, HttpListenerOptions } from "../node/http.ts";
 import { listenError, listenNodeHttp } from "../node/http.ts";
 import { toResponse, textReply } from "../../src/http/reply.ts";
@@ -13,10 +12,10 @@ interface RequestInfo {
 
 const LOOPBACK = /^(?:127\.\d+\.\d+\.\d+|::1|localhost)$/;
 
-/** @throws OperationalError naming the address when it cannot be listened on. */
+/** Starts the listener. @throws OperationalError with the address if it cannot be bound. */
 export async function listenHttp(handle: Handle, options: HttpListenerOptions): Promise<HttpListener> {
   const { address, port, connectionsPerClientMax, room } = options;
-  // It can refuse connections too, where one client could take all descriptors.
+  // Also use node:http if one client could exhaust the descriptors, because it can refuse connections.
   const isTight = room !== undefined && room.complaint(connectionsPerClientMax) !== null;
   if (isTight || !LOOPBACK.test(address)) return listenNodeHttp(handle, options);
   const answers = new WebAnswers<RequestInfo>(
@@ -39,8 +38,8 @@ export async function listenHttp(handle: Handle, options: HttpListenerOptions): 
 }
 
 /**
- * The target in a URL that is the Host header and the target, put together unchecked; null when the header has in it what
- * would make another target of the two.
+ * Extracts the request target. Deno joins Host and target into a URL without validating them, so this returns null if
+ * the Host header would alter the target.
  */
 function targetOf({ url, headers }: Request): string | null {
   if (headers.get("host")?.includes("/")) return null;

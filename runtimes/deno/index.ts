@@ -1,4 +1,4 @@
-// `proconsul/deno`: what an agent needs on Deno, ready made. Platform, stores and configuration are Node's, which Deno runs.
+// `proconsul/deno`: everything an agent needs on Deno. The platform, stores and configuration are shared with Node.
 export {
   acquireDataDir,
   listenGossip,

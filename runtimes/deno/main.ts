@@ -5,6 +5,6 @@ import { listenHttp } from "./http.ts";
 import { httpPeers, listenPeers } from "./peers.ts";
 import { tellReady } from "./systemd.ts";
 
-/** @param args the words after the program's name. Ends the process when the command has ended. */
+/** Runs a command, then exits the process. @param args the arguments after the program name */
 export const main = (args: readonly string[]): Promise<void> =>
   run(args, { name: "deno", listenHttp, listenPeers, httpPeers, listenDns, tellReady });

@@ -1,5 +1,5 @@
-// Calls between agents: streams, and HTTP POST requests beside them. The listener is `Deno.serve` for both; the client is a
-// socket for a stream, which costs a fifth of a request, and for a request Deno's own `fetch`, which keeps its connections.
+// Calls between agents on Deno, over streams or single HTTP POSTs. `Deno.serve` accepts both. Outgoing streams use a
+// socket, where a call costs a fifth as much as a POST. Outgoing POSTs use Deno's `fetch`.
 import type { CallListenerOptions } from "../node/call-listener.ts";
 import { listenError } from "../node/http.ts";
 import type { PeerListener } from "../node/peers.ts";
@@ -9,7 +9,7 @@ import { openPeerSocket } from "../node/peer-sockets.ts";
 import { serveOn } from "../deno-serve.ts";
 import { StreamPeers } from "../peer-streams.ts";
 
-/** @throws OperationalError naming the address when it cannot be listened on. */
+/** Starts the listener. @throws OperationalError with the address if it cannot be bound. */
 export async function listenPeers(
   handle: PeerHandle,
   { address, port, room }: CallListenerOptions,
@@ -24,5 +24,5 @@ export async function listenPeers(
   }
 }
 
-/** This runtime's way to other agents. */
+/** Creates this runtime's transport for calls to other agents. */
 export const httpPeers = (): StreamPeers => new StreamPeers(fetchPeers, openPeerSocket);

@@ -1,13 +1,13 @@
 // Tells systemd that the agent has started, on Deno.
 import { LIBRARY, sendReady, type SocketCalls } from "../systemd-message.ts";
 
-/** What is used of https://docs.deno.com/api/deno/~/Deno.dlopen. */
+/** The part of https://docs.deno.com/api/deno/~/Deno.dlopen that is used here. */
 interface DenoGlobal {
   dlopen(library: string, symbols: Record<keyof SocketCalls, object>): { symbols: SocketCalls };
 }
 declare const Deno: DenoGlobal;
 
-/** Says that the API answers, if systemd waits for that. @returns why it could not, or null */
+/** Tells systemd that the API is ready, if it expects that. @returns the reason for a failure, or null */
 export const tellReady = (): string | null => sendReady(openLibrary);
 
 function openLibrary(): SocketCalls {

@@ -1,5 +1,4 @@
-// What the listeners for calls of other agents have in common (servers, gossip, gateways): how one is opened and closed, and how a call is
-// refused and answered.
+// Code shared by the server, gossip and gateway listeners: opening and closing, and refusing or answering a call.
 import type { Server, ServerResponse } from "node:http";
 import type { DescriptorBudget } from "./descriptors.ts";
 import { apiIsElsewhere } from "../peer-handle.ts";
@@ -9,15 +8,19 @@ import type { PeerListener } from "./peers.ts";
 const CONNECTIONS_MAX = 8192;
 const BACKLOG = 1024;
 
-/** Where a listener for calls of other agents listens. */
+/** Options for a listener that accepts calls from other agents. */
 export interface CallListenerOptions {
   address: string;
   port: number;
-  /** What is left of the process's descriptors; nobody is refused for want of them when absent. */
+  /** The process's descriptor budget. If absent, no connection is refused for lack of descriptors. */
   room?: DescriptorBudget;
 }
 
-/** @param closed called when it is closed. @throws OperationalError naming the address when it cannot be listened on. */
+/**
+ * Starts the listener.
+ * @param closed called when it is closed
+ * @throws OperationalError with the address if it cannot be bound.
+ */
 export async function openCallListener(
   server: Server,
   { address, port, room }: CallListenerOptions,
@@ -37,19 +40,19 @@ export async function openCallListener(
   };
 }
 
-/** Ends a call that is not taken, and its connection. */
+/** Refuses a call and closes its connection. */
 export function refuseCall(response: ServerResponse, status: number): void {
   response.writeHead(status, { "Content-Length": 0, Connection: "close" }).end();
 }
 
-/** Ends what is no call; who takes the port for that of the API is told so. */
+/** Refuses a request that is not a call. API requests get a hint about the right port. */
 export function refuseOther(response: ServerResponse, path: string): void {
   const why = apiIsElsewhere(path);
   if (why === "") return refuseCall(response, 404);
   response.writeHead(400, { "Content-Type": "text/plain; charset=utf-8", Connection: "close" }).end(why);
 }
 
-/** Ends a call with its answer. */
+/** Sends the reply to a call. */
 export function answerCall(response: ServerResponse, answer: Uint8Array): void {
   response.writeHead(200, { "Content-Type": "application/octet-stream", "Content-Length": answer.length });
   response.end(answer);

@@ -1,12 +1,11 @@
-// AES-256-GCM of Node, Bun and Deno. Small messages go through `node:crypto`, at once: a call of Web Crypto costs 15 to 35 µs
-// more than the work itself. Large ones go through Web Crypto, which works beside the event loop; on Deno it is also four
-// times as fast as `node:crypto` there.
+// AES-256-GCM on Node, Bun and Deno. Small messages use synchronous `node:crypto`, because Web Crypto adds 15 to 35 µs
+// per call. Large ones use Web Crypto, which runs off the event loop and is four times as fast on Deno.
 import { createCipheriv, createDecipheriv, createSecretKey, type KeyObject } from "node:crypto";
 import type { Cipher, CipherKey } from "../../src/platform.ts";
 
 const ALGORITHM = "aes-256-gcm";
 const TAG_BYTES = 16;
-/** Up to here a message is sealed and opened at once: what costs less than a tenth of a millisecond. */
+/** Messages up to this size take less than 0.1 ms and are processed synchronously. */
 const AT_ONCE_BYTES_MAX = "Deno" in globalThis ? 2048 : 65_536;
 
 /** The platform's `cipher`. */
@@ -14,7 +13,7 @@ export const cipher: Cipher = { key: (bytes) => new Key(bytes) };
 
 class Key implements CipherKey {
   readonly #bytes: Uint8Array;
-  /** On Node, a cipher of bytes costs ten times as much to make as one of such a key. */
+  /** On Node, creating a cipher from a KeyObject is ten times cheaper than from raw bytes. */
   readonly #key: KeyObject;
   #imported: Promise<CryptoKey> | null = null;
 

@@ -1,17 +1,17 @@
-// The `fetch` of the command line, by `node:http` and `node:https`: over a Unix socket or with an own trust in certificates, to
-// any port, and without time limits.
+// The CLI's `fetch`, built on `node:http` and `node:https`. It supports Unix sockets, custom certificates and any port,
+// and has no timeouts.
 import { request as httpRequest } from "node:http";
 import { request as httpsRequest } from "node:https";
 import { Readable } from "node:stream";
 import type { Fetch, TransportOptions } from "../../src/cli/io.ts";
 
-/** As many as the runtimes' own `fetch` follows. */
+/** The same limit as in the built-in `fetch`. */
 const REDIRECTS_MAX = 20;
 const REDIRECTS = new Set([301, 302, 307, 308]);
 
 /**
- * `fetch` with these options. Redirects to the same origin are followed with the method and the body that the request had. One to
- * another origin is given back as it is: the request may have a token in it.
+ * Returns a `fetch` that uses these options. Same-origin redirects are followed with the original method and body.
+ * Cross-origin redirects are returned to the caller, because the request may contain a token.
  */
 export function cliFetch(options: TransportOptions): Fetch {
   const send = sender(options);
@@ -60,10 +60,10 @@ function sender(options: TransportOptions): Fetch {
       );
       request.once("error", reject);
       const { body, signal } = init;
-      // node:http says of a body with DELETE neither how long it is nor that it comes in chunks.
+      // For a DELETE with a body, node:http sets neither Content-Length nor chunked encoding.
       if (typeof body === "string") request.setHeader("Content-Length", Buffer.byteLength(body));
       else if (body instanceof Uint8Array) request.setHeader("Content-Length", body.length);
-      // Deno ends a request on a connection that was used before, but tells nobody.
+      // On a reused connection, Deno aborts the request without emitting an error.
       signal?.addEventListener("abort", () => reject(signal.reason as Error), { once: true });
       if (body instanceof ReadableStream) Readable.fromWeb(body as never).pipe(request);
       else request.end(body ?? undefined);

@@ -1,4 +1,4 @@
-// What the command line asks of the place it runs in, by `node:*`, which Node, Deno and Bun all have.
+// The CLI's I/O, using the `node:*` modules available on Node, Bun and Deno.
 import { spawn } from "node:child_process";
 import { createWriteStream } from "node:fs";
 import { open, readdir, readFile, rename, rm, stat, writeFile } from "node:fs/promises";
@@ -22,7 +22,7 @@ import type {
 
 const SIGNALS: readonly CliSignal[] = ["SIGINT", "SIGTERM", "SIGHUP"];
 
-/** @param args the words after the program's name. */
+/** @param args the arguments after the program name */
 export function nodeCliIo(
   args: readonly string[],
   version: VersionInfo,
@@ -42,7 +42,7 @@ export function nodeCliIo(
     listDir: (path) => readable(path, async () => (await readdir(path)).sort()),
     stat: fileInfo,
     spawn: spawnChild,
-    // The runtimes' own `fetch` refuses some ports and gives up on an answer that is silent for five minutes.
+    // The built-in `fetch` blocks some ports and times out after five minutes of silence.
     fetch: cliFetch({}),
     transport: async (options) => cliFetch(options),
     machine: () => ({ hostname: hostname(), interfaces: interfaceAddresses() }),
@@ -75,8 +75,8 @@ export function nodeCliIo(
 }
 
 /**
- * Who pipes into `head` wants no more: the end of the reader ends the program, without a word. An agent lives on when its
- * terminal is closed, though, which Deno calls a broken pipe, too.
+ * Exits quietly on a broken pipe, such as after `| head`. An agent must survive its terminal closing, however, which
+ * Deno also reports as a broken pipe.
  */
 function endWithReader(isAgent: boolean): void {
   for (const stream of [process.stdout, process.stderr]) {
@@ -89,7 +89,7 @@ function endWithReader(isAgent: boolean): void {
   }
 }
 
-/** Waits until what was written to both streams has left the process. */
+/** Waits until stdout and stderr have been flushed. */
 export async function drain(): Promise<void> {
   for (const stream of [process.stdout, process.stderr])
     await new Promise<void>((resolve) => {
@@ -103,7 +103,7 @@ async function readStdin(): Promise<Uint8Array> {
   return new Uint8Array(Buffer.concat(chunks));
 }
 
-/** Says a system error as a person would read it. */
+/** Rethrows a system error with a readable message. */
 async function readable<T>(path: string, act: () => Promise<T>): Promise<T> {
   try {
     return await act();

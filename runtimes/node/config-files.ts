@@ -1,4 +1,4 @@
-// Reads what the command line names: configuration files and directories, the machine's name and addresses.
+// Reads the inputs to the configuration: the files and directories named by flags, the host name and the addresses.
 import { readdirSync, readFileSync, statSync } from "node:fs";
 import { hostname, networkInterfaces } from "node:os";
 import { buildConfig, type ConfigResult, type InterfaceAddress } from "../../src/config/agent-config.ts";
@@ -12,7 +12,7 @@ import {
   readConfigPaths,
 } from "../../src/config/config-paths.ts";
 
-/** The configuration that the flags and the files they name give. Faults of files are among the errors. */
+/** Builds the configuration from the flags and the files they name. File errors are returned in `errors`. */
 export function readConfig(flags: AgentFlags): ConfigResult {
   let files: ConfigFiles;
   try {
@@ -51,7 +51,7 @@ function ask({ type, path }: FileQuestion): FileAnswer {
 /** The addresses of the machine's interfaces. */
 export function interfaceAddresses(): InterfaceAddress[] {
   const all = Object.entries(networkInterfaces());
-  // Most configurations have no template that asks: some systems start a program to tell.
+  // Looked up lazily: few configurations need it, and on some systems it spawns a process.
   let route: { via: string | undefined } | null = null;
   const isDefault = (name: string): boolean | undefined => {
     route ??= { via: defaultInterface() };

@@ -1,8 +1,8 @@
-// Which interface has the default route: Linux's routing tables are files, other systems are asked by their own command.
+// Finds the interface with the default route, from /proc on Linux and from the `route` command elsewhere.
 import { spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 
-/** The two flags of a route that matter, as route(8) has them: it can be used, and it refuses what would take it. */
+/** Route flags from route(8): the route is usable, and the route rejects its traffic. */
 const UP = 0x1;
 const REJECT = 0x200;
 const COMMAND_TIMEOUT_MS = 5000;
@@ -14,8 +14,8 @@ interface Route {
 }
 
 /**
- * The interface that the default route leaves by: its name, on Windows its address, "" when there is no such route, undefined
- * when the system does not tell. That of IPv4 counts; where there is none, that of IPv6.
+ * Returns the name of the default route's interface (its address on Windows), preferring IPv4 to IPv6. Returns "" if
+ * there is no default route, and undefined if the routes cannot be read.
  */
 export function defaultInterface(platform: NodeJS.Platform = process.platform): string | undefined {
   if (platform === "linux") {
@@ -40,7 +40,7 @@ function fieldsOf(text: string): string[][] {
   return text.split("\n").map((line) => line.trim().split(/\s+/));
 }
 
-/** The default routes of `/proc/net/route`, whose numbers are hexadecimal but for the metric. */
+/** The default routes in `/proc/net/route`. All numbers except the metric are hexadecimal. */
 export function linuxRoutes(table: string): Route[] {
   return fieldsOf(table)
     .filter(([, to, , flags = "", , , , mask]) => to === "00000000" && mask === "00000000" && isUsable(flags))
@@ -60,8 +60,8 @@ function isUsable(flags: string): boolean {
 }
 
 /**
- * The default routes that `route print` shows: network, mask, gateway (which may be words of any language), the interface's
- * address, metric. Those it would have after the next start have no address.
+ * Parses the default routes from `route print`. The columns are network, mask, gateway (possibly localized words),
+ * interface address and metric. Persistent routes for the next boot have no address.
  */
 export function windowsRoutes(printed: string): Route[] {
   return fieldsOf(printed)
@@ -69,12 +69,12 @@ export function windowsRoutes(printed: string): Route[] {
     .map((fields) => ({ via: fields.at(-2) ?? "", metric: Number(fields.at(-1)) }));
 }
 
-/** The interface that `route get` of macOS and the BSDs shows; "" when it shows none. */
+/** Parses the interface from `route get` on macOS and the BSDs; "" if there is none. */
 export function bsdInterface(printed: string): string {
   return /^\s*interface:\s*(\S+)/m.exec(printed)?.[1] ?? "";
 }
 
-/** The interface's flags as Linux numbers them; undefined elsewhere. */
+/** The interface's flag bits on Linux; undefined elsewhere. */
 export function interfaceFlags(name: string): number | undefined {
   const flags = Number(read(`/sys/class/net/${name}/flags`) ?? Number.NaN);
   return Number.isNaN(flags) ? undefined : flags;

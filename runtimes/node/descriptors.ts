@@ -1,19 +1,18 @@
-// Every connection and every open file takes a descriptor, and a process may have only so many (`ulimit -n`). Without a free one an agent
-// can neither go on with its log nor call other agents, and on some runtimes it stops listening for good. So clients are
-// refused before the last ones are taken.
+// Refuses clients before the process runs out of file descriptors (`ulimit -n`). Without a free descriptor, an agent
+// cannot extend its log or call other agents, and on some runtimes it stops listening permanently.
 import fs from "node:fs";
 import type { Server, Socket } from "node:net";
 
-/** What an agent has open before any client comes, about: its ports, its log, its connections to other agents. */
+/** Roughly how many descriptors an agent needs for its listeners, log and connections to other agents. */
 const OWN = 32;
-/** The part of all descriptors that clients do not get, and its bounds. */
+/** The share of descriptors withheld from clients, and its bounds. */
 const RESERVED_PART = 0.25;
 const RESERVED_MIN = 8;
 const RESERVED_MAX = 256;
 /** How often a refusal is logged. */
 const LOG_MS = 10_000;
 
-/** How many descriptors this process may have; `Infinity` where nothing says so. Runtimes raise the soft limit to the hard one. */
+/** The process's descriptor limit, or `Infinity` if unknown. Runtimes raise the soft limit to the hard limit. */
 export function descriptorLimit(): number {
   try {
     const found = /^Max open files +(\d+)/m.exec(fs.readFileSync("/proc/self/limits", "utf8"));
@@ -25,7 +24,7 @@ export function descriptorLimit(): number {
 
 /** Tells a listener whether there is room for one more connection. */
 export class DescriptorBudget {
-  /** How many connections of clients there is room for. */
+  /** The maximum number of client connections. */
   readonly clientsMax: number;
   readonly #limit: number;
   readonly #reserved: number;
@@ -34,7 +33,7 @@ export class DescriptorBudget {
   #unsaid = 0;
   #counted = 0;
 
-  /** @param warn is told, seldom, that connections were refused */
+  /** @param warn called, at a limited rate, when connections are refused */
   constructor(limit: number, warn: (message: string) => void) {
     this.#limit = limit;
     this.#reserved = Math.max(RESERVED_MIN, Math.min(RESERVED_MAX, Math.floor(limit * RESERVED_PART)));
@@ -43,12 +42,12 @@ export class DescriptorBudget {
   }
 
   /**
-   * True when a new connection leaves too few descriptors free. Other agents get half of what clients do not.
-   * @param from who is there: "agent" or "client"
+   * True if a new connection leaves too few descriptors free. Agents may use half of the reserve.
+   * @param from the kind of peer that connected
    */
   isFull(socket: Socket, from: "agent" | "client"): boolean {
     if (this.#limit === Number.POSITIVE_INFINITY) return false;
-    // A new descriptor has the lowest number that is free, so it tells about how many are taken.
+    // A new descriptor gets the lowest free number, which approximates how many are in use.
     const descriptor = (socket as { _handle?: { fd?: unknown } | null })._handle?.fd;
     const free = this.#limit - (typeof descriptor === "number" ? descriptor : this.#count(socket));
     if (free > (from === "agent" ? this.#reserved / 2 : this.#reserved)) return false;
@@ -56,14 +55,14 @@ export class DescriptorBudget {
     return true;
   }
 
-  /** About how many are taken, where a socket does not tell its descriptor: on Deno. */
+  /** Estimates the descriptors in use on Deno, whose sockets do not expose theirs. */
   #count(socket: Socket): number {
     this.#counted += 1;
     socket.once("close", () => (this.#counted -= 1));
     return OWN + this.#counted;
   }
 
-  /** Has a listener close the connections that there is no room for. */
+  /** Makes a listener close connections that exceed the budget. */
   guard(server: Server, from: "agent" | "client"): void {
     server.prependListener("connection", (socket: Socket) => {
       if (!this.isFull(socket, from)) return;
@@ -72,7 +71,7 @@ export class DescriptorBudget {
     });
   }
 
-  /** A connection or a request was refused for want of descriptors. */
+  /** Records that a connection or request was refused for lack of descriptors. */
   refused(): void {
     this.#unsaid += 1;
     const now = performance.now();
@@ -84,12 +83,12 @@ export class DescriptorBudget {
     this.#unsaid = 0;
   }
 
-  /** What to say at the start of the limit of connections that one client may have; null when there is room for so many. */
+  /** Returns a warning if the per-client connection limit exceeds the budget, otherwise null. */
   complaint(connectionsPerClientMax: number): string | null {
     if (connectionsPerClientMax <= this.clientsMax) return null;
     return (
       `limits.http_max_conns_per_client is ${connectionsPerClientMax}, but this process may open only ${this.#limit} files, ` +
-      `which leaves room for about ${this.clientsMax} connections of all clients together: raise the limit of open files (ulimit -n, or LimitNOFILE in systemd), or lower the setting`
+      `which leaves room for about ${this.clientsMax} client connections in total: raise the limit of open files (ulimit -n, or LimitNOFILE in systemd), or lower the setting`
     );
   }
 }

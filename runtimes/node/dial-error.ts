@@ -1,8 +1,8 @@
-// Why a connection could not be made, in the words that Go uses and that Consul's users know.
+// Connection errors in Go's wording, which is familiar to Consul's users.
 import { OperationalError } from "../../src/types/error.ts";
 import { reasonOf } from "../../src/util/reason-of.ts";
 
-/** What Go says of the commonest failures. */
+/** Go's messages for the most common failures. */
 const DIAL_WHY: Record<string, string> = {
   ECONNREFUSED: "connect: connection refused",
   EHOSTUNREACH: "connect: no route to host",
@@ -10,7 +10,7 @@ const DIAL_WHY: Record<string, string> = {
   ENOTFOUND: "no such host",
 };
 
-/** The error of a connection to `host:port` that was never made. */
+/** The error for a failed attempt to connect to `host:port`. */
 export function dialError(address: string, error: NodeJS.ErrnoException): OperationalError {
   const code = codeOf(error);
   const why = DIAL_WHY[code] ?? reasonOf(error);
@@ -20,7 +20,7 @@ export function dialError(address: string, error: NodeJS.ErrnoException): Operat
   });
 }
 
-/** Of several addresses of one name each may have failed; they count as refused when all were. */
+/** A name with several addresses yields one error for each. Their code is used only if they all agree. */
 function codeOf(error: NodeJS.ErrnoException): string {
   const { errors } = error as { errors?: unknown };
   if (!Array.isArray(errors) || errors.length === 0) return error.code ?? "";
@@ -28,7 +28,7 @@ function codeOf(error: NodeJS.ErrnoException): string {
   return codes.size === 1 ? ([...codes][0] as string) : "";
 }
 
-/** The error of a connection that took too long. */
+/** The error for a connection attempt that timed out. */
 export function dialTimeout(address: string): OperationalError {
   return new OperationalError("timeout", `dial tcp ${address}: i/o timeout`);
 }

@@ -1,18 +1,18 @@
-// Asks a recursor one question, by UDP or TCP, for `DnsSource.recurse`. Each question has a socket of its own, whose port
-// the kernel picks by chance; only the recursor's own answer with the question's id is taken (RFC 5452).
+// Sends one query to a recursor over UDP or TCP, for `DnsSource.recurse`. Each query uses its own socket on a random
+// port, and accepts only a reply from the recursor with a matching ID (RFC 5452).
 
 import { createSocket } from "node:dgram";
 import { connect, isIPv6 } from "node:net";
 import type { Transport } from "../../src/dns/source.ts";
 import { OperationalError } from "../../src/types/error.ts";
 
-/** Questions under way; more fail at once, or a flood of foreign names would take every socket there is. */
+/** Limit on queries in flight, so that a flood of external names cannot use up all sockets. */
 const UNDER_WAY_MAX = 512;
 let underWay = 0;
 
 /**
- * @param recursor `address:port`, an IPv6 address in brackets.
- * @throws OperationalError `timeout`, `unreachable`, or `rate-limited` when too many questions are under way.
+ * @param recursor `address:port`, with an IPv6 address in brackets
+ * @throws OperationalError `timeout`, `unreachable`, or `rate-limited` if too many queries are in flight.
  */
 export async function recurse(
   packet: Uint8Array,
@@ -20,8 +20,7 @@ export async function recurse(
   recursor: string,
   timeoutMs: number,
 ): Promise<Uint8Array> {
-  if (underWay >= UNDER_WAY_MAX)
-    throw new OperationalError("rate-limited", "too many questions to recursors under way");
+  if (underWay >= UNDER_WAY_MAX) throw new OperationalError("rate-limited", "too many recursor queries in flight");
   underWay += 1;
   try {
     return await (transport === "udp" ? askUdp : askTcp)(packet, parse(recursor), timeoutMs);
@@ -58,7 +57,7 @@ function askUdp(packet: Uint8Array, place: Place, timeoutMs: number): Promise<Ui
     const end = (settle: () => void): void => {
       clearTimeout(timer);
       socket.removeAllListeners();
-      // Errors of a socket that is closing concern nobody.
+      // Ignore errors while the socket closes.
       socket.on("error", () => {});
       socket.close();
       settle();
@@ -68,8 +67,8 @@ function askUdp(packet: Uint8Array, place: Place, timeoutMs: number): Promise<Ui
     socket.on("message", (reply) => {
       if (isReply(reply, packet)) end(() => resolve(reply));
     });
-    // Connected, it gets no packet from anyone else, and hears at once that nobody listens there. `connect` calls a callback for
-    // a failure, too, and then emits no error: a socket that is not connected would be sent by.
+    // A connected socket receives only the recursor's packets and detects a closed port at once. Use the event: a
+    // `connect` callback would also run on failure, hiding the error and sending on an unconnected socket.
     socket.on("connect", () => socket.send(packet));
     socket.connect(place.port, place.host);
   });
@@ -98,7 +97,9 @@ function askTcp(packet: Uint8Array, place: Place, timeoutMs: number): Promise<Ui
       if (received.length < last) return;
       const reply = received.subarray(2, last);
       end(() =>
-        isReply(reply, packet) ? resolve(reply) : reject(failed(place, new Error("answered something else"))),
+        isReply(reply, packet)
+          ? resolve(reply)
+          : reject(failed(place, new Error("the reply does not match the query"))),
       );
     });
   });

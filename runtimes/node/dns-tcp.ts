@@ -1,6 +1,6 @@
-// DNS over TCP (RFC 1035 §4.2.2, 7766) by `node:net`, which Node, Bun and Deno have: messages behind two bytes of length,
-// several on a connection, answered as they are ready. A client that sends slowly or does not read is dropped, and holds
-// no more memory than its share until then.
+// DNS over TCP (RFC 1035 §4.2.2, RFC 7766) using `node:net`, on Node, Bun and Deno. Messages have a two-byte length
+// prefix and may be pipelined; answers go out as they become ready. A client that sends slowly or does not read is
+// dropped, and its memory use is bounded until then.
 
 import { createServer, type AddressInfo, type Socket } from "node:net";
 import { plainAddress } from "../../src/util/ip-address.ts";
@@ -8,29 +8,29 @@ import type { DescriptorBudget } from "./descriptors.ts";
 import type { DnsHandle, DnsListener } from "./dns.ts";
 import { listenError } from "./http.ts";
 
-/** A connection must finish a message, or take what was sent to it, this often. */
+/** A client must complete a message or read its answers at least this often. */
 const IDLE_MS = 10_000;
 const SWEEP_MS = 1000;
 const CONNECTIONS_MAX = 1024;
 const CONNECTIONS_PER_ADDRESS_MAX = 128;
-/** Questions of one connection that wait for an answer; more are not read until some are answered. */
+/** Reading pauses while a connection has this many unanswered queries. */
 const WAITING_MAX = 64;
-/** Bytes that wait to be sent on one connection; beyond them nothing more is read from it. */
+/** Reading pauses while a connection has more unsent bytes than this. */
 const UNSENT_BYTES_MAX = 256 * 1024;
 
 /** Options of every DNS listener. */
 export interface DnsListenOptions {
   address: string;
   port: number;
-  /** Told of what the handler throws: bugs, whose question goes unanswered. */
+  /** Called when the handler throws, which is a bug. The query gets no answer. */
   onError?(error: unknown): void;
-  /** What is left of the process's descriptors. */
+  /** The process's descriptor budget. */
   room?: DescriptorBudget;
-  /** For tests: `IDLE_MS`. */
+  /** Overrides `IDLE_MS` in tests. */
   idleMs?: number;
 }
 
-/** Listens for TCP. @throws OperationalError when the address cannot be had. */
+/** Listens on TCP. @throws OperationalError if the address cannot be bound. */
 export async function listenDnsTcp(handle: DnsHandle, options: DnsListenOptions): Promise<DnsListener> {
   const open = new Set<Connection>();
   const perAddress = new Map<string, number>();
@@ -82,14 +82,14 @@ export async function listenDnsTcp(handle: DnsHandle, options: DnsListenOptions)
   };
 }
 
-/** "D", the lowest that a method begins with. */
+/** "D", the lowest first byte of the HTTP methods below. */
 const HTTP_BYTE_MIN = 0x44;
 const HTTP_METHOD = /^(?:GET |PUT |POST|HEAD|DELE|OPTI)$/;
 const NO_HTTP =
   "HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain; charset=utf-8\r\nConnection: close\r\n\r\n" +
   "This port is for DNS. The HTTP API has a port of its own: 8500, unless ports.http says otherwise.\n";
 
-/** One client. What it sent and was not read yet is never more than one chunk beyond one message. */
+/** One client. Its unparsed input never exceeds one message plus one chunk. */
 class Connection {
   readonly #socket: Socket;
   readonly #from: string;
@@ -99,7 +99,7 @@ class Connection {
   /** Questions being answered. */
   #waiting = 0;
   #ended = false;
-  /** When a message was last finished, or the client last caught up with what it was sent. */
+  /** When a message was last completed or the send buffer last drained. */
   #active: number = performance.now();
 
   constructor(socket: Socket, from: string, handle: DnsHandle, options: DnsListenOptions) {
@@ -122,7 +122,7 @@ class Connection {
     });
   }
 
-  /** True when the client has been given all it waits for and has done nothing in time, or does not take it. */
+  /** True if the client has been inactive for too long, unless it is only waiting for an answer. */
   isIdle(now: number, idleMs: number): boolean {
     const owed = this.#waiting > 0 && this.#socket.writableLength === 0;
     return !owed && now - this.#active > idleMs;
@@ -136,11 +136,11 @@ class Connection {
     return this.#waiting >= WAITING_MAX || this.#socket.writableLength > UNSENT_BYTES_MAX;
   }
 
-  /** Takes every whole message that has come, as far as there is room for answers. */
+  /** Handles each complete message in the buffer, until a limit is reached. */
   #read(): void {
     if (this.#socket.destroyed) return;
     const bytes = this.#unread;
-    // As the length of a message, these would be 18,000 bytes or more, of which no question has as many.
+    // Read as a length prefix, an HTTP method means over 17,000 bytes, far more than any query.
     if ((bytes[0] ?? 0) >= HTTP_BYTE_MIN && HTTP_METHOD.test(String.fromCharCode(...bytes.subarray(0, 4)))) {
       this.#unread = new Uint8Array(0);
       this.#socket.end(NO_HTTP);
@@ -199,12 +199,12 @@ class Connection {
     this.#socket.write(message);
   }
 
-  /** A client that said it will ask no more is still told what it asked for. */
+  /** A client that has half-closed the connection still gets its pending answers. */
   #endWhenDone(): void {
     if (this.#ended && this.#waiting === 0 && !this.#socket.isPaused()) this.#socket.end();
   }
 }
 
 function ignore(): void {
-  // A connection or a listener that fails is closed; there is nobody to tell.
+  // A failed connection or listener is closed, and there is no caller to report to.
 }

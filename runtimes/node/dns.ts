@@ -1,5 +1,5 @@
-// The DNS listener by `node:dgram` and `node:net`: UDP and TCP on one port, and what asks recursors. Bun and Deno take the
-// TCP half and the recursors from here, and UDP from their own sockets where these are faster.
+// The DNS listener on `node:dgram` and `node:net`, with UDP and TCP on one port, and the recursor client. Bun and Deno
+// reuse the TCP and recursor code, and use their own UDP sockets where those are faster.
 
 import { createSocket, type Socket } from "node:dgram";
 import { isIPv6 } from "node:net";
@@ -12,20 +12,20 @@ import { listenError } from "./http.ts";
 export { recurse } from "./dns-recurse.ts";
 export type { DnsListenOptions } from "./dns-tcp.ts";
 
-/** `DnsService.handle`. The packet may be used again after the call returns. */
+/** `DnsService.handle`. The packet's buffer may be reused after the call returns. */
 export type DnsHandle = (packet: Uint8Array, transport: Transport, from: string) => Awaitable<Uint8Array | null>;
 
 export interface DnsListener {
   readonly port: number;
-  /** Stops listening and closes what is open. */
+  /** Stops listening and closes all connections. */
   close(): Promise<void>;
 }
 
-/** Bytes that the kernel may hold for us; it takes less where it is limited. */
+/** The requested receive buffer size. The kernel may cap it. */
 const RECEIVE_BYTES = 4 * 1024 * 1024;
-/** Questions by UDP that wait for an answer; beyond them packets are dropped, as UDP may. */
+/** Limit on unanswered UDP queries. Further packets are dropped. */
 const WAITING_MAX = 4096;
-/** How often another port is tried when port 0 gave one that is taken for TCP. */
+/** With port 0, how many UDP ports to try in order to find one that is also free for TCP. */
 const PORT_TRIES = 10;
 
 /** Listens on UDP and TCP. Port 0 takes any port free for both. @throws OperationalError that names the address. */
@@ -33,7 +33,7 @@ export function listenDns(handle: DnsHandle, options: DnsListenOptions): Promise
   return listenBoth(listenDnsUdp, handle, options);
 }
 
-/** Joins a UDP listener and the TCP one on the same port. */
+/** Starts a UDP listener and a TCP listener on the same port. */
 export async function listenBoth(
   listenUdp: (handle: DnsHandle, options: DnsListenOptions) => Promise<DnsListener>,
   handle: DnsHandle,
@@ -52,13 +52,13 @@ export async function listenBoth(
   }
 }
 
-/** Listens on UDP alone. */
+/** Listens on UDP only. */
 export async function listenDnsUdp(handle: DnsHandle, options: DnsListenOptions): Promise<DnsListener> {
   const ipv6 = isIPv6(options.address);
   const socket = createSocket({
     type: ipv6 ? "udp6" : "udp4",
     recvBufferSize: RECEIVE_BYTES,
-    // Every address to send to came with a packet: there is nothing to resolve.
+    // Replies go to a packet's source address, so there is nothing to resolve.
     lookup: (hostname, _options, found) => found(null, hostname, ipv6 ? 6 : 4),
   });
   await bind(socket, options);
@@ -85,7 +85,7 @@ function bind(socket: Socket, { address, port }: DnsListenOptions): Promise<void
   });
 }
 
-/** What the UDP listeners of all runtimes have in common: a packet to its answer, at once or later. */
+/** Answers UDP packets, synchronously if possible. Shared by all runtimes. */
 export class UdpAnswers {
   readonly #handle: DnsHandle;
   readonly #onError: ((error: unknown) => void) | undefined;
@@ -102,7 +102,7 @@ export class UdpAnswers {
     this.#send = send;
   }
 
-  /** Never throws; what the handler throws is reported. */
+  /** Never throws. Handler errors go to `onError`. */
   answer(packet: Uint8Array, port: number, address: string): void {
     if (this.#waiting >= WAITING_MAX) return;
     try {
@@ -127,7 +127,7 @@ export class UdpAnswers {
   }
 }
 
-/** The error of a UDP socket that is not Node's, in the same words. */
+/** Converts a bind error from Bun's or Deno's UDP socket to the wording used on Node. */
 export function udpListenError(error: unknown, { address, port }: DnsListenOptions): OperationalError {
   const cause = error instanceof Error ? error : new Error(String(error));
   return listenError(cause as NodeJS.ErrnoException, address, port);

@@ -1,4 +1,4 @@
-// Errors of the file system as a person would read them.
+// Readable messages for file system errors.
 
 const REASONS: Readonly<Record<string, string>> = {
   ENOENT: "no such file or directory",

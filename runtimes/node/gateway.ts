@@ -1,6 +1,6 @@
-// Where datacenters call that know this one by one address alone (`ports.gateway`), on Node, Bun and Deno: HTTP POST requests, of
-// which those without the right token are refused before their body is read. It speaks plain HTTP: a proxy in front of it ends
-// TLS and hands the header `Authorization` on.
+// The gateway listener (`ports.gateway`) on Node, Bun and Deno, for datacenters that reach this one at a single
+// address. Calls are HTTP POSTs, and the token is checked before the body is read. It speaks plain HTTP, so a proxy in
+// front must terminate TLS and pass on the `Authorization` header.
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
 import type { RunningAgent } from "../../src/index.ts";
 import { type PeerListener, readCall } from "./peers.ts";
@@ -10,30 +10,30 @@ const IDLE_MS = 120_000;
 const BODY_MS = 15 * 60_000;
 const HEADERS_MS = 10_000;
 
-/** The agent's door, as soon as there is one. */
+/** Resolves to the agent's gateway once the agent has started. */
 export type GatewayHandle = () => Promise<RunningAgent["gateway"]>;
 
-/** @throws OperationalError naming the address when it cannot be listened on. */
-export async function listenGateway(door: GatewayHandle, options: CallListenerOptions): Promise<PeerListener> {
+/** Starts the listener. @throws OperationalError with the address if it cannot be bound. */
+export async function listenGateway(getGateway: GatewayHandle, options: CallListenerOptions): Promise<PeerListener> {
   const server = createServer(
     { keepAliveTimeout: IDLE_MS, requestTimeout: BODY_MS, headersTimeout: HEADERS_MS, noDelay: true },
-    (message, response) => void serve(door, message, response),
+    (message, response) => void serve(getGateway, message, response),
   );
   return openCallListener(server, options);
 }
 
-async function serve(door: GatewayHandle, message: IncomingMessage, response: ServerResponse): Promise<void> {
+async function serve(getGateway: GatewayHandle, message: IncomingMessage, response: ServerResponse): Promise<void> {
   try {
     if (message.method !== "POST") return refuseCall(response, 405);
     const path = message.url ?? "";
-    const gateway = await door();
+    const gateway = await getGateway();
     const from = message.socket.remoteAddress ?? "";
     const refusal = gateway.refusal(path, message.headers.authorization ?? null, from);
     if (refusal !== null) return refuseCall(response, refusal);
     const answer = await gateway.handle(path, await readCall(message), from);
     answerCall(response, answer);
   } catch {
-    // The caller has gone, or sent more than is taken.
+    // The caller disconnected or exceeded the size limit.
     response.destroy();
   }
 }

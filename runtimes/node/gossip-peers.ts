@@ -1,6 +1,6 @@
-// Gossip's calls to other agents, on Node, Bun and Deno: HTTP/1.1 POST requests on sockets of their own. Probes rotate over all
-// members, so only a few idle connections are kept, the longest idle giving way. A connection carries one call at a time, and
-// a large call (push-pull) has one of its own, so that no probe waits behind it.
+// Outgoing gossip calls on Node, Bun and Deno: HTTP/1.1 POSTs on dedicated sockets. Probes rotate through all members,
+// so only the few most recently used connections stay open. A connection carries one call at a time. A large call
+// (push-pull) gets its own, so that it cannot delay a probe.
 import { connect, type Socket } from "node:net";
 import type { Peers } from "../../src/platform.ts";
 import { OperationalError } from "../../src/types/error.ts";
@@ -15,12 +15,12 @@ const PROBE_BYTES_MAX = 16 * 1024;
 const HEAD_BYTES_MAX = 16 * 1024;
 const END_OF_HEAD = "\r\n\r\n";
 
-/** So HashiCorp's Consul, whose ports speak Serf's protocol and its own, takes a call. */
-const SPEECHLESS =
-  "it ended the connection without an answer. If that is an agent of HashiCorp's Consul: it speaks another protocol, and agents of " +
-  "Proconsul join only each other. Give the address of one of those";
+/** HashiCorp's Consul speaks Serf and its own protocol on these ports, and hangs up on our calls. */
+const CLOSED_WITHOUT_REPLY =
+  "it ended the connection without an answer. If that is an agent of HashiCorp's Consul, it speaks another protocol. " +
+  "Proconsul agents can only join each other: use the address of a Proconsul agent";
 
-/** Calls under `/gossip/` by connections of their own, all others by `others`. */
+/** Sends calls under `/gossip/` on dedicated connections, and the rest through `others`. */
 export function withGossip(others: Peers): Peers {
   const gossip = new GossipPeers();
   return {
@@ -35,16 +35,16 @@ interface Connection {
   readonly socket: Socket;
   /** It has carried a call before. */
   isUsed: boolean;
-  /** What to do with what comes, and at its end. */
+  /** Handlers for incoming data and for the end of the connection. */
   take(chunk: Uint8Array): void;
   ended(error: NodeJS.ErrnoException | null): void;
 }
 
-/** One call as it is being made. */
+/** A call in progress. */
 interface Call {
   readonly address: string;
   readonly request: Uint8Array;
-  /** The connection is kept afterwards. */
+  /** Whether to reuse the connection afterwards. */
   readonly isKept: boolean;
   readonly sending: (() => void) | undefined;
   /** The connection the call is on now. */
@@ -54,21 +54,21 @@ interface Call {
   reject(error: OperationalError): void;
 }
 
-/** The client. */
+/** The transport for gossip calls. */
 export class GossipPeers implements Peers {
-  /** The longest idle first. */
+  /** Least recently used first. */
   readonly #idle = new Set<Connection>();
 
-  /** Connections that wait for their next call. */
+  /** The number of idle connections. */
   get idle(): number {
     return this.#idle.size;
   }
 
   call(address: string, path: string, body: Uint8Array, timeoutMs: number, sending?: () => void): Promise<Uint8Array> {
     return new Promise((resolve, reject) => {
-      // An address comes from other members, and goes into the head.
+      // The address comes from other members and ends up in a header, so validate it.
       if (!/^[\w.:%[\]-]+:\d+$/.test(address)) {
-        reject(new OperationalError("unreachable", `${JSON.stringify(address)} is no address`));
+        reject(new OperationalError("unreachable", `${JSON.stringify(address)} is not a valid address`));
         return;
       }
       const isKept = body.length <= PROBE_BYTES_MAX;
@@ -104,7 +104,7 @@ export class GossipPeers implements Peers {
     });
   }
 
-  /** Puts the call on a connection, or on a new one. */
+  /** Sends the call on `kept`, or on a new connection if that is null. */
   #start(call: Call, kept: Connection | null): void {
     const connection = kept ?? this.#open(call.address);
     const { socket } = connection;
@@ -121,10 +121,10 @@ export class GossipPeers implements Peers {
     };
     connection.ended = (error) => {
       if (call.connection !== connection) return;
-      // A kept connection may have been closed meanwhile: nothing of the call was heard there.
+      // The peer may have closed the idle connection before the call arrived. Retry on a new one.
       if (connection.isUsed && !answer.hasBegun) return this.#start(call, null);
       if (!isConnected) return call.reject(dialError(call.address, error ?? new Error("closed")));
-      const why = answer.hasBegun ? (error?.message ?? "the connection ended before its answer") : SPEECHLESS;
+      const why = answer.hasBegun ? (error?.message ?? "the connection ended before its answer") : CLOSED_WITHOUT_REPLY;
       call.reject(new OperationalError("outcome-unknown", `${call.address}: ${why}`, { cause: error }));
     };
     const send = (): void => {
@@ -170,7 +170,7 @@ export class GossipPeers implements Peers {
 
   #keep(connection: Connection): void {
     connection.isUsed = true;
-    // What comes without a call is nobody's right answer.
+    // Data on an idle connection is a protocol error.
     connection.take = () => connection.socket.destroy();
     connection.ended = () => {};
     connection.socket.setTimeout(IDLE_MS);
@@ -189,17 +189,17 @@ function discard(connection: Connection): void {
   connection.socket.destroy();
 }
 
-/** Reads one answer as our own listeners send it: a head, and a body of the length that the head names. */
+/** Parses one reply in the form that our listeners send: headers, then a body of Content-Length bytes. */
 class AnswerReader {
-  /** Of the head until it is whole, then of the body. */
+  /** Header bytes until the headers are complete, then body bytes. */
   #chunks: Uint8Array[] = [];
   #have = 0;
-  /** Of the body; null while the head is not whole. */
+  /** The body's length; null until the headers are complete. */
   #length: number | null = null;
   hasBegun = false;
-  /** The other side ends the connection after it. */
+  /** The peer closes the connection after this reply. */
   closes = false;
-  fault = "its answer is no answer of an agent";
+  fault = "the reply is not from a Proconsul agent";
   code: "outcome-unknown" | "unsupported" = "outcome-unknown";
 
   get body(): Uint8Array {
@@ -215,7 +215,7 @@ class AnswerReader {
     return this.#have < length ? "more" : this.#have === length ? "done" : "bad";
   }
 
-  /** The body's length, once it is known. */
+  /** Parses the headers, if complete, and returns the body's length. */
   #head(): number | "more" | "bad" {
     const bytes = Buffer.concat(this.#chunks);
     const end = bytes.indexOf(END_OF_HEAD);
@@ -224,7 +224,7 @@ class AnswerReader {
     const status = /^HTTP\/1\.[01] (\d{3})/.exec(head)?.[1];
     if (status === "404") {
       this.code = "unsupported";
-      this.fault = "who is there takes no gossip of this pool: is it the right port?";
+      this.fault = "the peer does not serve this gossip pool; check the port";
     } else if (status !== undefined && status !== "200") this.fault = `it answered ${status}`;
     const stated = /^content-length: *(\d+) *$/im.exec(head)?.[1];
     if (status !== "200" || stated === undefined || Number(stated) > GOSSIP_BODY_BYTES_MAX) return "bad";

@@ -1,29 +1,29 @@
-// Where gossip comes in, on Node, Bun and Deno: HTTP POST requests on a port of the pool's own (Consul's 8301 and 8302), which
-// answers the path of that pool and nothing else.
+// The gossip listener on Node, Bun and Deno. Each pool has its own port (8301 and 8302, as in Consul), which accepts
+// only HTTP POSTs to that pool's path.
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
 import { BodyBudget } from "../body-budget.ts";
 import { isForeignPage } from "../peer-handle.ts";
 import type { PeerHandle, PeerListener } from "./peers.ts";
 import { answerCall, type CallListenerOptions, openCallListener, refuseCall, refuseOther } from "./call-listener.ts";
 
-/** Where to listen, and for what. */
+/** Options for `listenGossip`. */
 export interface GossipListenOptions extends CallListenerOptions {
   /** `/gossip/1/lan` or `/gossip/1/wan`. */
   path: string;
 }
 
-/** The whole state of the largest pool; memberlist takes as much. */
+/** Enough for the full state of the largest pool. memberlist has the same limit. */
 export const GOSSIP_BODY_BYTES_MAX: number = 20 * 1024 * 1024;
 
-/** The states of many members who join at a time. */
+/** Enough for many members to join at once. */
 const room = new BodyBudget(16 * GOSSIP_BODY_BYTES_MAX);
 
-/** Longer than any client keeps an idle connection: none is closed as it is used again. */
+/** Longer than the callers' idle timeout, so that a connection is not closed just as it is reused. */
 const IDLE_MS = 60_000;
 const REQUEST_MS = 60_000;
 const HEADERS_MS = 10_000;
 
-/** @throws OperationalError naming the address when it cannot be listened on. */
+/** Starts the listener. @throws OperationalError with the address if it cannot be bound. */
 export async function listenGossip(handle: PeerHandle, { path, ...at }: GossipListenOptions): Promise<PeerListener> {
   const server = createServer(
     { keepAliveTimeout: IDLE_MS, requestTimeout: REQUEST_MS, headersTimeout: HEADERS_MS, noDelay: true },
@@ -47,12 +47,12 @@ async function serve(
     const answer = await handle(path, body, message.socket.remoteAddress ?? "");
     answerCall(response, answer);
   } catch {
-    // The caller has gone.
+    // The caller disconnected.
     response.destroy();
   }
 }
 
-/** All bytes of a message; null when they are too many. @throws when it is cut short. */
+/** Reads the whole body. Returns null if it is too large. @throws if it is cut short. */
 function read(message: IncomingMessage): Promise<Uint8Array | null> {
   if (Number(message.headers["content-length"] ?? 0) > GOSSIP_BODY_BYTES_MAX) return Promise.resolve(null);
   return new Promise((resolve, reject) => {

@@ -1,18 +1,18 @@
-// Says that the heap is nearly full. Collecting garbage then takes most of the time: a start that takes seconds takes a minute.
+// Warns when the heap is nearly full. Garbage collection then dominates, and a start can take a minute, not seconds.
 import { getHeapStatistics } from "node:v8";
 
-/** The part of the heap from which it is said, and below which it may be said again. */
+/** The heap usage that triggers the warning, and the usage below which it is re-armed. */
 const FULL = 0.8;
 const ROOM_AGAIN = 0.7;
 const MIB = 1024 * 1024;
 
-/** What V8 counts for young objects in its limit, which only the others come near: three times 64 MiB. */
+/** V8's limit includes 3 × 64 MiB for the young generation, but only the old generation fills up. */
 const YOUNG_BYTES = 192 * MIB;
 
-/** What is used of the heap and how large it may become, in bytes. */
+/** The heap's usage and limit, in bytes. */
 export type HeapFacts = Pick<ReturnType<typeof getHeapStatistics>, "used_heap_size" | "heap_size_limit">;
 
-/** Gives what is to be called from time to time. @param warn is told once each time that the heap becomes full */
+/** Returns a function to call periodically. @param warn called once each time the heap becomes nearly full */
 export function heapWatch(warn: (message: string) => void, facts: () => HeapFacts = getHeapStatistics): () => void {
   let isSaid = false;
   return () => {
@@ -23,8 +23,8 @@ export function heapWatch(warn: (message: string) => void, facts: () => HeapFact
     if (isSaid || part < FULL) return;
     isSaid = true;
     warn(
-      `The heap is nearly full: ${Math.round(used / MIB)} of ${Math.round(limit / MIB)} MiB. Everything takes much longer, and the agent may end for want of memory. ` +
-        "Give it more, such as NODE_OPTIONS=--max-old-space-size=4096 (MiB), or keep less in it",
+      `The heap is nearly full: ${Math.round(used / MIB)} of ${Math.round(limit / MIB)} MiB. Everything takes much longer, and the agent may run out of memory. ` +
+        "Raise the limit, for example with NODE_OPTIONS=--max-old-space-size=4096 (MiB), or store less data",
     );
   };
 }

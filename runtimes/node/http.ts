@@ -1,5 +1,5 @@
-// The HTTP listener by `node:http`, for Node (and wherever `node:http` is the best there is). It writes an agent's plain
-// replies straight to the socket: a `Request` and a `Response` would cost more than the answer does.
+// The HTTP listener on `node:http`, for Node and for other runtimes when they have nothing better. It writes replies
+// straight to the socket, because creating a `Request` and a `Response` would cost more than answering.
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import type { Reply } from "../../src/http/reply.ts";
@@ -14,21 +14,21 @@ import { encodeTargets } from "./raw-targets.ts";
 export interface HttpListenerOptions {
   address: string;
   port: number;
-  /** Connections one address may hold; more are told 429 and closed. */
+  /** Connection limit per client address. Further connections get a 429 and are closed. */
   connectionsPerClientMax: number;
   headersMaxBytes?: number;
   readTimeoutMs?: number;
   headersTimeoutMs?: number;
   idleTimeoutMs?: number;
-  /** What is left of the process's descriptors; nobody is refused for want of them when absent. */
+  /** The process's descriptor budget. If absent, no connection is refused for lack of descriptors. */
   room?: DescriptorBudget;
-  /** Told of a client, by its address, that speaks TLS; once a minute at most. Only `node:http` tells. */
+  /** Called with the address of a client that attempts TLS, at most once a minute. Only works with `node:http`. */
   spokeTls?: (address: string) => void;
 }
 
 export interface HttpListener {
   readonly port: number;
-  /** Stops listening and closes what is open. */
+  /** Stops listening and closes all connections. */
   close(): Promise<void>;
   /** Applies a changed limit to new connections. */
   limit(connectionsPerClientMax: number): void;
@@ -36,52 +36,52 @@ export interface HttpListener {
 
 export type Handle = (request: HttpRequest) => Reply | Promise<Reply>;
 
-/** What a header may have at most, as in Go. */
+/** Maximum size of a request's headers, as in Go. */
 export const HEADERS_BYTES_MAX: number = 1024 * 1024;
 /** How long a connection may be silent between requests. */
 export const IDLE_MS = 120_000;
-/** How long a request's header may take. */
+/** Length of the kernel's queue of pending connections. */
 const BACKLOG = 4096;
 const HEADERS_MS = 10_000;
 const CHECK_MS_MIN = 50;
 const CHECK_MS_MAX = 30_000;
-/** What a client is told that holds too much at once. */
+/** The reply to a client that has too many connections. */
 export const BUSY_TEXT = "Your IP is issuing too many concurrent connections, please rate limit your calls\n";
 
-/** An answer for who is not listened to any further. */
+/** A final response, sent just before the connection is closed. */
 const lastWords = (status: string, body: string): string =>
   `HTTP/1.1 ${status}\r\nContent-Type: text/plain; charset=utf-8\r\nConnection: close\r\nContent-Length: ${body.length}\r\n\r\n${body}`;
 const BUSY = lastWords("429 Too Many Requests", BUSY_TEXT);
-/** What a client is told when the agent has too few descriptors left. */
+/** The reply when the agent is running out of descriptors. */
 export const FULL_TEXT = "This agent has no room for more connections: its limit of open files is reached\n";
 const FULL = lastWords("503 Service Unavailable", FULL_TEXT);
-/** By the parser's error: which status a broken request is answered with. */
+/** The status for a malformed request, by parser error code. */
 const BROKEN = new Map([
   ["HPE_HEADER_OVERFLOW", "431 Request Header Fields Too Large"],
   ["HPE_CHUNK_EXTENSIONS_OVERFLOW", "413 Payload Too Large"],
   ["ERR_HTTP_REQUEST_TIMEOUT", "408 Request Timeout"],
 ]);
 
-/** The first byte of a connection by TLS. */
+/** The first byte of a TLS connection. */
 const TLS_HANDSHAKE = 0x16;
 const TELL_TLS_MS = 60_000;
 
-/** @throws OperationalError naming the address when it cannot be listened on. */
+/** Starts the listener. @throws OperationalError with the address if it cannot be bound. */
 export const listenHttp = (handle: Handle, options: HttpListenerOptions): Promise<HttpListener> =>
   listenWith(handle, options, true);
 
-/** The same with `node:http` for every request. */
+/** Like `listenHttp`, but uses `node:http` for every request. */
 export const listenNodeHttp = (handle: Handle, options: HttpListenerOptions): Promise<HttpListener> =>
   listenWith(handle, options, false);
 
-/** @param takesPlain whether plain requests are read off the connection, before `node:http` sees it. */
+/** @param takesPlain whether `PlainConnection` serves simple requests, bypassing `node:http` */
 async function listenWith(handle: Handle, options: HttpListenerOptions, takesPlain: boolean): Promise<HttpListener> {
   const server = createServer(
     {
       maxHeaderSize: options.headersMaxBytes ?? HEADERS_BYTES_MAX,
       requestTimeout: options.readTimeoutMs ?? 15 * 60_000,
       headersTimeout: options.headersTimeoutMs ?? HEADERS_MS,
-      // Node looks for slow clients this often, whatever the limits are.
+      // Node only checks for slow clients at this interval, whatever the timeouts are.
       connectionsCheckingInterval: Math.min(
         CHECK_MS_MAX,
         Math.max(CHECK_MS_MIN, (options.headersTimeoutMs ?? HEADERS_MS) / 4),
@@ -121,7 +121,7 @@ async function listenWith(handle: Handle, options: HttpListenerOptions, takesPla
       options.spokeTls?.((socket as Socket).remoteAddress ?? "");
     }
     const turns = (socket as ServedSocket)[TURNS];
-    // A request that came whole is answered first; one whose own body is broken never will be.
+    // Answer a complete pending request first. A request with a broken body will never be answered.
     if (turns?.served?.complete) turns.lastWords = words;
     else if (socket.writable) socket.end(words);
   });
@@ -140,7 +140,7 @@ async function listenWith(handle: Handle, options: HttpListenerOptions, takesPla
   };
 }
 
-/** Listens; gives the port. @throws OperationalError naming the address when it cannot be listened on. */
+/** Listens and returns the port. @throws OperationalError with the address if it cannot be bound. */
 export function listen(server: Server, address: string, port: number, backlog: number): Promise<number> {
   return new Promise((resolve, reject) => {
     const failed = (error: NodeJS.ErrnoException): void => reject(listenError(error, address, port));
@@ -152,7 +152,7 @@ export function listen(server: Server, address: string, port: number, backlog: n
   });
 }
 
-/** Says which address could not be listened on and what to do. */
+/** Builds an error that names the address that could not be bound, and how to fix it. */
 export function listenError(error: NodeJS.ErrnoException, address: string, port: number): OperationalError {
   const where = `${address.includes(":") ? `[${address}]` : address}:${port}`;
   const why =
@@ -172,7 +172,7 @@ function limitConnections(server: Server, max: () => number, room: DescriptorBud
     if (room?.isFull(socket, "client")) {
       socket.on("error", () => {});
       socket.write(FULL);
-      // At once: of many that come together, each would hold its descriptor until it has read that.
+      // Close at once. In a burst, each client would otherwise hold a descriptor until it had read the reply.
       socket.destroy();
       return;
     }
@@ -231,7 +231,7 @@ class NodeRequest implements HttpRequest {
         }
       });
       message.on("end", () => resolve(joined(chunks, total)));
-      // Every request closes in the end: an error, and its stack, is only made for one that was cut.
+      // Every request emits "close". Only pay for an error and its stack if the request was cut short.
       const early = (): void => {
         if (!message.complete)
           reject(new OperationalError("invalid-request", "The request ended early: its connection was closed"));
@@ -254,7 +254,7 @@ type ServedSocket = Socket & { [TURNS]?: Turns };
 
 function serve(handle: Handle, message: IncomingMessage, response: ServerResponse): void {
   const socket: ServedSocket = message.socket;
-  // The connection was refused as it opened; what it sent all the same must not happen.
+  // The connection was refused when it opened, so its requests must not run.
   if (socket.writableEnded) return;
   const before = socket[TURNS];
   if (before !== undefined && before.served !== null) {
@@ -274,17 +274,17 @@ function serve(handle: Handle, message: IncomingMessage, response: ServerRespons
   });
 }
 
-/** How many requests of a connection wait for the one before them until no more are read. */
+/** Reading pauses while this many requests are queued on one connection. */
 const WAITING_MAX = 64;
 
 /**
- * The requests of one connection take turns, as in Go: one that was sent behind another may rely on what that one did, and
- * a connection holds one blocking query at most.
+ * Serves a connection's requests one at a time, as Go does. A pipelined request may depend on the previous one, and a
+ * connection holds at most one blocking query.
  */
 class Turns {
   /** The request that is being served and not answered yet. */
   served: IncomingMessage | null = null;
-  /** What the connection is to end with, once what came before is answered: the rest of what it sent is broken. */
+  /** The final response to malformed input, sent after the earlier requests have been answered. */
   lastWords: string | null = null;
   readonly #socket: Socket;
   readonly #waiting: (() => void)[] = [];
@@ -301,7 +301,7 @@ class Turns {
     this.#socket.pause();
   }
 
-  /** The one served is answered. */
+  /** Called when the current request has been answered. */
   next(): void {
     this.served = null;
     while (this.served === null && this.#waiting.length > 0) (this.#waiting.shift() as () => void)();
@@ -326,14 +326,14 @@ function write(reply: Reply, message: IncomingMessage, response: ServerResponse)
   const { headers, whole } = wireForm(reply);
   response.writeHead(reply.status, headers);
   if (whole !== undefined) {
-    // The end of the last answer closes the connection.
+    // Ending the last response closes the connection, so drain the request first.
     if (isUnread && !response.shouldKeepAlive) {
       if (whole !== null) response.write(whole);
       message.once("close", () => response.end());
     } else response.end(whole === null ? undefined : whole);
     return;
   }
-  // The headers go out at once. `flushHeaders` would send them in UTF-8, in which each of their bytes above ASCII becomes two.
+  // Send the headers now. `flushHeaders` would encode them as UTF-8, turning each non-ASCII byte into two.
   response.write(NOTHING);
   void pump(body as ReadableStream<Uint8Array>, response, (piece) => response.write(piece)).then(
     (isWhole) => isWhole && response.end(),
@@ -341,8 +341,8 @@ function write(reply: Reply, message: IncomingMessage, response: ServerResponse)
 }
 
 /**
- * Lets a body run out that is answered without having been read, so that its client comes to read the answer: a connection
- * that is closed on it would take the answer with it. One that goes on and on is closed.
+ * Drains an unread request body so that the client can read the reply, which closing the connection would discard.
+ * Gives up and closes if the body is too large or too slow.
  */
 function discard(message: IncomingMessage): void {
   const { socket } = message;
@@ -358,23 +358,23 @@ function discard(message: IncomingMessage): void {
 const DISCARDED_BYTES_MAX = 64 * 1024 * 1024;
 const DISCARDED_MS_MAX = 10_000;
 
-/** What `node:http` is given of a reply. */
+/** A reply in the form that `node:http` needs. */
 interface WireForm {
   readonly headers: string[];
   /** The body; undefined when it is a stream. */
   readonly whole?: string | Uint8Array | null;
 }
 
-/** A reply given to many has the same form each time. */
+/** Cached, because many requests can share one reply. */
 const forms = new WeakMap<Reply, WireForm>();
 
-/** With the length among the headers, so that a body goes out in one piece and unchunked. */
+/** Adds Content-Length, so that the body is sent in one piece without chunking. */
 function wireForm(reply: Reply): WireForm {
   const { body } = reply;
   if (body instanceof ReadableStream) return { headers: reply.headers as string[] };
   let form = forms.get(reply);
   if (form === undefined) {
-    // The headers go out in the encoding of a text behind them: with bytes above ASCII in them, that must not be UTF-8.
+    // Headers are sent in the encoding of a string body, and UTF-8 would corrupt their non-ASCII bytes.
     const isLatin = typeof body === "string" && reply.headers.some((text) => /[\u0080-\u00ff]/.test(text));
     const whole = isLatin ? Buffer.from(body) : body;
     const length = whole === null ? 0 : typeof whole === "string" ? Buffer.byteLength(whole) : whole.length;

@@ -1,4 +1,4 @@
-// `proconsul/node`: what an agent needs on Node, ready made: its platform, durable stores, listeners, configuration.
+// `proconsul/node`: everything an agent needs on Node: the platform, durable stores, listeners and configuration.
 export { parseAgentFlags } from "../../src/config/agent-flags.ts";
 export type { AgentFlags } from "../../src/config/agent-flags.ts";
 export { openBlobs } from "./storage/blobs.ts";

@@ -1,4 +1,4 @@
-// Where log lines go: standard output, and a file that is rotated by size and by age (Consul: log_file, log_rotate_*).
+// Writes log lines to standard output and to a file rotated by size and age (Consul: log_file, log_rotate_*).
 import { closeSync, fstatSync, openSync, readdirSync, renameSync, unlinkSync, writeSync } from "node:fs";
 import { basename, dirname, extname, join } from "node:path";
 import { isatty } from "node:tty";
@@ -15,7 +15,7 @@ export interface LogSinkOptions {
   rotateBytes: number;
   /** 0 for 24 hours. */
   rotateDurationMs: number;
-  /** 0 keeps all, negative none. */
+  /** 0 keeps all rotated files, and a negative number keeps none. */
   rotateMaxFiles: number;
 }
 
@@ -26,15 +26,15 @@ const stdoutStats = fstatSync(STDOUT);
 const isStdoutStream = stdoutStats.isFIFO() || stdoutStats.isSocket() || isatty(STDOUT);
 
 /**
- * Writes to standard output. Where that is a file on a full disk, the text is lost and nothing else: `process.stdout` would
- * end the agent, and on Deno keep all that comes later in memory.
+ * Writes to standard output. If that is a file on a full disk, the text is simply dropped. `process.stdout` would crash
+ * the agent, or on Deno buffer all later output in memory.
  */
 export function print(text: string): void {
   try {
     if (isStdoutStream) process.stdout.write(text);
     else writeSync(STDOUT, text);
   } catch {
-    // There is nobody to tell.
+    // There is nowhere to report the error.
   }
 }
 
@@ -108,15 +108,15 @@ class LogFile {
     try {
       renameSync(this.#path, `${stem}-${now}000000${suffix}`);
     } catch {
-      // Somebody else has moved or deleted it.
+      // Another process has moved or deleted the file.
     }
     try {
       this.#descriptor = this.#open();
-      // Not before there is a new one: lines would go to whatever file has its number next, such as the Raft log.
+      // Close only once the new file is open. A stale descriptor could be reused, even for the Raft log.
       closeSync(old);
       this.#prune(stem, suffix);
     } catch {
-      // As above.
+      // A failed rotation must not stop the agent.
     }
     this.#bytes = 0;
     this.#openedAt = now;

@@ -5,9 +5,9 @@ import { listenHttp } from "./http.ts";
 import { httpPeers, listenPeers } from "./peers.ts";
 import { startSecond, tellReady } from "./systemd.ts";
 
-/** @param args the words after the program's name. Ends the process when the command has ended. */
+/** Runs a command, then exits the process. @param args the arguments after the program name */
 export async function main(args: readonly string[]): Promise<void> {
-  // What runs in the second process ends this one.
+  // The agent runs in a second process, and this one exits once that is ready (systemd.ts).
   if (args[0] === "agent" && startSecond()) return;
   await run(args, { name: "node", listenHttp, listenPeers, httpPeers, listenDns, tellReady });
 }

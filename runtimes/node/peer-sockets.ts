@@ -1,6 +1,6 @@
-// Streams between agents on sockets of our own: the head of one HTTP request and of its answer, then both bodies in HTTP's
-// chunks, for as long as the connection lasts. `node:http` on the same bytes costs several times as much. The client's half
-// speaks to every runtime's server; the listener's half takes a connection over before `node:http` sees it.
+// Streams between agents on raw sockets. A stream is one HTTP request and response whose chunked bodies last as long as
+// the connection. `node:http` costs several times as much for the same bytes. The calling side works with every
+// runtime's server. The listening side takes over a connection before `node:http` sees it.
 import { connect, type Socket } from "node:net";
 import { OperationalError } from "../../src/types/error.ts";
 import { type LinkSink, PeerLink } from "../peer-link.ts";
@@ -10,7 +10,7 @@ import type { PeerHandle } from "../peer-handle.ts";
 
 const OPEN_MS = 3000;
 const HEAD_BYTES_MAX = 8192;
-/** A chunk's length takes no more than this, in hexadecimal. */
+/** A chunk's length must have fewer hex digits than this. */
 const LENGTH_DIGITS_MAX = 8;
 const CR = 13;
 const LF = 10;
@@ -21,10 +21,10 @@ const STREAM_HEADERS = `Content-Type: ${STREAM_TYPE}\r\nCache-Control: no-store,
 const ACCEPTED: Buffer = Buffer.from(`HTTP/1.1 200 OK\r\n${STREAM_HEADERS}${"\r\n"}`);
 const REFUSED: Buffer = Buffer.from("HTTP/1.1 400 Bad Request\r\nConnection: close\r\nContent-Length: 0\r\n\r\n");
 
-/** The bytes of a chunked body. */
+/** Decodes a chunked body. */
 class ChunkReader {
   readonly #take: (bytes: Uint8Array) => void;
-  /** What is left of the present chunk; -1 while its length is read, -2 while the line's end behind it is. */
+  /** Bytes left in the current chunk; -1 while reading its length, -2 while reading its trailing CRLF. */
   #left = -1;
   #length = 0;
   #digits = 0;
@@ -34,7 +34,7 @@ class ChunkReader {
     this.#take = take;
   }
 
-  /** @throws Error when it is no chunk, or the last one. */
+  /** @throws Error on a malformed chunk or the final chunk. */
   push(bytes: Uint8Array): void {
     let at = 0;
     while (at < bytes.length) {
@@ -76,7 +76,7 @@ class ChunkReader {
           : byte >= 65 && byte <= 70
             ? byte - 55
             : -1;
-    if (digit < 0 || (this.#digits += 1) >= LENGTH_DIGITS_MAX) throw new Error("a chunk's length is none");
+    if (digit < 0 || (this.#digits += 1) >= LENGTH_DIGITS_MAX) throw new Error("invalid chunk length");
     this.#length = this.#length * 16 + digit;
   }
 }
@@ -109,7 +109,7 @@ class ChunkSink implements LinkSink {
   }
 }
 
-/** What comes on a socket goes to its link, until either ends. @param rest what came behind the head */
+/** Feeds a socket's data to its link until either closes. @param rest bytes already read after the headers */
 function connectLink(socket: Socket, link: PeerLink, rest: Uint8Array): void {
   const chunks = new ChunkReader((bytes) => link.chunk(bytes));
   const took = (bytes: Uint8Array): void => {
@@ -140,7 +140,7 @@ export const openPeerSocket: OpenPeerStream = (address, events) =>
       socket.destroy();
       reject(new OperationalError("unreachable", `${address}: ${why}`));
     };
-    const timer = setTimeout(() => fail("no stream in time"), OPEN_MS);
+    const timer = setTimeout(() => fail("timed out opening a stream"), OPEN_MS);
     const failed = (error: Error): void => fail(error.message);
     const closed = (): void => fail("the connection was closed");
     const headCame = (bytes: Buffer): void => {
@@ -149,7 +149,7 @@ export const openPeerSocket: OpenPeerStream = (address, events) =>
       if (end === -1 && head.length < HEAD_BYTES_MAX) return;
       const said = head.subarray(0, Math.max(0, end)).toString("latin1");
       if (!said.startsWith("HTTP/1.1 200 ") || !/\r\ntransfer-encoding: *chunked/i.test(said)) {
-        fail("it answered with no stream");
+        fail("the reply is not a stream");
         return;
       }
       clearTimeout(timer);
@@ -160,14 +160,14 @@ export const openPeerSocket: OpenPeerStream = (address, events) =>
     };
     socket.on("data", headCame).on("error", failed).on("close", closed);
     socket.write(`${STREAM_START.toString("latin1")}Host: ${address}\r\n${STREAM_HEADERS}\r\n`);
-    // Nobody waits for it: calls are requests meanwhile.
+    // No call waits for the stream. Calls use single requests until it is open.
     socket.unref();
     timer.unref();
   });
 
 /**
- * Looks at what a new connection begins with: a stream is served here, anything else is handed on to `others` as it came.
- * @param open the sockets that are served here, to be closed with the listener
+ * Inspects a new connection's first bytes. Serves a stream here, and passes anything else to `others` unchanged.
+ * @param open the sockets served here, to be closed with the listener
  */
 export function takeStreams(
   handle: PeerHandle,
@@ -191,7 +191,7 @@ export function takeStreams(
     socket.setTimeout(0);
     if (!isStream) {
       open.delete(socket);
-      // The parser reads what is put back before what comes.
+      // Put the bytes back so that the parser reads them first.
       socket.pause();
       socket.unshift(head);
       others(socket);
@@ -199,7 +199,7 @@ export function takeStreams(
       return;
     }
     if (end === -1 || !/\r\ntransfer-encoding: *chunked/i.test(head.subarray(0, end).toString("latin1"))) {
-      // Whoever does not end its half of the connection would hold it for ever, and the listener with it.
+      // A peer that never closes its side would otherwise keep the connection and the listener open forever.
       socket.on("error", failed).on("close", closed).end(REFUSED);
       socket.destroySoon();
       return;
@@ -211,10 +211,10 @@ export function takeStreams(
   };
   socket.on("data", came).on("error", failed).on("close", closed);
 }
-/** How long a connection may be silent before it has said what it is. */
+/** Idle timeout for a connection whose kind is not known yet. */
 const HEAD_MS = 10_000;
 
-/** `host:port`, `[host]:port`. */
+/** Splits `host:port` or `[host]:port`. */
 export function splitAddress(address: string): { host: string; port: number } {
   const colon = address.lastIndexOf(":");
   return { host: address.slice(0, colon).replace(/^\[(.*)\]$/, "$1"), port: Number(address.slice(colon + 1)) };

@@ -1,4 +1,4 @@
-// Calls between agents by web requests, for runtimes whose `fetch` and server are good at them (Bun, Deno; not Node).
+// Calls between agents using `fetch`, `Request` and `Response`, which are fast on Bun and Deno but not on Node.
 import { Readable } from "node:stream";
 import type { Peers } from "../../src/platform.ts";
 import { OperationalError } from "../../src/types/error.ts";
@@ -8,7 +8,7 @@ import { type LinkSink, PeerLink } from "../peer-link.ts";
 import { serveStream, STREAM_PATH, STREAM_TYPE } from "../peer-stream-server.ts";
 import { readCall } from "./peers.ts";
 
-/** Answers one request of another agent; `from` is the IP address that it comes from. */
+/** Answers a request from another agent at IP address `from`. */
 export async function servePeer(handle: PeerHandle, request: Request, from: string): Promise<Response> {
   const elsewhere = apiIsElsewhere(new URL(request.url).pathname);
   if (elsewhere !== "") return new Response(elsewhere, { status: 400 });
@@ -26,17 +26,17 @@ export async function servePeer(handle: PeerHandle, request: Request, from: stri
   return new Response(answer as Uint8Array<ArrayBuffer>, { headers: { "Content-Type": "application/octet-stream" } });
 }
 
-/** A small body is read much faster whole. Null when there is no room for it. */
+/** Reads the body, in one step if it is small, which is much faster. Returns null if it exceeds the budget. */
 async function bodyOf(request: Request): Promise<Uint8Array | null> {
   const declared = Number(request.headers.get("content-length") ?? Number.NaN);
   if (declared <= CALL_BYTES_MAX || request.body === null) return new Uint8Array(await request.arrayBuffer());
   return readCall(Readable.fromWeb(request.body as never)).catch(() => null);
 }
 
-/** What the listener holds of a stream that its client does not take yet. */
+/** How much unread output the listener buffers per stream. */
 const STREAM_BUFFER_BYTES = 64 * 1024;
 
-/** A stream of calls: the request's body is what comes, the answer's what goes. */
+/** Serves a stream. Calls arrive in the request body, and replies go out in the response body. */
 function streamed(handle: PeerHandle, incoming: ReadableStream<Uint8Array>, from: string): Response {
   const reader = incoming.getReader();
   let outgoing: ReadableStreamDefaultController<Uint8Array> | null = null;
@@ -83,14 +83,14 @@ function streamed(handle: PeerHandle, incoming: ReadableStream<Uint8Array>, from
       link.close((error as Error).message);
     }
   })();
-  // The head goes out with the first bytes, and the client waits for it.
+  // The caller is waiting for the headers, which are only sent with the first body bytes.
   link.beat();
   return new Response(body as ReadableStream<Uint8Array<ArrayBuffer>>, {
     headers: { "Content-Type": STREAM_TYPE, "Cache-Control": "no-store, no-transform" },
   });
 }
 
-/** Said by the runtimes of a connection that never was: nothing can have arrived. */
+/** Matches the runtimes' errors for a failure to connect, which means that nothing was sent. */
 const REFUSED =
   /ECONNREFUSED|ConnectionRefused|Connection refused|EHOSTUNREACH|ENETUNREACH|ENOTFOUND|Unable to connect|dns error|tcp connect error/i;
 
@@ -98,8 +98,8 @@ interface DenoGlobal {
   createHttpClient(options: { poolMaxIdlePerHost: number }): object;
 }
 /**
- * Deno sends a request a second time, on a new connection, when the kept one that it took breaks before the answer: the
- * command would be carried out twice, or, where nobody listens any more, seem never to have been sent. It keeps none.
+ * Disables connection reuse on Deno. It resends a request if a reused connection breaks before the reply. The command
+ * would then be applied twice, or appear unsent if the peer has stopped listening.
  */
 const { Deno } = globalThis as { Deno?: DenoGlobal };
 const once: object = Deno === undefined ? {} : { client: Deno.createHttpClient({ poolMaxIdlePerHost: 0 }) };
@@ -127,7 +127,7 @@ export const fetchPeers: Peers = {
   },
 };
 
-/** Codes and messages of an error and of what caused it. */
+/** Joins the messages and codes of an error and its causes. */
 function wordsOf(error: unknown): string {
   const words: string[] = [];
   for (

@@ -1,6 +1,6 @@
-// Calls between agents: on streams where they are many (peer-sockets.ts), else as HTTP POST requests by `node:http`. The
-// listener on the server port takes both; the client keeps its connections. Raft's messages have connections of their own, so
-// that no number of forwarded requests holds them up.
+// Calls between agents on Node. Frequent calls use streams (peer-sockets.ts), and the rest are `node:http` POSTs on
+// pooled connections. The server port accepts both. Raft has its own connections, so forwarded requests cannot delay
+// it.
 import { Agent, createServer, request, type IncomingMessage, type ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import type { Readable } from "node:stream";
@@ -14,14 +14,14 @@ import { answerCall, type CallListenerOptions, openCallListener, refuseCall, ref
 
 export type { PeerHandle } from "../peer-handle.ts";
 
-/** Where other agents reach this one. */
+/** A listener for calls from other agents. */
 export interface PeerListener {
   readonly port: number;
-  /** Stops listening and closes what is open. */
+  /** Stops listening and closes all connections. */
   close(): Promise<void>;
 }
 
-/** The listener keeps an idle connection for longer than a client does: none is closed as it is used again. */
+/** Longer than the callers' idle timeout, so that a connection is not closed just as it is reused. */
 const LISTENER_IDLE_MS = 120_000;
 const CLIENT_IDLE_MS = 30_000;
 const BODY_MS = 15 * 60_000;
@@ -31,7 +31,7 @@ const RAFT_SOCKETS_MAX = 16;
 const FREE_SOCKETS_MAX = 64;
 const NOTHING = new Uint8Array(0);
 
-/** @throws OperationalError naming the address when it cannot be listened on. */
+/** Starts the listener. @throws OperationalError with the address if it cannot be bound. */
 export async function listenPeers(handle: PeerHandle, options: CallListenerOptions): Promise<PeerListener> {
   const server = createServer(
     { keepAliveTimeout: LISTENER_IDLE_MS, requestTimeout: BODY_MS, headersTimeout: HEADERS_MS, noDelay: true },
@@ -56,17 +56,17 @@ async function serve(handle: PeerHandle, message: IncomingMessage, response: Ser
     const answer = await handle(message.url as string, await readCall(message), message.socket.remoteAddress ?? "");
     answerCall(response, answer);
   } catch {
-    // The caller has gone, or sent more than is taken.
+    // The caller disconnected or exceeded the size limit.
     response.destroy();
   }
 }
 
 const room = new BodyBudget(PEER_BODY_BYTES_MAX);
 
-/** All bytes of what a caller sends. @throws when it is cut short, too large, or the largest while there is no room. */
+/** Reads a call's body. @throws if it is cut short, too large, or dropped to stay within the budget. */
 export const readCall = (message: Readable): Promise<Uint8Array> => room.hold(message, readBody(message));
 
-/** All bytes of a message. @throws when it is cut short, or too large. */
+/** Reads a whole body. @throws if it is cut short or too large. */
 export function readBody(message: Readable): Promise<Uint8Array> {
   return new Promise((resolve, reject) => {
     const chunks: Uint8Array[] = [];
@@ -133,5 +133,5 @@ class HttpPeers implements Peers {
   }
 }
 
-/** This runtime's way to other agents. */
+/** Creates this runtime's transport for calls to other agents. */
 export const httpPeers = (): StreamPeers => new StreamPeers(new HttpPeers(), openPeerSocket);

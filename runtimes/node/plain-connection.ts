@@ -1,8 +1,7 @@
-// HTTP/1.1 without its rarities, straight off a connection. `node:http` spends on a small request several times what its answer
-// costs. So a connection is served here for as long as all that comes on it are whole requests in the plainest form: one line,
-// a few headers that have no say in how the request is read, a body of a given length. With the first byte of anything else
-// (chunks, `Expect`, an upgrade, half a request, a broken one) the connection is handed on to `node:http` for good, which
-// reads that request from its beginning. What is taken here is a part of what it takes, and means the same (RFC 9112).
+// A fast path for simple HTTP/1.1 requests, on which `node:http` spends several times the cost of the answer. A plain
+// request arrives complete, with a request line, ordinary headers and a body of known length. On anything else (chunks,
+// `Expect`, an upgrade, a partial or malformed request), `node:http` takes over the connection permanently, from the
+// start of that request. This parser accepts a subset of what `node:http` does, with the same meaning (RFC 9112).
 import { STATUS_CODES, validateHeaderValue } from "node:http";
 import type { Socket } from "node:net";
 import { AgedReply, type Reply } from "../../src/http/reply.ts";
@@ -11,23 +10,23 @@ import { tooLarge } from "../../src/http/web-request.ts";
 import { pump } from "./stream-body.ts";
 import { percentEncoded } from "./raw-targets.ts";
 
-/** What all connections of a listener share. */
+/** Options shared by all connections of a listener. */
 export interface PlainOptions {
   readonly handle: (request: HttpRequest) => Reply | Promise<Reply>;
-  /** Takes a connection over, from a request's first byte on. */
+  /** Takes over a connection at the start of a request. */
   readonly others: (socket: Socket) => void;
-  /** How long a new connection may say nothing. */
+  /** Timeout for a new connection's first bytes. */
   readonly firstMs: number;
-  /** How long one may be silent between requests. */
+  /** Idle timeout between requests. */
   readonly idleMs: number;
   readonly lastLines: LastLines;
-  /** Those that are served here: to be closed with the listener. */
+  /** The sockets served here, to be closed with the listener. */
   readonly open: Set<Socket>;
 }
 
 const END_OF_HEAD: Buffer = Buffer.from("\r\n\r\n");
 const HEAD_BYTES_MAX = 16 * 1024;
-/** What may wait behind a request that is being answered, until no more is read. */
+/** Reading pauses once this many bytes are queued behind the current request. */
 const WAITING_BYTES_MAX = 64 * 1024;
 
 const METHODS: ReadonlySet<string> = new Set(["GET", "PUT", "POST", "DELETE"]);
@@ -35,7 +34,7 @@ const VERSION = " HTTP/1.1";
 const TARGET = /^\/[!"$-~]*$/;
 const HEADER = /^([!#$%&'*+.^_`|~0-9A-Za-z-]+):[\t ]*([\t -~]*)$/;
 const LENGTH = /^\d{1,8}$/;
-/** Headers that say how a request is to be read or answered. */
+/** Headers that change how a request is parsed or answered. */
 const SPECIAL: ReadonlySet<string> = new Set([
   "transfer-encoding",
   "expect",
@@ -52,7 +51,7 @@ interface Headers {
   readonly bodyBytes: number;
 }
 
-/** Null when they are not plain. */
+/** Parses headers. Returns null if they are not plain. */
 function readHeaders(lines: string): Headers | null {
   const values = new Map<string, string>();
   for (const line of lines.split("\r\n")) {
@@ -100,17 +99,17 @@ class PlainRequest implements HttpRequest {
   }
 }
 
-/** One connection, until it ends or is handed on. */
+/** Serves one connection until it closes or is handed to `node:http`. */
 export class PlainConnection {
   readonly #socket: Socket;
   readonly #options: PlainOptions;
-  /** The headers that came last, as text and read: a client sends the same ones again and again. */
+  /** The previous request's headers, raw and parsed. Clients tend to repeat them exactly. */
   #lines = "";
   #headers: Headers | null = null;
-  /** A request is being answered, or its answer not taken yet: what comes behind it waits, as it may rely on it. */
+  /** A reply is pending or not yet flushed. Later requests wait, since they may depend on this one. */
   #isBusy = false;
   #waiting: Buffer | null = null;
-  /** The client says no more, and still reads. */
+  /** The client has half-closed the connection and is still reading. */
   #isHalf = false;
   #gone: Set<() => void> | null = null;
 
@@ -146,13 +145,13 @@ export class PlainConnection {
     if (this.#waiting.length > WAITING_BYTES_MAX) this.#socket.pause();
   };
 
-  /** Who waits for a change may have gone for good: only what is on its way is still answered. */
+  /** After a half-close, ordinary requests are still answered. Blocking queries are not, as the client may be gone. */
   readonly #ended = (): void => {
     if (this.#isBusy && (this.#gone === null || this.#gone.size === 0)) this.#isHalf = true;
     else this.#socket.end();
   };
 
-  /** The timer may be the first thing that this process does after a stall: what came meanwhile is read before it is believed. */
+  /** After a process stall, the timer may fire before pending data is read. Read first, then decide. */
   readonly #silent = (): void => {
     const socket = this.#socket;
     const { bytesRead } = socket;
@@ -172,13 +171,13 @@ export class PlainConnection {
     for (const tell of gone ?? []) tell();
   };
 
-  /** Answers what came, one request after the other. */
+  /** Answers the requests in `bytes`, in order. */
   #serve(bytes: Buffer): void {
     let at = 0;
     while (at < bytes.length) {
       const end = bytes.indexOf(END_OF_HEAD, at);
       const request = end === -1 || end - at > HEAD_BYTES_MAX ? null : this.#read(bytes, at, end);
-      // The connection was refused as it opened; what it sent all the same must not happen.
+      // The connection was refused when it opened, so its requests must not run.
       if (this.#socket.writableEnded) return;
       if (request === null) {
         this.#handOn(at === 0 ? bytes : bytes.subarray(at));
@@ -202,7 +201,7 @@ export class PlainConnection {
     }
   }
 
-  /** The request whose head is from `at` to `end`; null when it is not plain, or not whole. */
+  /** Parses the request whose head spans `at` to `end`. Returns null unless it is plain and complete. */
   #read(bytes: Buffer, at: number, end: number): PlainRequest | null {
     const head = bytes.toString("latin1", at, end);
     const lineEnd = head.indexOf("\r\n");
@@ -226,11 +225,11 @@ export class PlainConnection {
     return new PlainRequest(method, target, headers.values, bytes.subarray(bodyAt, bodyAt + headers.bodyBytes), this);
   }
 
-  /** `node:http` reads what is put back before what comes. */
+  /** Hands the connection to `node:http`, putting `bytes` back to be read first. */
   #handOn(bytes: Buffer): void {
     const socket = this.#socket;
     if (this.#isHalf) {
-      // Nobody can read on where the end was read already.
+      // The stream has already ended, so `node:http` could not read from it.
       socket.end();
       return;
     }
@@ -244,7 +243,7 @@ export class PlainConnection {
     socket.resume();
   }
 
-  /** Writes the answer that was waited for, and goes on with what came meanwhile. */
+  /** Writes a delayed reply, then continues with the queued requests. */
   #answer(reply: Reply): void {
     const socket = this.#socket;
     this.#gone = null;
@@ -269,12 +268,12 @@ export class PlainConnection {
     else if (this.#socket.isPaused()) this.#socket.resume();
   }
 
-  /** A body that comes piece by piece goes out in chunks. */
+  /** Sends a streamed body with chunked encoding. */
   async #pump(reply: Reply, body: ReadableStream<Uint8Array>): Promise<void> {
     const socket = this.#socket;
     socket.write(`${headOf(reply)}Transfer-Encoding: chunked\r\n${this.#options.lastLines.text}`, "latin1");
     const isWhole = await pump(body, socket, (piece) => {
-      // An empty chunk would be the last one.
+      // An empty chunk would end the body.
       if (piece.length === 0) return true;
       socket.cork();
       socket.write(`${piece.length.toString(16)}\r\n`, "latin1");
@@ -304,13 +303,13 @@ export class PlainConnection {
   }
 }
 
-/** The lines that end every head: they are the same for a second. */
+/** The final header lines of every reply, cached for one second. */
 export class LastLines {
   readonly #kept: string;
   #second = 0;
   #text = "";
 
-  /** @param idleMs what clients are told of how long a connection may be silent */
+  /** @param idleMs the idle timeout to advertise to clients */
   constructor(idleMs: number) {
     this.#kept = `Connection: keep-alive\r\nKeep-Alive: timeout=${Math.floor(idleMs / 1000)}\r\n\r\n`;
   }
@@ -326,16 +325,16 @@ export class LastLines {
   }
 }
 
-/** A body that is no stream. */
+/** A body that is not a stream. */
 type Whole = string | Uint8Array | null;
 
-/** A head without the lines that end it. */
+/** The status line and headers, without `LastLines`. */
 interface Head {
   readonly text: string;
   readonly isAscii: boolean;
 }
 
-/** A reply given to many is given the same head each time. */
+/** Cached, because many requests can share one reply. */
 const heads = new WeakMap<Reply, Head>();
 
 function wholeHeadOf(reply: Reply): Head {
@@ -345,7 +344,7 @@ function wholeHeadOf(reply: Reply): Head {
   return head;
 }
 
-/** The head of what it was made from, with the other value in its place. */
+/** Reuses the original reply's head, replacing the one value that differs. */
 function agedHeadOf({ origin, at, headers }: AgedReply): Head {
   const { text, isAscii } = wholeHeadOf(origin);
   const line = `\r\n${headers[at - 1]}: `;

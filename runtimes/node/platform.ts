@@ -1,4 +1,4 @@
-// The platform of Node, Deno and Bun: clocks, the one timer, sockets and programs by `node:*`, which all three have.
+// The platform of Node, Bun and Deno: clocks, the timer, sockets and subprocesses, all built on `node:*` modules.
 import { lookup } from "node:dns/promises";
 import { connect } from "node:net";
 import { connect as connectTls } from "node:tls";
@@ -32,15 +32,15 @@ import { httpPeers } from "./peers.ts";
 import { openWebSocket } from "./web-socket.ts";
 import { OperationalError } from "../../src/types/error.ts";
 
-/** What the platform is made with. */
+/** Options for `NodePlatform`. */
 export interface NodePlatformOptions {
   log: LogStore;
   blobs: Blobs;
   raftFiles?: Platform["raftFiles"];
   report(event: ReportEvent): void;
-  /** Called when the one timer goes off. */
+  /** Called when the platform's timer fires. */
   wake(): void;
-  /** The way to other agents; Node's when absent. */
+  /** The transport for calls to other agents. Defaults to Node's. */
   peers?: Peers;
 }
 
@@ -88,7 +88,7 @@ export class NodePlatform implements Platform {
     this.#immediate = undefined;
     if (at === null) return;
     const delay = Math.ceil(at - performance.now());
-    // What is due now waits for the end of this turn, not for the millisecond that `setTimeout` takes at least.
+    // Run a due timer at the end of this turn. `setTimeout` would add at least a millisecond.
     if (delay <= 0) this.#immediate = setImmediate(() => this.#wake());
     else this.#timer = setTimeout(() => this.#wake(), Math.min(delay, TIMER_MS_MAX));
   }
@@ -101,7 +101,7 @@ export class NodePlatform implements Platform {
     return fetch(request);
   }
 
-  /** Reading it takes a descriptor: where there is none, it is what it was the last time. */
+  /** Reading memory usage needs a descriptor. If none is free, this returns the previous value. */
   #memory(): ReturnType<HostFacts["memory"]> {
     try {
       this.#lastMemory = process.memoryUsage();
@@ -135,7 +135,7 @@ function connectTcp(host: string, port: number, timeoutMs: number, tls?: CheckTl
       socket.destroy();
       resolve();
     });
-    // There may be more than one: the connection may be reset while it is closed.
+    // There may be several errors, since the connection can be reset while it closes.
     socket.on("error", (error: NodeJS.ErrnoException) => {
       clearTimeout(timer);
       reject(dialError(address, error));

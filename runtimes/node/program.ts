@@ -1,4 +1,4 @@
-// The program around the command line: words in, exit code out, the same on Node, Bun and Deno.
+// Connects the CLI to the process on Node, Bun and Deno: arguments in, exit code out.
 import { runCli } from "../../src/cli/run.ts";
 import { VERSION } from "../../src/version.ts";
 import { drain, nodeCliIo } from "./cli-io.ts";

@@ -1,6 +1,6 @@
-// Bytes above ASCII in a request line. curl and nginx send a key or a filter as it was typed, and Go's server takes it; `node:http`
-// answers 400. So such bytes are percent-encoded on their way to it. To know where the next request begins, the bytes are read as
-// far as that takes (RFC 9112, sections 6 and 7); what a request means is for `node:http` alone to say.
+// Percent-encodes non-ASCII bytes in request lines before `node:http` sees them. curl and nginx send keys and filters
+// as typed; Go's server accepts that, but `node:http` returns 400. This parses just enough to find where each request
+// starts (RFC 9112, sections 6 and 7), and leaves the rest to `node:http`.
 import type { Socket } from "node:net";
 
 // oxlint-disable-next-line no-control-regex -- all but ASCII
@@ -8,40 +8,40 @@ const ABOVE_ASCII = /[^\u0000-\u007f]/g;
 const LINE_FEED = 10;
 const END_OF_HEAD = Buffer.from("\r\n\r\n");
 const PLAIN_LINE = /^[!-~][ -~]*(?:\r\n|$)/;
-/** Headers that say how long a body is, and those that go on from the line before. */
+/** Matches headers that determine the body's length, and folded header lines. */
 const BODY_HEADERS = /\n(?:content-length:|transfer-encoding:|[\t ])/i;
 const PLAIN_LENGTH = /^\ncontent-length: ?(\d{1,15})(?:\r|$)/i;
-/** As much of a line is looked at: the headers that say where a body ends are shorter, and so is the size of a chunk. */
+/** Only this much of a line is inspected. Framing headers and chunk sizes are shorter. */
 const LINE_CHARS_MAX = 256;
 
-/** Latin-1 text, a character for each byte, with the bytes above ASCII percent-encoded. */
+/** Percent-encodes the non-ASCII bytes of a Latin-1 string (one character per byte). */
 export const percentEncoded = (bytes: string): string =>
   bytes.replace(ABOVE_ASCII, (byte) => `%${byte.charCodeAt(0).toString(16)}`);
 
-/** Has `node:http`, which has taken over the socket, read what comes with encoded targets. */
+/** Inserts the encoder in front of `node:http`, which must already have taken over the socket. */
 export function encodeTargets(socket: Socket): void {
   const [read] = socket.listeners("data") as ((bytes: Buffer) => void)[];
   if (read === undefined) return;
-  // Its parser reads past the stream until somebody else listens; on Deno until it is told not to.
+  // The parser bypasses the stream until another listener is added, or on Deno until `unconsume` is called.
   (socket as { parser?: { unconsume?(): void } }).parser?.unconsume?.();
   const targets = new TargetEncoder();
   socket.off("data", read);
   socket.on("data", (bytes: Buffer) => read.call(socket, targets.encode(bytes)));
 }
 
-/** What the next line is; "rest" when that cannot be told: the connection's bytes then go on as they are. */
+/** The kind of line expected next. "rest" means unknown, and all further bytes pass through unchanged. */
 type Part = "request" | "header" | "chunk" | "trailer" | "rest";
 
-/** The bytes of one connection, from the beginning of a request. */
+/** Encodes the bytes of one connection, starting at a request boundary. */
 export class TargetEncoder {
   #part: Part = "request";
   #line = "";
-  /** Bytes of a body until the next line. */
+  /** Body bytes to skip before the next line. */
   #skip = 0;
   #bodyBytes = 0;
   #isChunked = false;
 
-  /** The next bytes, the very same when there is nothing to encode. */
+  /** Encodes the next bytes. Returns the same buffer if nothing needs encoding. */
   encode(bytes: Buffer): Buffer {
     const pieces: Buffer[] = [];
     let copied = 0;
@@ -78,7 +78,7 @@ export class TargetEncoder {
     return pieces.length === 0 ? bytes : Buffer.concat([...pieces, bytes.subarray(copied)]);
   }
 
-  /** Where the head ends that begins at `at`, when it is all there and as most are; else 0, and it is read line by line. */
+  /** Fast path: returns the end of a complete, ordinary head that starts at `at`, or 0 to parse line by line. */
   #wholeHead(bytes: Buffer, at: number): number {
     const end = bytes.indexOf(END_OF_HEAD, at);
     if (end === -1) return 0;
@@ -93,7 +93,7 @@ export class TargetEncoder {
     return end + END_OF_HEAD.length;
   }
 
-  /** What comes behind a line. */
+  /** Returns the kind of line expected after this one. */
   #after(line: string): Part {
     switch (this.#part) {
       case "request":
@@ -105,7 +105,7 @@ export class TargetEncoder {
         const size = /^[\da-f]{1,12}(?![\da-f])/i.exec(line);
         if (size === null) return "rest";
         const bytes = Number.parseInt(size[0], 16);
-        // A line's end stands behind the chunk.
+        // The chunk is followed by CRLF.
         if (bytes > 0) this.#skip = bytes + 2;
         return bytes > 0 ? "chunk" : "trailer";
       }
@@ -124,7 +124,7 @@ export class TargetEncoder {
       this.#bodyBytes = 0;
       return isChunked ? "chunk" : "request";
     }
-    // A header that goes on from the line before.
+    // A folded header line.
     if (line.startsWith(" ") || line.startsWith("\t")) return "rest";
     if (/^transfer-encoding:/i.test(line)) this.#isChunked = true;
     else if (/^content-length:/i.test(line)) {

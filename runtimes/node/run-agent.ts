@@ -1,4 +1,4 @@
-// The life of an agent's process on Node, Bun and Deno: configuration, data directory, listeners, banner, signals, end.
+// Runs an agent process on Node, Bun and Deno: configuration, data directory, listeners, banner, signals and shutdown.
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { agentUsage, type AgentFlags, parseAgentFlags } from "../../src/config/agent-flags.ts";
@@ -28,14 +28,14 @@ import type { PeerHandle, PeerListener } from "./peers.ts";
 import { NodePlatform } from "./platform.ts";
 import { keepSpareDescriptors } from "./spare-descriptors.ts";
 
-/** What differs between the runtimes. */
+/** The parts that differ between runtimes. */
 export interface Runtime {
   name: "node" | "bun" | "deno";
   listenHttp(handle: Handle, options: HttpListenerOptions): Promise<HttpListener>;
   listenPeers(handle: PeerHandle, options: CallListenerOptions): Promise<PeerListener>;
   httpPeers(): Peers;
   listenDns(handle: DnsHandle, options: CallListenerOptions): Promise<{ port: number; close(): Promise<void> }>;
-  /** Tells systemd that the API answers, if it waits for that. @returns why it could not, or null */
+  /** Tells systemd that the API is ready, if it expects that. @returns the reason for a failure, or null */
   tellReady(): string | null;
 }
 export type DnsHandle = (
@@ -44,7 +44,7 @@ export type DnsHandle = (
   from: string,
 ) => Uint8Array | null | Promise<Uint8Array | null>;
 
-/** Runs `agent` with these words until it ends; gives the exit code. */
+/** Runs the `agent` command until it ends, and returns the exit code. */
 export async function runAgent(args: readonly string[], runtime: Runtime): Promise<number> {
   const flags = parseAgentFlags(args);
   if ("error" in flags) {
@@ -72,8 +72,8 @@ export async function runAgent(args: readonly string[], runtime: Runtime): Promi
   }
 }
 
-/** How often it is looked how full the heap is. */
-const HEAP_LOOK_MS = 1000;
+/** Interval between heap usage checks. */
+const HEAP_CHECK_MS = 1000;
 
 interface Closable {
   close(): Promise<void>;
@@ -87,10 +87,10 @@ class AgentProcess {
   readonly #http: HttpListener[] = [];
   readonly #room = new DescriptorBudget(descriptorLimit(), (message) => this.#running?.agent.log.error(message));
   #lock: DataDirLock | null = null;
-  /** Once it is written; "" before. */
+  /** The PID file's path; "" until it has been written. */
   #pidFile = "";
   #running: RunningAgent | null = null;
-  /** What was said of the configuration already. */
+  /** Configuration warnings that have already been logged. */
   #warnings: readonly string[] = [];
 
   constructor(config: AgentConfig, flags: AgentFlags, runtime: Runtime) {
@@ -108,9 +108,9 @@ class AgentProcess {
       rotateDurationMs: this.#config.logRotateDurationMs,
       rotateMaxFiles: this.#config.logRotateMaxFiles,
     });
-    // Also while it starts. Bun has another engine.
+    // Watch the heap during startup too. Bun is skipped because it does not use V8.
     const warn = (message: string): void => sink.report({ type: "log", level: "warn", module: "agent", message });
-    if (this.#runtime.name !== "bun") setInterval(heapWatch(warn), HEAP_LOOK_MS).unref();
+    if (this.#runtime.name !== "bun") setInterval(heapWatch(warn), HEAP_CHECK_MS).unref();
     const { raftFiles, ...stores } = await this.#storage((message) =>
       sink.report({ type: "log", level: "warn", module: "agent.server.raft", message }),
     );
@@ -129,8 +129,8 @@ class AgentProcess {
     });
     print(`==> Starting Proconsul agent...\n${banner(config, this.#runtime)}\n`);
     if (advice !== null) print(`==> ${advice}\n`);
-    // Others hear of this agent as soon as it starts: by then they must be able to call it, and what cannot be listened on is
-    // known. What comes before it has started waits.
+    // Listen first: other agents may call as soon as this one starts, and bind errors must surface before then. Early
+    // calls wait until it has started.
     let made: (running: RunningAgent) => void = () => {};
     const started = new Promise<RunningAgent>((resolve) => {
       made = resolve;
@@ -146,7 +146,7 @@ class AgentProcess {
     const running = await createAgent({ config, platform, stopped: end });
     this.#running = running;
     made(running);
-    // A timer that went off while the agent was being made is not lost.
+    // Run any timer that fired while the agent was starting.
     running.wake();
     await this.#listen(running, config);
 
@@ -159,7 +159,7 @@ class AgentProcess {
     const mute = this.#runtime.tellReady();
     if (mute !== null)
       running.agent.log.warn(
-        `systemd waits for a message that this agent cannot send, and will end it: write Type=exec into the [Service] part of its unit`,
+        `cannot notify systemd, which will stop this agent: set Type=exec in the [Service] section of its unit`,
         { error: mute },
       );
     try {
@@ -172,12 +172,12 @@ class AgentProcess {
   async close(): Promise<void> {
     await Promise.all([...this.#listeners, ...this.#http].map((listener) => listener.close()));
     await this.#running?.stop();
-    // While the data directory is still held: whoever has it next writes the file anew.
+    // Remove it before unlocking the data directory, because the next agent writes its own.
     if (this.#pidFile !== "") removePid(this.#pidFile);
     await this.#lock?.release();
   }
 
-  /** @param notice told what was repaired after a crash. */
+  /** @param notice called for each repair made after a crash */
   async #storage(notice: (message: string) => void): Promise<{ log: LogStore; blobs: Blobs; raftFiles?: Blobs }> {
     const { dataDir } = this.#config;
     if (dataDir === "") return { log: new MemoryLogStore(), blobs: new MemoryBlobs() };
@@ -200,9 +200,9 @@ class AgentProcess {
           idleTimeoutMs: httpConfig.idleTimeoutMs,
           room: this.#room,
           spokeTls: (from) =>
-            running.agent.logs.log("warn", "agent.http", "a client speaks TLS to a port of plain HTTP", {
+            running.agent.logs.log("warn", "agent.http", "a client attempted TLS on a plain HTTP port", {
               from,
-              advice: `its address of this agent must begin with http://, as in http://${at.host}:${at.port}`,
+              advice: `the client's URL for this agent must begin with http://, as in http://${at.host}:${at.port}`,
             }),
           ...(httpConfig.headerBytesMax > 0 ? { headersMaxBytes: httpConfig.headerBytesMax } : {}),
         }),
@@ -237,7 +237,7 @@ class AgentProcess {
     );
   }
 
-  /** @throws OperationalError that names the flags by which another place is chosen. */
+  /** @throws OperationalError that names the flags for choosing another address. */
   async #open(flags: string, opening: Promise<Closable>): Promise<void> {
     try {
       this.#listeners.push(await opening);
@@ -247,7 +247,7 @@ class AgentProcess {
     }
   }
 
-  /** Consul's rules of what each signal means; gives back how to stop listening to them. */
+  /** Handles signals as Consul does. Returns a function that removes the handlers. */
   #signals(running: RunningAgent, sink: LogSink, end: (code: number) => void): () => void {
     const { log } = running.agent;
     let ending = false;
@@ -278,7 +278,7 @@ class AgentProcess {
       try {
         this.#reload(running, sink);
       } catch (error) {
-        // Faulty files: the log says what is wrong, and nobody else waits for an answer.
+        // The configuration error has been logged, and a signal has no caller to report to.
         if (!(error instanceof OperationalError)) throw error;
       }
     };
@@ -291,7 +291,7 @@ class AgentProcess {
     };
   }
 
-  /** Reads the files again. @throws OperationalError when they are faulty; the agent then goes on as it was. */
+  /** Rereads the configuration. @throws OperationalError if it is invalid; the agent then keeps the old one. */
   #reload(running: RunningAgent, sink: LogSink): void {
     running.agent.log.info("Reloading configuration...");
     const read = readConfig(this.#flags);
@@ -310,7 +310,7 @@ class AgentProcess {
     for (const listener of this.#http) listener.limit(read.config.limits.httpMaxConnsPerClient);
   }
 
-  /** Says of the configuration what is new. */
+  /** Logs configuration warnings that are new. */
   #warn({ agent }: RunningAgent, ofFiles: readonly string[], { limits }: AgentConfig): void {
     const complaint = this.#room.complaint(limits.httpMaxConnsPerClient);
     const warnings = complaint === null ? ofFiles : [...ofFiles, complaint];
@@ -338,7 +338,7 @@ function removePid(path: string): void {
   try {
     rmSync(path, { force: true });
   } catch {
-    // Whoever may write a file may not always delete it.
+    // Permission to write a file does not imply permission to delete it.
   }
 }
 

@@ -1,4 +1,4 @@
-// A few descriptors that are held back for files: a server that cannot open the next file of its log has to stop.
+// Reserves a few descriptors for files, because a server that cannot open its next log file has to stop.
 import fs from "node:fs";
 import { devNull } from "node:os";
 
@@ -6,30 +6,30 @@ const SPARE = 6;
 const spare: number[] = [];
 let spareWanted = 0;
 
-/** Holds some descriptors back for `withSpare`, from now on. */
+/** Starts reserving descriptors for `withSpare`. */
 export function keepSpareDescriptors(): void {
   spareWanted = SPARE;
   refillSpare();
 }
 
-/** Takes back what `withSpare` gave away; called whenever a file was closed. */
+/** Replaces the descriptors that `withSpare` used. Call it after closing a file. */
 export function refillSpare(): void {
   try {
     while (spare.length < spareWanted) spare.push(fs.openSync(devNull, "r"));
   } catch {
-    // There will be another file that is closed.
+    // Try again when the next file is closed.
   }
 }
 
-/** True when there is no free descriptor, of this process or of the machine. */
+/** True if the process or the system has run out of descriptors. */
 export const isOutOfDescriptors = (error: unknown): boolean => {
   const code = (error as NodeJS.ErrnoException | null)?.code;
   return code === "EMFILE" || code === "ENFILE";
 };
 
 /**
- * Does what takes a descriptor; when there is none, once more with one that was held back.
- * @param again the same without a wait, so that no connection takes it first
+ * Runs an operation that needs a descriptor. If none is free, releases a reserved one and retries.
+ * @param again a synchronous version of `first`, so that no connection can take the descriptor in between
  */
 export async function withSpare<T>(first: () => Promise<T>, again: () => T): Promise<T> {
   try {

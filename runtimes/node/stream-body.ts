@@ -1,9 +1,9 @@
-// A body that comes piece by piece, to a client that takes it as fast as it can.
+// Streams a body to a client, with backpressure.
 import type { Writable } from "node:stream";
 
 /**
- * Hands the pieces of `body` to `write`, which says false when `to` wants no more for now.
- * @returns whether all of it was written; when not, `to` is destroyed.
+ * Passes each chunk of `body` to `write`, which returns false when `to` needs to drain.
+ * @returns whether the whole body was written. If not, `to` is destroyed.
  */
 export async function pump(
   body: ReadableStream<Uint8Array>,
@@ -17,7 +17,7 @@ export async function pump(
     for (;;) {
       const { done, value } = await reader.read();
       if (to.destroyed) {
-        // Its "close" may be still to come, when nobody listens any more.
+        // "close" may not fire until after our listener has been removed.
         gone();
         return false;
       }
@@ -32,7 +32,7 @@ export async function pump(
   }
 }
 
-/** Resolves when the client has taken what was written, or has gone. */
+/** Resolves when the stream has drained or closed. */
 function drained(to: Writable): Promise<void> {
   return new Promise((resolve) => {
     const done = (): void => {

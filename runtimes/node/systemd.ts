@@ -1,22 +1,25 @@
-// Tells systemd that the agent has started, on Node, which has no datagrams on Unix sockets.
+// Tells systemd that the agent has started, on Node, which has no Unix datagram sockets.
 //
-// systemd's own program for that, systemd-notify, may be used, but as a rule systemd listens to the service's main process alone
-// (NotifyAccess=main, systemd.service(5)). So the main process starts the agent as a second one and waits. When that one answers, the
-// main process becomes systemd-notify, and the message says which process is the main one from now on.
+// systemd-notify can send the message, but systemd normally accepts it only from the service's main process
+// (NotifyAccess=main, systemd.service(5)). So the main process starts the agent in a second process. Once that is
+// ready, the main process execs systemd-notify and names the agent as the new main process.
 import { spawn } from "node:child_process";
 import { accessSync, constants, existsSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { anotherMain, takeNotifySocket } from "../systemd-message.ts";
 
-/** Tells the second process what it is. */
+/** The environment variable that marks the second process. */
 const SECOND = "PROCONSUL_SECOND_PROCESS";
 const SENDER = "systemd-notify";
 
 let isSecond = false;
-/** Why systemd cannot be told. */
+/** Why systemd cannot be notified. */
 let mute: string | null = null;
 
-/** Starts the agent in a second process when systemd waits for a message. @returns false when the agent is to run in this one */
+/**
+ * Starts the agent in a second process if systemd expects a notification.
+ * @returns false if the agent should run in this process
+ */
 export function startSecond(): boolean {
   if (process.env[SECOND] !== undefined) {
     delete process.env[SECOND];
@@ -32,7 +35,7 @@ export function startSecond(): boolean {
   if (sender === null || process.execve === undefined) mute = `there is no ${SENDER} on the PATH`;
   else if (!socket.startsWith("@") && !existsSync(socket)) mute = `there is no socket ${socket}`;
   if (sender === null || mute !== null) return false;
-  // By a shell that ends at once: systemd watches a main process only if no other process of the service is its parent.
+  // Use a shell that exits at once: systemd cannot watch a main process whose parent is also in the service.
   const words = [process.execPath, ...process.execArgv, ...process.argv.slice(1)];
   const shell = spawn("/bin/sh", ["-c", '"$@" &', "sh", ...words], {
     env: { ...process.env, [SECOND]: "1" },
@@ -41,12 +44,12 @@ export function startSecond(): boolean {
   shell.once("message", (pid) => {
     process.execve?.(sender, [SENDER, "--ready", `MAINPID=${String(pid)}`], { ...process.env, NOTIFY_SOCKET: socket });
   });
-  // It has said what is wrong.
+  // The agent failed to start and has printed the reason.
   shell.once("disconnect", () => process.exit(1));
   return true;
 }
 
-/** Says that the API answers, if systemd waits for that. @returns why it could not, or null */
+/** Tells systemd that the API is ready, if it expects that. @returns the reason for a failure, or null */
 export function tellReady(): string | null {
   if (isSecond) {
     process.off("disconnect", giveUp);
@@ -55,7 +58,7 @@ export function tellReady(): string | null {
   return mute;
 }
 
-/** The first process was ended before this one was ready: nobody would ever end this one. */
+/** Exits if the first process dies before this one is ready, since nothing else would ever stop this one. */
 function giveUp(): void {
   process.exit(1);
 }

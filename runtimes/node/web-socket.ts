@@ -1,12 +1,12 @@
-// WebSockets whose request carries headers, on Node, Bun and Deno: the standard class, which takes them in its second argument on
-// all three, though no standard says so.
+// WebSockets with custom request headers. Node, Bun and Deno all accept them in the constructor's second argument,
+// although that is not standard.
 import type { Socket, SocketListener } from "../../src/platform.ts";
 
 type WebSocketWithHeaders = new (url: string, options: { headers: Readonly<Record<string, string>> }) => WebSocket;
 
 const LOST = 1006;
 
-/** Opens one; what became of it is told to the listener. */
+/** Opens a WebSocket and reports its events to `listener`. */
 export function openWebSocket(
   url: string,
   headers: Readonly<Record<string, string>>,
@@ -36,7 +36,7 @@ export function openWebSocket(
     },
     close(code, reason) {
       isClosed = true;
-      // The codes of a server are not for this end to send.
+      // A client may only send close code 1000, or 3000 and above.
       socket.close(code >= 3000 ? code : 1000, reason);
     },
   };

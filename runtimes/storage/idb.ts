@@ -1,11 +1,11 @@
-// The client's second level in a browser's IndexedDB, by idb-keyval: in pages, workers and service workers. It outlives the
-// page and the network, so that a page that is opened while every server is gone still knows what was known last.
+// The client's second-level cache in IndexedDB, using idb-keyval, for pages, workers and service workers. It persists
+// across page loads, so a page opened while all servers are down still has the last known answers.
 import { createStore, get, set, type UseStore } from "idb-keyval";
 import type { ClientStorage } from "../../src/client/index.ts";
 
 /**
- * A second level in IndexedDB. The database is opened by the first use.
- * @param database of its own: idb-keyval makes one store a database
+ * Creates a second-level cache in IndexedDB. The database is opened on first use.
+ * @param database must be dedicated, because idb-keyval creates only one store per database
  */
 export function fromIdb(database = "proconsul"): ClientStorage {
   let store: UseStore | undefined;
@@ -13,7 +13,7 @@ export function fromIdb(database = "proconsul"): ClientStorage {
   return {
     async get(name) {
       const value = await get<unknown>(name, open());
-      // Whatever else stands there is none of ours.
+      // Ignore values that we did not write.
       return value instanceof Uint8Array ? value : null;
     },
     set: (name, value) => set(name, value, open()),

@@ -1,41 +1,41 @@
-// AWS Signature Version 4 in request headers, as S3 and the stores that speak its protocol want it:
-// https://docs.aws.amazon.com/AmazonS3/latest/API/sig-v4-header-based-auth.html.
+// AWS Signature Version 4 in request headers, for S3 and compatible stores:
+// https://docs.aws.amazon.com/AmazonS3/latest/API/sig-v4-header-based-auth.html
 import { hmac } from "@noble/hashes/hmac.js";
 import { sha256 } from "@noble/hashes/sha2.js";
 import { bytesToHex, utf8ToBytes } from "@noble/hashes/utils.js";
 
-/** Who asks. */
+/** The credentials to sign with. */
 export interface SigningKeys {
   accessKeyId: string;
   secretAccessKey: string;
-  /** Of temporary credentials: they are refused without it. */
+  /** Required for temporary credentials. */
   sessionToken?: string | undefined;
 }
 
-/** What is signed. The URL goes out as it is here: its path has every byte escaped that `escapePath` escapes. */
+/** A request to sign. The URL is sent as is, so its path must already be escaped with `escapePath`. */
 export interface UnsignedRequest {
   method: string;
   url: URL;
   /** SHA-256, in hexadecimal. */
   bodyHash: string;
   region: string;
-  /** Epoch milliseconds; a server takes a signature for some fifteen minutes. */
+  /** Epoch milliseconds. A signature is valid for about fifteen minutes. */
   atMs: number;
 }
 
 const ALGORITHM = "AWS4-HMAC-SHA256";
 
-/** A key as the path of a URL: letters, digits, `-._~` and slashes stay, all else becomes its UTF-8 bytes. */
+/** Percent-encodes a key for a URL path. Only letters, digits, `-._~` and slashes are left unescaped. */
 export function escapePath(key: string): string {
   const escaped = encodeURIComponent(key).replaceAll("%2F", "/");
   return escaped.replaceAll(/[!'()*]/g, (sign) => `%${sign.charCodeAt(0).toString(16).toUpperCase()}`);
 }
 
-/** The headers that a request is to be sent with. */
+/** Returns the headers that authenticate a request. */
 export function signedHeaders(keys: SigningKeys, request: UnsignedRequest): Record<string, string> {
   const { method, url, bodyHash, region, atMs } = request;
   const time = new Date(atMs).toISOString().replaceAll(/[-:]|\.\d+/g, "");
-  // In the order of their names, as they are signed.
+  // Sorted by name, as signing requires.
   const signed: [string, string][] = [
     ["host", url.host],
     ["x-amz-content-sha256", bodyHash],

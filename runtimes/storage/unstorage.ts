@@ -1,13 +1,13 @@
-// The client's second level, and the place of snapshots, by URL or on any driver of unstorage (https://unstorage.unjs.io), which comes
-// from whoever uses it: nothing here imports it before it is needed. What unstorage does to keys and values is undone here:
-// it rewrites keys that have slashes, colons or question marks, so names are escaped; it turns text into what it looks like,
-// so only bytes are stored; its drivers give bytes back in several shapes. It promises no order, no atomicity and no sync.
-// Web servers and object stores are asked without it (web-store.ts), under the names that were given.
+// Storage for the client's second-level cache and for backups, from a URL or any unstorage driver
+// (https://unstorage.unjs.io). The user installs unstorage, and it is imported only when needed. It guarantees no
+// ordering, atomicity or sync. It also rewrites keys containing `/`, `:` or `?`, parses text values, and returns bytes
+// in several types. So this file escapes names, stores only bytes and normalizes the results. Web servers and object
+// stores bypass unstorage and use unescaped names (web-store.ts).
 import type { ClientStorage } from "../../src/client/index.ts";
 import type { SigningKeys } from "./signature-v4.ts";
 import { bucketStore, webStore, withOlder } from "./web-store.ts";
 
-/** What is used of an unstorage `Storage`. */
+/** The part of an unstorage `Storage` that is used here. */
 export interface UnstorageLike {
   // oxlint-disable-next-line typescript/no-explicit-any -- as unstorage declares it
   getItemRaw(key: string): Promise<any>;
@@ -16,7 +16,7 @@ export interface UnstorageLike {
   hasItem(key: string): Promise<boolean>;
 }
 
-/** A second level, or a place for snapshots, in an unstorage `Storage`. */
+/** Adapts an unstorage `Storage` for use as a second-level cache or for backups. */
 export function fromUnstorage(storage: UnstorageLike): ClientStorage {
   return under(storage, escapeName);
 }
@@ -29,7 +29,7 @@ function under(storage: UnstorageLike, keyOf: (name: string) => string): ClientS
       try {
         value = await storage.getItemRaw(key);
       } catch (error) {
-        // The HTTP driver fails on what is not there.
+        // The HTTP driver throws for a missing key.
         if (await storage.hasItem(key)) throw error;
         return null;
       }
@@ -41,7 +41,7 @@ function under(storage: UnstorageLike, keyOf: (name: string) => string): ClientS
         // A copy: drivers that keep the object itself would see later changes to it.
         await storage.setItemRaw(key, Uint8Array.from(value));
       } catch (error) {
-        // Where there is no Buffer, as on Workers, unstorage cannot encode more than some 120 KB for a driver that keeps text.
+        // Without Buffer, as on Workers, unstorage cannot encode more than about 120 KB for a text-only driver.
         if (!(error instanceof RangeError)) throw error;
         await storage.setItemRaw(key, `base64:${base64(value)}`);
       }
@@ -49,19 +49,19 @@ function under(storage: UnstorageLike, keyOf: (name: string) => string): ClientS
   };
 }
 
-/** Letters, digits, dots and hyphens stay; anything else becomes its bytes in hexadecimal. */
+/** Hex-escapes everything except letters, digits, dots and hyphens. */
 function escapeName(name: string): string {
-  if (name === "" || /^\.+$/.test(name)) throw new Error(`"${name}" is no name`);
+  if (name === "" || /^\.+$/.test(name)) throw new Error(`"${name}" is not a valid name`);
   return name.replaceAll(/[^A-Za-z\d.-]/gu, (character) => {
     const bytes = new TextEncoder().encode(character);
     return [...bytes].map((byte) => `_${byte.toString(16).padStart(2, "0")}`).join("");
   });
 }
 
-/** How many bytes are made text at a time: a multiple of three, so that the parts join. */
+/** Bytes encoded at a time. A multiple of three, so that the base64 parts can be concatenated. */
 const PIECE_BYTES = 3 * 4096;
 
-/** As unstorage writes it, so that it reads it, too. */
+/** Encodes as unstorage does, so that it can read the value back. */
 function base64(bytes: Uint8Array): string {
   let text = "";
   for (let at = 0; at < bytes.length; at += PIECE_BYTES)
@@ -81,9 +81,9 @@ async function toBytes(value: unknown): Promise<Uint8Array> {
 type Env = Readonly<Record<string, string | undefined>>;
 
 interface Driver {
-  /** Of `unstorage/drivers/`. */
+  /** The module's name in `unstorage/drivers/`. */
   name: string;
-  /** What it needs besides unstorage. */
+  /** The package it needs besides unstorage. */
   peer?: string;
   options(url: URL, env: Env): Record<string, unknown>;
 }
@@ -95,7 +95,7 @@ const drivers: Readonly<Record<string, Driver>> = {
   "rediss:": { name: "redis", peer: "ioredis", options: redis },
 };
 
-/** What is reached by HTTP. `place` is the URL as it was given, for `URL` rewrites paths. */
+/** Stores reached over HTTP. `place` is the original text of the URL, because `URL` rewrites paths. */
 const servers: Readonly<Record<string, (place: string, url: URL, env: Env) => ClientStorage>> = {
   "http:": webPlace,
   "https:": webPlace,
@@ -124,7 +124,7 @@ const servers: Readonly<Record<string, (place: string, url: URL, env: Env) => Cl
   },
 };
 
-/** 0.1.0 escaped names here, too: what it wrote is still found. `before` is where it wrote, if that was another folder. */
+/** Falls back to the escaped names that 0.1.0 wrote. `before` is the folder it used, if that differs. */
 function withEscaped(store: ClientStorage, before: ClientStorage = store): ClientStorage {
   return withOlder(store, async (name) => {
     const escaped = escapeName(name.replace(/^\/+/, ""));
@@ -135,11 +135,11 @@ function withEscaped(store: ClientStorage, before: ClientStorage = store): Clien
 function webPlace(place: string): ClientStorage {
   const [, base = "", query = ""] = /^([^?]*?)\/*(\?.*)?$/s.exec(place) ?? [];
   const store = webStore(base, query);
-  // With a query in the URL it wrote nothing.
+  // 0.1.0 wrote nothing to URLs with a query string.
   return query === "" ? withEscaped(store) : store;
 }
 
-/** S3 has no folders: the path goes before each name, as it was given. */
+/** S3 has no folders, so the path is prefixed to each name verbatim. */
 function bucketPlace(place: string, url: URL, endpoint: string, region: string, keys: SigningKeys): ClientStorage {
   const folder = (/^[^:]+:\/\/[^/?]*\/?([^?]*?)\/*(?:\?.*)?$/s.exec(place) ?? [])[1] ?? "";
   const bucket = { endpoint, region, name: url.hostname, keys };
@@ -161,7 +161,7 @@ function redis(url: URL): Record<string, unknown> {
   const { protocol, username, password, host } = url;
   const user = password === "" ? "" : `${username}:${password}@`;
   const base = path.filter(Boolean).join(":") || "proconsul";
-  // Whoever waits for a cache does not wait for ten seconds.
+  // Fail fast: ten seconds of retries is too long for a cache.
   return { url: `${protocol}//${user}${host}/${database}`, base, maxRetriesPerRequest: 3 };
 }
 
@@ -175,9 +175,9 @@ function need(env: Env, name: string): string {
 export const storageSchemes: readonly string[] = "file memory http https redis rediss s3 r2".split(" ");
 
 /**
- * Opens the place that a URL names: `file:///var/lib/app`, `s3://bucket/path?region=…`, `r2://bucket/path`,
- * `redis://host:6379/0/path`, `https://host/path`. Keys and secrets come from the environment, by their usual names.
- * @throws Error that says what to install or to set
+ * Opens the storage at a URL: `file:///var/lib/app`, `s3://bucket/path?region=…`, `r2://bucket/path`,
+ * `redis://host:6379/0/path`, `https://host/path`. Credentials come from the usual environment variables.
+ * @throws Error that says what to install or set
  */
 export async function openStorage(place: string, env: Env = {}): Promise<ClientStorage> {
   const url = new URL(place);
@@ -199,12 +199,15 @@ export async function openStorage(place: string, env: Env = {}): Promise<ClientS
   return withReasons(withEscaped(store), opened.getInstance?.() as Connection);
 }
 
-/** What is used of ioredis. */
+/** The part of ioredis that is used here. */
 interface Connection {
   on(event: string, listener: (error?: unknown) => void): unknown;
 }
 
-/** A request that fails says only that it was tried too often: why, ioredis tells who listens, and prints where nobody does. */
+/**
+ * Replaces ioredis's "too many retries" errors with their cause. ioredis only emits the cause as an event, and prints
+ * it if there is no listener.
+ */
 export function withReasons(storage: ClientStorage, connection: Connection): ClientStorage {
   let reason: unknown;
   connection.on("error", (error) => (reason = error));
@@ -224,6 +227,6 @@ async function load(module: string, { peer }: Driver): Promise<unknown> {
     return await import(module);
   } catch (error) {
     const packages = ["unstorage", ...(peer === undefined ? [] : [peer])].join(" ");
-    throw new Error(`this storage needs packages that are not there: npm install ${packages}`, { cause: error });
+    throw new Error(`this storage needs packages that are not installed: npm install ${packages}`, { cause: error });
   }
 }

@@ -1,5 +1,4 @@
-// Whole values under names on a web server, or in an object store that speaks S3's protocol: a GET and a PUT each. Names stand there as
-// they were given.
+// Stores named values on a web server or in an S3-compatible store, with one GET or PUT each. Names are used as given.
 import { bytesToHex } from "@noble/hashes/utils.js";
 import type { ClientStorage } from "../../src/client/index.ts";
 import { reasonOf } from "../../src/util/reason-of.ts";
@@ -14,7 +13,7 @@ interface Call {
   body?: Uint8Array;
 }
 
-/** What a server holds; null when it has nothing there. @throws Error with what the server says */
+/** Returns the response body, or null if the name does not exist. @throws Error with the server's message */
 async function call({ method, url, headers = {}, body }: Call): Promise<Uint8Array | null> {
   const type = { "content-type": "application/octet-stream" };
   const response = await fetch(url, {
@@ -30,7 +29,7 @@ async function call({ method, url, headers = {}, body }: Call): Promise<Uint8Arr
   throw new Error(`${method} ${url.origin}${url.pathname}: ${response.status} ${refusalOf(response, said)}`);
 }
 
-/** Of S3's XML the code and the message. */
+/** Extracts the code and message from an S3 XML error. */
 function refusalOf({ headers, statusText }: Response, said: string): string {
   const [code, message] = ["Code", "Message"].map((tag) => new RegExp(`<${tag}>([^<]*)`).exec(said)?.[1]);
   const region = headers.get("x-amz-bucket-region") ?? /<Region>([^<]*)/.exec(said)?.[1];
@@ -38,7 +37,7 @@ function refusalOf({ headers, statusText }: Response, said: string): string {
   return (code === undefined ? said.trim().slice(0, 200) || statusText : `${code}: ${message ?? ""}`) + hint;
 }
 
-/** A web server. `query` goes with every request: it may be a signature. */
+/** A store on a web server. `query` is added to every request, since it may be a signature. */
 export function webStore(base: string, query: string): ClientStorage {
   const urlOf = (name: string): URL => new URL(`${base}/${name}${query}`);
   return {
@@ -50,23 +49,23 @@ export function webStore(base: string, query: string): ClientStorage {
   };
 }
 
-/** Where a bucket is, and who asks. */
+/** A bucket's location and credentials. */
 export interface Bucket {
-  /** Of the store: `https://s3.eu-west-1.amazonaws.com`. */
+  /** The store's base URL, such as `https://s3.eu-west-1.amazonaws.com`. */
   endpoint: string;
   region: string;
   name: string;
-  /** What stands before each name, with a slash between; "" for nothing. */
+  /** Prefixed to each name, followed by a slash; "" for none. */
   folder: string;
   keys: SigningKeys;
 }
 
-/** A bucket of S3, R2 or any store of that protocol. */
+/** A store in a bucket on S3, R2 or a compatible service. */
 export function bucketStore({ endpoint, region, name: bucket, folder, keys }: Bucket): ClientStorage {
   const send = async (method: "GET" | "PUT", name: string, body?: Uint8Array): Promise<Uint8Array | null> => {
     const key = folder === "" ? name : `${folder}/${name}`;
     if (key.split("/").some((part) => /^\.\.?$/.test(part)))
-      throw new Error(`"${key}" cannot be asked for by HTTP: "." and ".." are no names`);
+      throw new Error(`"${key}" cannot be requested over HTTP: "." and ".." are not valid path segments`);
     const url = new URL(`${endpoint.replace(/\/+$/, "")}/${escapePath(`${bucket}/${key}`)}`);
     const hash = await crypto.subtle.digest("SHA-256", (body ?? NOTHING) as Uint8Array<ArrayBuffer>);
     const bodyHash = bytesToHex(new Uint8Array(hash));
@@ -81,14 +80,14 @@ export function bucketStore({ endpoint, region, name: bucket, folder, keys }: Bu
   };
 }
 
-/** A store, and what an earlier version has written elsewhere: `older` reads that. */
+/** Makes reads fall back to `older`, which finds data that an earlier version wrote elsewhere. */
 export function withOlder(store: ClientStorage, older: ClientStorage["get"]): ClientStorage {
   return {
     async get(name) {
       try {
         return (await store.get(name)) ?? (await older(name));
       } catch (error) {
-        // S3 says 403 of a key that is not there to who may not list the bucket.
+        // S3 returns 403 for a missing key if the caller may not list the bucket.
         const found = await older(name).catch(() => null);
         if (found) return found;
         throw error;

@@ -71,7 +71,7 @@ test("gossip calls: a pool's port answers its own path only", async () => {
       for (const path of ["/gossip/1/wan", "/raft/1/message", "/rpc/1/call"]) {
         await assert.rejects(
           peers.call(address, path, Uint8Array.of(1), TIMEOUT_MS),
-          failsWith("unsupported", ({ message }) => message.includes("right port")),
+          failsWith("unsupported", ({ message }) => message.includes("check the port")),
         );
       }
       const { status } = await fetch(`http://${address}${PATH}`);
@@ -90,7 +90,7 @@ test("gossip calls: who ends the connection at the first bytes, as a Consul agen
   await assert.rejects(
     new GossipPeers().call(`127.0.0.1:${port}`, PATH, Uint8Array.of(1), TIMEOUT_MS),
     failsWith("outcome-unknown", ({ message }) =>
-      /HashiCorp's Consul: .* Give the address of one of those/.test(message),
+      /HashiCorp's Consul, .* use the address of a Proconsul agent/.test(message),
     ),
   );
   foreign.close();

@@ -261,7 +261,7 @@ test("proxies: HTTP_PROXY, HTTPS_PROXY and NO_PROXY decide as in Go, and what is
     );
   assert.equal(proxyFor(new URL("http://web.test"), {}), null);
   assert.throws(() => proxyFor(new URL("http://web.test"), { HTTP_PROXY: "socks5://a:1" }), /only http and https/);
-  assert.throws(() => proxyFor(new URL("http://web.test"), { HTTP_PROXY: "http://a:b" }), /no address of a proxy/);
+  assert.throws(() => proxyFor(new URL("http://web.test"), { HTTP_PROXY: "http://a:b" }), /must be a proxy address/);
 });
 
 test("proxies: plain requests are handed to it, those by TLS go through a tunnel to the server itself", async () => {
@@ -295,7 +295,7 @@ test("proxies: plain requests are handed to it, those by TLS go through a tunnel
   const securely = await said("https://web.test/a?b");
   assert.deepEqual([securely.url, securely.headers["host"], securely.body], ["/a?b", "web.test", "b"]);
   assert.equal(securely.headers["proxy-authorization"], undefined);
-  await assert.rejects(said("https://closed.test/"), /opens no way to closed.test:443: 403/);
+  await assert.rejects(said("https://closed.test/"), /refused a tunnel to closed.test:443: 403/);
   await assert.rejects(probe.request(asked("https://web.test/")), /self.?signed|certificate|UnknownIssuer|CERT/i);
   assert.equal((await said(`${plain}/direct`)).url, "/direct");
   assert.deepEqual(seen, [

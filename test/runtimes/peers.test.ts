@@ -87,7 +87,7 @@ test("peers: what all callers send at a time has a bound, and the largest has to
   const room = new BodyBudget(100);
   const [small, large] = [new PassThrough(), new PassThrough()];
   const calls = [room.hold(small, readBody(small)), room.hold(large, readBody(large))] as const;
-  const isRefused = assert.rejects(calls[1], /no room/);
+  const isRefused = assert.rejects(calls[1], /exceed the memory budget/);
   large.write(new Uint8Array(80));
   small.write(new Uint8Array(15));
   small.end(new Uint8Array(15));

@@ -1,6 +1,6 @@
-// Addresses for the connections of checks. Node looks up two names at a time (libuv gives slow work half of its four threads),
-// so two names whose DNS servers are silent hold up all others, and what is well is critical. Most checks are of `localhost`:
-// for that nobody need be asked (RFC 6761, 6.3).
+// Name lookups for checks. Node resolves only two names at a time (libuv gives slow work half of its four threads). Two
+// unresponsive DNS servers can therefore stall all lookups and turn healthy checks critical. Most checks use
+// `localhost`, which needs no lookup (RFC 6761, 6.3).
 import dns from "node:dns";
 import type { LookupFunction } from "node:net";
 
@@ -9,10 +9,10 @@ const LOOPBACK = [
   { address: "::1", family: 6 },
 ] as const;
 
-/** Who waits for each name. A lookup cannot be given up, so a check that was is in here still when the next one asks. */
+/** Callbacks by name. A lookup cannot be cancelled, so a check's next run may join that of an aborted run. */
 const waiting = new Map<string, Parameters<LookupFunction>[2][]>();
 
-/** As `dns.lookup` with `all`, for `net.connect` with `autoSelectFamily`, which tries one address after the other. */
+/** Like `dns.lookup` with `all`. Meant for `net.connect` with `autoSelectFamily`, which tries each address in turn. */
 export const checkLookup: LookupFunction = (host, options, done) => {
   const others = waiting.get(host);
   if (host === "localhost") process.nextTick(done, null, [...LOOPBACK]);

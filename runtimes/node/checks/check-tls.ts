@@ -1,8 +1,8 @@
-// TLS as checks are told to use it, in the options of `node:tls`.
+// Converts a check's TLS settings to `node:tls` options.
 import { isIP } from "node:net";
 import type { CheckTls } from "../../../src/check/spec.ts";
 
-/** The name that the certificate must have is the host's that is called, unless the check gives one; an address has none. */
+/** The server name defaults to the host name, or to none if the host is an IP address. */
 export function checkTlsOptions(
   { tlsServerName, tlsSkipVerify }: CheckTls,
   hostname: string,

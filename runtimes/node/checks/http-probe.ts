@@ -1,5 +1,5 @@
-// HTTP checks by `node:http`, which Node, Bun and Deno have: unlike `fetch` it sends the Host header it is told to, a body
-// with any method, to any port, over a connection of its own, and can be told about TLS.
+// HTTP checks using `node:http`, on Node, Bun and Deno. Unlike `fetch`, it allows a custom Host header, a body with any
+// method, any port, a dedicated connection and TLS options.
 import { type ClientRequest, type IncomingMessage, request as httpRequest } from "node:http";
 import { request as httpsRequest, type RequestOptions } from "node:https";
 import { Readable } from "node:stream";
@@ -10,12 +10,12 @@ import { checkTlsOptions } from "./check-tls.ts";
 import { requestByProxy, requestByTunnel } from "./http-proxy.ts";
 import { type Environment, proxyFor } from "./proxy-environment.ts";
 
-/** HTTP as checks want it, through the proxies that the environment names. */
+/** Creates an HTTP probe that uses the proxies named in `environment`. */
 export const httpProbeBy = (environment: Environment): HttpProbe => ({
   request: (asked) => followRedirects(asked, (next) => answered(next, environment)),
 });
 
-/** The same with this process's own environment. */
+/** The HTTP probe for this process's environment. */
 export const httpProbe: HttpProbe = httpProbeBy(process.env);
 
 async function answered(asked: HttpProbeRequest, environment: Environment): Promise<Redirectable> {
@@ -33,9 +33,9 @@ async function send(asked: HttpProbeRequest, environment: Environment): Promise<
   const options: RequestOptions = {
     method: asked.method,
     headers: headersOf(asked),
-    // A connection of its own, closed afterwards.
+    // Use a dedicated connection and close it afterwards.
     agent: false,
-    // What is odd in an answer is dangerous only where others come after it.
+    // Lenient parsing is only dangerous on connections that are reused.
     insecureHTTPParser: true,
     lookup: checkLookup,
     signal: asked.signal,
@@ -50,11 +50,11 @@ async function send(asked: HttpProbeRequest, environment: Environment): Promise<
 function answerTo(sent: ClientRequest, body: string): Promise<IncomingMessage> {
   return new Promise((resolve, reject) => {
     sent.once("response", (answer) => {
-      // One that breaks off says so to whoever reads it.
+      // The body's reader gets the error if the response is cut short.
       answer.on("error", () => {});
       resolve(answer);
     });
-    // There may be more than one, the later ones after the answer's head.
+    // There may be several errors, some after the response headers.
     sent.on("error", reject);
     sent.end(body === "" ? undefined : body);
   });

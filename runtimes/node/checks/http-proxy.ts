@@ -1,17 +1,17 @@
-// Requests through a proxy, on Node, Bun and Deno: plain ones are handed to it (RFC 9112, 3.2.2), those by TLS go through a tunnel
-// that it opens (RFC 9110, 9.3.6).
+// Proxied requests on Node, Bun and Deno. Plain requests go to the proxy (RFC 9112, 3.2.2), and TLS requests go through
+// a CONNECT tunnel (RFC 9110, 9.3.6).
 import { type ClientRequest, request as httpRequest, type RequestOptions } from "node:http";
 import { request as httpsRequest } from "node:https";
 import type { Duplex } from "node:stream";
 import { connect as connectTls, type ConnectionOptions, type TLSSocket } from "node:tls";
 
-/** Makes a request, which is still to be ended, that the proxy sends on. */
+/** Creates a request for the proxy to forward. The caller must call `end` on it. */
 export function requestByProxy(proxy: URL, url: URL, options: RequestOptions): ClientRequest {
   const { protocol, host, pathname, search } = url;
   return toProxy(proxy, { ...options, path: `${protocol}//${host}${pathname}${search}` }, host);
 }
 
-/** Makes a request that goes to the server itself, by TLS. @throws Error when the proxy opens no way, or TLS fails. */
+/** Creates a TLS request through a tunnel. @throws Error if the proxy refuses the tunnel or the handshake fails. */
 export async function requestByTunnel(
   proxy: URL,
   url: URL,
@@ -19,7 +19,7 @@ export async function requestByTunnel(
   options: RequestOptions,
 ): Promise<ClientRequest> {
   const socket = await tunnel(proxy, url, tls, options);
-  // A socket that is given is used only where no agent is named.
+  // `createConnection` is only used if `agent` is not set.
   const { agent: _agent, ...plain } = options;
   const { hostname, pathname, search, host } = url;
   const headers = withHost(options, host);
@@ -32,14 +32,14 @@ function tunnel(proxy: URL, url: URL, tls: ConnectionOptions, options: RequestOp
   const asked = { method: "CONNECT", path: place, signal, lookup, agent } as RequestOptions;
   return new Promise((resolve, reject) => {
     const refused = (status: number | undefined, reason: string | undefined): void =>
-      reject(new Error(`the proxy ${proxy.host} opens no way to ${place}: ${status} ${reason}`));
+      reject(new Error(`the proxy ${proxy.host} refused a tunnel to ${place}: ${status} ${reason}`));
     const call = toProxy(proxy, asked, place);
     call.once("response", ({ statusCode, statusMessage }) => {
       call.destroy();
       refused(statusCode, statusMessage);
     });
     call.once("connect", ({ statusCode, statusMessage }, socket: Duplex) => {
-      // Nobody listens for what happens to it once it is given up.
+      // An abandoned socket would otherwise have no error listener.
       socket.on("error", reject);
       if (statusCode !== 200) {
         socket.destroy();
@@ -49,7 +49,7 @@ function tunnel(proxy: URL, url: URL, tls: ConnectionOptions, options: RequestOp
       const secure = connectTls({ ...tls, socket });
       secure.once("secureConnect", () => resolve(secure));
       secure.once("error", reject);
-      secure.once("close", () => reject(new Error("the connection ended before TLS was agreed")));
+      secure.once("close", () => reject(new Error("the connection ended during the TLS handshake")));
     });
     call.on("error", reject);
     call.end();
@@ -66,7 +66,7 @@ function toProxy(proxy: URL, options: RequestOptions, host: string): ClientReque
   return (isSecure ? httpsRequest : httpRequest)({ ...options, ...to, headers });
 }
 
-/** The headers, with the Host of who is asked in the end unless they have one. */
+/** Adds the origin server's Host header, unless one is already set. */
 function withHost({ headers = {} }: RequestOptions, host: string): Record<string, string | string[]> {
   const given = headers as Record<string, string | string[]>;
   return Object.keys(given).some((name) => name.toLowerCase() === "host") ? given : { Host: host, ...given };

@@ -1,4 +1,4 @@
-// gRPC and H2PING checks by `node:http2`, which Node, Bun and Deno have.
+// gRPC and H2PING checks using `node:http2`, on Node, Bun and Deno.
 import { type ClientHttp2Session, connect } from "node:http2";
 import type { CheckTls } from "../../../src/check/spec.ts";
 import type { Http2Place, Http2Probe } from "../../../src/platform.ts";
@@ -6,10 +6,10 @@ import { concat } from "../../../src/util/bytes.ts";
 import { checkLookup } from "./check-lookup.ts";
 import { checkTlsOptions } from "./check-tls.ts";
 
-/** No answer that is looked at is longer. */
+/** Longer responses are rejected. */
 const BODY_BYTES_MAX = 65_536;
 
-/** HTTP/2 as checks want it. */
+/** The HTTP/2 probe for checks. */
 export const http2Probe: Http2Probe = {
   ping: (to) =>
     withSession<void>(to, (session, resolve, reject) => {
@@ -32,13 +32,13 @@ export const http2Probe: Http2Probe = {
         else chunks.push(chunk);
       });
       stream.on("error", reject);
-      // Without a status it was cut off: the connection says why.
+      // No status means that the stream was cut off. The session reports the reason.
       stream.on("end", () => ":status" in said && resolve({ headers: said, body: concat(chunks) }));
       stream.end(body);
     }),
 };
 
-/** Has `use` work with a connection of its own, until it is settled or the signal aborts. */
+/** Runs `use` on a dedicated connection until it settles or the signal aborts. */
 async function withSession<T>(
   { address, tls, signal }: Http2Place,
   use: (session: ClientHttp2Session, resolve: (value: T) => void, reject: (error: Error) => void) => void,
@@ -48,7 +48,7 @@ async function withSession<T>(
   try {
     return await new Promise<T>((resolve, reject) => {
       signal.addEventListener("abort", () => reject(new Error("aborted")), { once: true });
-      // There may be more than one.
+      // There may be several errors.
       session.on("error", reject);
       session.on("close", () => reject(new Error("the connection was closed before the answer")));
       session.once("connect", () => use(session, resolve, reject));
@@ -58,7 +58,7 @@ async function withSession<T>(
   }
 }
 
-/** Deno takes no empty name, and needs none for an address. */
+/** Deno rejects an empty server name, and needs none for an IP address. */
 function tlsOptions(tls: CheckTls, hostname: string): Partial<ReturnType<typeof checkTlsOptions>> {
   const { servername, ...rest } = checkTlsOptions(tls, hostname);
   return servername === "" ? rest : { servername, ...rest };

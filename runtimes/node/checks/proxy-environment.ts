@@ -1,5 +1,5 @@
-// Which proxy a request goes through, by HTTP_PROXY, HTTPS_PROXY and NO_PROXY as Go's clients read them, and so Consul's checks:
-// https://pkg.go.dev/golang.org/x/net/http/httpproxy#Config. What is on this machine is never asked through a proxy.
+// Picks a request's proxy from HTTP_PROXY, HTTPS_PROXY and NO_PROXY. Follows Go's rules, as Consul's checks do:
+// https://pkg.go.dev/golang.org/x/net/http/httpproxy#Config. Loopback requests are never proxied.
 import { networkContains, parseCidr, parseIp } from "../../../src/util/ip-address.ts";
 
 /** Variables by name, such as `process.env`. */
@@ -7,7 +7,7 @@ export type Environment = Readonly<Record<string, string | undefined>>;
 
 const LOOPBACK = ["127.0.0.0/8", "::1/128"].map((text) => parseCidr(text)!);
 
-/** The proxy for a URL; null when it is asked directly. @throws Error for a proxy that cannot be used. */
+/** Returns the proxy for a URL, or null to connect directly. @throws Error if the proxy setting is unusable. */
 export function proxyFor(url: URL, environment: Environment): URL | null {
   const of = (name: string): string => environment[name] || environment[name.toLowerCase()] || "";
   const name = url.protocol === "https:" ? "HTTPS_PROXY" : "HTTP_PROXY";
@@ -17,15 +17,13 @@ export function proxyFor(url: URL, environment: Environment): URL | null {
   try {
     proxy = new URL(/^[a-z\d]+:\/\//i.test(value) ? value : `http://${value}`);
   } catch {
-    throw new Error(`${name} is no address of a proxy, such as http://10.0.0.1:3128`);
+    throw new Error(`${name} must be a proxy address, such as http://10.0.0.1:3128`);
   }
   if (proxy.protocol === "http:" || proxy.protocol === "https:") return proxy;
-  throw new Error(
-    `${name} names a proxy of the kind "${proxy.protocol.slice(0, -1)}": only http and https are supported`,
-  );
+  throw new Error(`${name} uses the proxy scheme "${proxy.protocol.slice(0, -1)}": only http and https are supported`);
 }
 
-/** True for this machine, and for what NO_PROXY lists: addresses, networks, names with all below them, `*`; each with a port or without. */
+/** True for loopback, and for a match in NO_PROXY: `*`, a network, or an address or domain with an optional port. */
 function isDirect(url: URL, list: string): boolean {
   const host = url.hostname.replace(/^\[(.*)\]$/, "$1").replace(/\.$/, "");
   const port = url.port || (url.protocol === "https:" ? "443" : "80");
@@ -45,7 +43,7 @@ function isDirect(url: URL, list: string): boolean {
       const address = parseIp(place);
       if (address !== null)
         return ip !== null && networkContains({ network: address, prefixBits: 8 * address.bytes.length }, ip);
-      // ".a.b" and "*.a.b" are what is below a.b; "a.b" is itself as well.
+      // ".a.b" and "*.a.b" match only subdomains of a.b. "a.b" also matches itself.
       const below = place.replace(/^\*?\.?/, ".");
       return host.endsWith(below) || (place === below.slice(1) && host === place);
     });

@@ -1,13 +1,13 @@
-// Runs a program (script checks, handlers of watches) by `node:child_process`: without a shell, in a group of its own, its
-// output cut to the last bytes. It ends with the program: what the program left running in the background may go on, until the
-// timeout if it still holds the output.
+// Runs script checks and watch handlers using `node:child_process`, without a shell and in their own process group.
+// Only the tail of the output is kept. A run ends when the program exits. Its background processes may continue, but
+// are killed at the timeout if they still hold the output open.
 import { type ChildProcess, spawn } from "node:child_process";
 import type { ExecOptions, ExecResult } from "../../../src/platform.ts";
 import { OperationalError } from "../../../src/types/error.ts";
 
-/** How long output is waited for once the program has ended: a child of its own may hold it open for ever. */
+/** How long to wait for output after the program exits. One of its children may hold the pipe open forever. */
 const OUTPUT_GRACE_MS = 200;
-/** How long a killed program is waited for: one that hangs in the kernel cannot be killed. */
+/** How long to wait for a killed program. A process stuck in the kernel cannot be killed. */
 const KILL_GRACE_MS = 5000;
 
 /** @throws OperationalError `refused` when the program cannot be started. */
@@ -30,7 +30,7 @@ const WHY: Record<string, string> = { ENOENT: "executable file not found in $PAT
 
 function start([command = "", ...rest]: readonly string[], { env }: ExecOptions): ChildProcess {
   return spawn(command, rest, {
-    // A group of its own, so that what the program started can be ended with it.
+    // A separate process group lets us kill the program's children too.
     detached: true,
     env: env === undefined ? process.env : { ...process.env, ...env },
     stdio: ["pipe", "pipe", "pipe"],
@@ -56,7 +56,7 @@ class Run {
     this.#resolve = resolve;
   }
 
-  /** @param failed is called instead when the program could not be started. */
+  /** @param failed called if the program could not be started */
   follow(failed: (error: NodeJS.ErrnoException) => void): void {
     const { timeoutMs, stdin, signal } = this.#options;
     const child = this.#child;
@@ -67,7 +67,7 @@ class Run {
     for (const stream of [child.stdout, child.stderr])
       stream?.on("data", (chunk: Uint8Array) => this.#tail.push(chunk));
     child.on("error", (error: NodeJS.ErrnoException) => {
-      // A signal that does not arrive is an error too, but no failure to start.
+      // A failed kill also emits an error, but that is not a failure to start.
       if (child.pid !== undefined) return;
       failed(error);
       this.#end();
@@ -77,7 +77,7 @@ class Run {
       this.#grace = setTimeout(() => this.#tell(), OUTPUT_GRACE_MS);
     });
     child.once("close", () => this.#end());
-    // A program that does not read what it is given is none of our business.
+    // The program is free to ignore its input.
     child.stdin?.on("error", () => {});
     child.stdin?.end(stdin);
     if (signal?.aborted === true) this.#killGroup();
@@ -96,7 +96,7 @@ class Run {
     }
   }
 
-  /** What came of it so far; only the first time counts. */
+  /** Resolves with the result so far. Only the first call has an effect. */
   #tell(): void {
     this.#resolve({
       exitCode: this.#exitCode,
@@ -106,7 +106,7 @@ class Run {
     });
   }
 
-  /** Nobody holds the output any more, or it is given up. */
+  /** Cleans up once the output has been closed or abandoned. */
   #end(): void {
     this.#tell();
     clearTimeout(this.#timeout);

@@ -1,8 +1,8 @@
-// Blobs in files, for Node, Bun and Deno: one directory, a file for each blob. A blob is written under a temporary name,
-// synced, renamed, and the directory synced, so after a crash there are the old bytes or the new ones.
+// Blobs as files in one directory, for Node, Bun and Deno. A blob is written to a temporary file, synced and renamed,
+// and then the directory is synced. A crash therefore leaves either the old or the new contents.
 //
-// `/` in a name is written `%2F` in the file's name: then every name is a file, `a` and `a/b` can both be there, and only one
-// directory needs syncing. On file systems that take `A` and `a` for the same name, so does this.
+// `/` in a name becomes `%2F`, so `a` and `a/b` can coexist and only one directory needs syncing. Names are
+// case-insensitive if the file system is.
 import type { BlobWriter, Blobs } from "../../../src/platform.ts";
 import { assertBlobName } from "../../../src/host/memory-store.ts";
 import { assert } from "../../../src/util/assert.ts";
@@ -16,14 +16,14 @@ import {
   writeAll,
 } from "./file-system.ts";
 
-/** Names of blobs never end so. */
+/** No blob name has this suffix. */
 const TEMPORARY = ".tmp";
 /** Large blobs are read in pieces of this size. */
 const PIECE_BYTES = 256 * 1024;
 
 /**
- * Opens the blobs in `dir`, which is made when it is missing, and removes what a crash left half written.
- * @throws OperationalError `storage-failed` when the directory cannot be used.
+ * Opens the blobs in `dir`, creating it if needed, and removes partial files left by a crash.
+ * @throws OperationalError `storage-failed` if the directory is unusable.
  */
 export async function openBlobs(dir: string, options: { fileSystem?: FileSystem } = {}): Promise<Blobs> {
   const fs = options.fileSystem ?? nodeFileSystem;
@@ -40,7 +40,7 @@ class FileBlobs implements Blobs {
   readonly #fs: FileSystem;
   readonly #dir: string;
   #temporaries = 0;
-  /** The last change under way for each name: changes of one blob take effect in the order of the calls. */
+  /** The latest pending change for each name. Changes to a blob take effect in call order. */
   readonly #changes = new Map<string, Promise<void>>();
 
   constructor(fs: FileSystem, dir: string) {
@@ -63,7 +63,7 @@ class FileBlobs implements Blobs {
 
   async write(name: string, bytes: Uint8Array): Promise<void> {
     const path = this.#path(name);
-    // The caller may use its bytes for something else before their turn has come.
+    // The caller may reuse its buffer while this write is queued.
     const own = this.#changes.has(name) ? bytes.slice() : bytes;
     await this.#change(name, async () => {
       const temporary = this.#temporary(path);
@@ -106,7 +106,7 @@ class FileBlobs implements Blobs {
     });
   }
 
-  /** What is read is the blob as it was when opened, whatever is written or deleted meanwhile. Its file is closed at the end of the loop over it. */
+  /** Streams the blob as it was when opened, despite later changes. The file is closed when iteration ends. */
   async open(name: string): Promise<AsyncIterable<Uint8Array> | null> {
     const path = this.#path(name);
     const file = await this.#openToRead(path);
@@ -176,7 +176,7 @@ class FileBlobWriter implements BlobWriter {
   readonly #discard: () => Promise<void>;
   #length = 0;
   #isDone = false;
-  /** Writes are done one after the other, also when they are not waited for. */
+  /** Serializes writes, even if the caller does not await them. */
   #last: Promise<void> = Promise.resolve();
 
   constructor(file: OpenFile, path: string, publish: () => Promise<void>, discard: () => Promise<void>) {
@@ -192,7 +192,7 @@ class FileBlobWriter implements BlobWriter {
     this.#length += chunk.length;
     const write = this.#last.then(() => writeAll(this.#file, chunk, position));
     this.#last = write;
-    // A failed write fails `commit` too; whoever does not wait for it must not bring the process down.
+    // A failed write also fails `commit`, so it must not cause an unhandled rejection.
     write.catch(() => {});
     try {
       await write;
@@ -214,7 +214,7 @@ class FileBlobWriter implements BlobWriter {
     }
   }
 
-  /** After `commit` it does nothing, so that it may stand in a `finally`. */
+  /** Does nothing after `commit`, so it is safe to call in a `finally`. */
   async abort(): Promise<void> {
     if (this.#isDone) return;
     this.#isDone = true;

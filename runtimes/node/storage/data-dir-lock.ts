@@ -1,28 +1,28 @@
-// One agent at a time in a data directory. Lock files are numbered, `agent.lock.1` and so on; the one with the highest
-// number is the lock, and it is taken by making the next number, which only one of several contenders can do. The highest
-// file is never deleted, only those below it by its owner, so a contender that looked earlier sees afterwards that it is late.
-// The file says who holds it; the holder is dead when its process is, or another has its number by now (`/proc`).
+// Ensures that only one agent uses a data directory. Lock files are numbered (`agent.lock.1`, …), and the highest is
+// the lock. An agent takes it by creating the next number, which only one contender can do. The holder deletes the
+// lower files but never the highest, so a slow contender can always detect that it lost. The file identifies the
+// holder, which counts as dead if its process has exited or its PID has been reused (`/proc`).
 import fs from "node:fs";
 import { hostname } from "node:os";
 import { OperationalError } from "../../../src/types/error.ts";
 import { errorCode, isDiskFull, nodeFileSystem, storageError } from "./file-system.ts";
 
-/** A data directory that is ours. */
+/** A held lock on a data directory. */
 export interface DataDirLock {
-  /** Lets go of it; a second time it does nothing. */
+  /** Releases the lock. Further calls do nothing. */
   release(): Promise<void>;
 }
 
-/** What is in a lock file. */
+/** The contents of a lock file. */
 interface Holder {
   pid: number;
   /** Start of the process in ticks since boot; null where there is no `/proc`. */
   start: string | null;
-  /** Which boot of the machine, and which numbering of processes (containers have their own): `pid` means nothing elsewhere. */
+  /** The boot ID and PID namespace (containers have their own). `pid` is meaningless outside them. */
   boot: string | null;
   namespace: string | null;
   host: string;
-  /** Of this one taking of the lock. */
+  /** Unique to this acquisition of the lock. */
   token: string;
   released: boolean;
 }
@@ -31,16 +31,15 @@ const PREFIX = "agent.lock.";
 const LOOK_AGAIN_MS = 250;
 
 export interface DataDirOptions {
-  /** The holder touches its file this often, for those that cannot see its process. */
+  /** The holder touches its file at this interval, for contenders that cannot see its process. */
   touchMs?: number;
-  /** And is taken for dead by them when it has not for so long: how long a start may have to wait. */
+  /** They presume it dead after this long without a touch. This is the longest that a start may wait. */
   silentMs?: number;
 }
 
 /**
- * Makes `dir` when it is missing and takes it for this agent, so that no other writes to the same files.
- * @throws OperationalError `conflict` when another live agent has it; `storage-failed` when it is not a directory or
- * cannot be written to.
+ * Creates `dir` if needed and locks it, so that no other agent writes to the same files.
+ * @throws OperationalError `conflict` if a live agent holds it; `storage-failed` if it is not a writable directory.
  */
 export async function acquireDataDir(dir: string, options: DataDirOptions = {}): Promise<DataDirLock> {
   const { touchMs = 2_000, silentMs = 10_000 } = options;
@@ -67,7 +66,7 @@ export async function acquireDataDir(dir: string, options: DataDirOptions = {}):
     }
     const mine = lockPath(dir, highest + 1);
     if (!(await create(dir, mine, me))) continue;
-    // Whoever got further while we were deciding has the directory.
+    // A contender that created a higher number in the meantime wins.
     if ((await highestLock(dir)) > highest + 1) {
       await fs.promises.unlink(mine).catch(() => {});
       continue;
@@ -98,7 +97,7 @@ async function lockNumbers(dir: string): Promise<number[]> {
   return names.map(lockNumber).filter((number) => number !== null);
 }
 
-/** The number of a lock file; null for other files, drafts among them. */
+/** The number of a lock file; null for drafts and other files. */
 function lockNumber(name: string): number | null {
   const digits = name.startsWith(PREFIX) ? name.slice(PREFIX.length) : "";
   return /^[1-9]\d{0,14}$/.test(digits) ? Number(digits) : null;
@@ -125,7 +124,7 @@ async function isOlderThan(path: string, ms: number): Promise<boolean> {
   return stats !== null && Date.now() - stats.mtimeMs > ms;
 }
 
-/** Makes the lock file with its content in one step; false when another was faster. */
+/** Atomically creates the lock file with its contents. Returns false if another contender was first. */
 async function create(dir: string, path: string, me: Holder): Promise<boolean> {
   const draft = `${dir}/${PREFIX}${me.token}`;
   try {
@@ -134,7 +133,7 @@ async function create(dir: string, path: string, me: Holder): Promise<boolean> {
       await fs.promises.link(draft, path);
     } catch (error) {
       if (errorCode(error) === "EEXIST") return false;
-      // A file system without hard links: the file is empty for a moment, which others wait out.
+      // Without hard links, the file is briefly empty. Other contenders wait while it is.
       await writeHolder(path, me, "wx");
     }
     return true;
@@ -146,7 +145,7 @@ async function create(dir: string, path: string, me: Holder): Promise<boolean> {
   }
 }
 
-/** On a full disk the file stays empty, which is taken for an agent that is starting as long as somebody touches it. */
+/** On a full disk the file stays empty. It then counts as a starting agent's for as long as it is touched. */
 async function writeHolder(path: string, holder: Holder, flag = "w"): Promise<void> {
   const file = await fs.promises.open(path, flag);
   try {
@@ -160,8 +159,8 @@ async function writeHolder(path: string, holder: Holder, flag = "w"): Promise<vo
 }
 
 /**
- * Looks at a lock file; null when it is not there any more. The holder is `unseen` when its process is in another
- * container, or when the file says nothing: then only touches of the file tell.
+ * Inspects a lock file. Returns null if it no longer exists. The holder is `unseen` if it runs in another container or
+ * the file cannot be parsed. Only touches then show whether it is alive.
  */
 async function look(
   path: string,
@@ -197,10 +196,10 @@ function isRunning(holder: Holder): boolean {
   try {
     process.kill(holder.pid, 0);
   } catch (error) {
-    // EPERM: it is there, and another user's.
+    // EPERM means that the process exists but belongs to another user.
     if (errorCode(error) === "ESRCH") return false;
   }
-  // Numbers of processes are used again; starts are not.
+  // PIDs are reused, so compare start times too.
   const stat = processStat(holder.pid);
   if (holder.start === null || stat === null) return true;
   return stat.start === holder.start && stat.state !== "Z" && stat.state !== "X";
@@ -218,7 +217,7 @@ function describeSelf(): Holder {
   };
 }
 
-/** Fields 3 and 22 of `/proc/<pid>/stat` (proc(5)), counted from the last parenthesis, since the name before it may hold anything. */
+/** Fields 3 and 22 of `/proc/<pid>/stat` (proc(5)). Parsed from the last ")", since the name can contain anything. */
 function processStat(pid: number): { state: string; start: string } | null {
   const stat = readText(`/proc/${pid}/stat`);
   const fields = stat?.slice(stat.lastIndexOf(")") + 2).split(" ");
@@ -262,7 +261,7 @@ function hold(dir: string, path: string, me: Holder, touchMs: number): DataDirLo
       } catch (error) {
         await fs.promises.unlink(draft).catch(() => {});
         if (!isDiskFull(error)) throw storageError(`Cannot release the data directory ${dir}`, error);
-        // Who looks next sees that the process is gone, or that nobody has touched the file for long.
+        // The next contender will see that the process is gone or that the file is stale.
         await fs.promises.utimes(path, 0, 0).catch(() => {});
       }
     },

@@ -1,37 +1,37 @@
-// The few file operations that the log and the blobs are built from, as an interface, so that tests can put a disk under
-// them that fails, fills up, tears writes or loses power. The real one is `node:fs`, which Node, Bun and Deno all have.
+// The file operations behind the log and the blobs. They form an interface so that tests can simulate a disk that
+// fails, fills up, tears writes or loses power. The real implementation uses `node:fs` on Node, Bun and Deno.
 import fs from "node:fs";
 import { dirname } from "node:path";
 import { OperationalError } from "../../../src/types/error.ts";
 import { refillSpare, withSpare } from "../spare-descriptors.ts";
 
-/** An open file. Writes go where they are told; there is no file position. Every method may fail with a `code` such as `EIO` or `ENOSPC`. */
+/** An open file with positional I/O only. Any method may fail with a `code` such as `EIO` or `ENOSPC`. */
 export interface OpenFile {
   size(): Promise<number>;
-  /** Reads up to `into.length` bytes at `position` and says how many; 0 at the end of the file. */
+  /** Reads up to `into.length` bytes at `position`. Returns the count, which is 0 at the end of the file. */
   read(into: Uint8Array, position: number): Promise<number>;
-  /** Writes at `position` and says how many bytes it took, perhaps fewer than given. */
+  /** Writes at `position`. Returns the number of bytes written, which may be fewer than given. */
   write(bytes: Uint8Array, position: number): Promise<number>;
-  /** Makes what was written, and the size, survive a power cut. */
+  /** Makes the file's data and size survive a power cut. */
   datasync(): Promise<void>;
   close(): Promise<void>;
 }
 
 export interface FileSystem {
-  /** Makes a directory and those above it, durably; no error when it is there. A file in its place is `ENOTDIR`. */
+  /** Durably creates a directory and its parents, if missing. Fails with `ENOTDIR` if the path is a file. */
   makeDirectory(path: string): Promise<void>;
   /** Names in a directory, in no order. */
   list(path: string): Promise<string[]>;
-  /** `read` and `write` want the file to be there, `create` makes it or empties it; the last two can also read. */
+  /** `read` and `write` need an existing file; `create` creates or truncates it. All modes allow reading. */
   open(path: string, mode: "read" | "write" | "create"): Promise<OpenFile>;
-  /** Replaces `to`, in one step. */
+  /** Atomically replaces `to`. */
   rename(from: string, to: string): Promise<void>;
   unlink(path: string): Promise<void>;
   /** Makes creations, renames and deletions in a directory survive a power cut. */
   syncDirectory(path: string): Promise<void>;
 }
 
-/** `node:fs`: files and directories of the machine. */
+/** The real file system, through `node:fs`. */
 export const nodeFileSystem: FileSystem = {
   async makeDirectory(path) {
     const make = (): Promise<void> => fs.promises.mkdir(path, { mode: 0o700 });
@@ -39,18 +39,18 @@ export const nodeFileSystem: FileSystem = {
       await make().catch(async (error: unknown) => {
         if (errorCode(error) !== "ENOENT" || dirname(path) === path) throw error;
         await this.makeDirectory(dirname(path));
-        // Once more only: where nobody may make one, as in an automounted directory, some systems say `ENOENT` for ever.
+        // Retry only once. Where creation is forbidden, as in an automount, some systems always return `ENOENT`.
         await make();
       });
     } catch (error) {
-      // Whatever `mkdir` says of a root or of a directory on a read-only disk: it is there or it is not.
+      // `mkdir` errors vary for a root or a read-only disk. All that matters is whether the directory exists.
       const stats = await fs.promises.stat(path).catch(() => null);
       if (stats === null) throw error;
       if (!stats.isDirectory())
         throw Object.assign(new Error(`ENOTDIR: not a directory, ${path}`), { code: "ENOTDIR" });
     }
-    // Also when it was there: a process that was killed may not have come so far. A directory that one may not read may
-    // still be one's own parent; then its owner has made it.
+    // Sync even if it existed, since a killed process may not have got this far. If the parent is unreadable, its owner
+    // created the directory and the sync is skipped.
     await this.syncDirectory(dirname(path)).catch((error: unknown) => {
       if (errorCode(error) !== "EACCES" && errorCode(error) !== "EPERM") throw error;
     });
@@ -73,7 +73,7 @@ export const nodeFileSystem: FileSystem = {
     try {
       await new Promise<void>((resolve, reject) => fs.fsync(fd, settle(resolve, reject)));
     } catch (error) {
-      // So say file systems that have no such operation: then their names are as durable as they make them.
+      // These codes mean that the file system cannot sync directories, so nothing more can be done.
       if (errorCode(error) !== "EINVAL" && errorCode(error) !== "ENOTSUP") throw error;
     } finally {
       fs.closeSync(fd);
@@ -90,7 +90,7 @@ const openDescriptor = (path: string, flags: string): Promise<number> =>
 
 const ON_LOOP_BYTES = 64 * 1024;
 
-/** By descriptor and callback: `FileHandle` costs more for each call. */
+/** Uses descriptors and callbacks, which cost less per call than `FileHandle`. */
 class NodeFile implements OpenFile {
   #fd: number;
 
@@ -108,7 +108,7 @@ class NodeFile implements OpenFile {
     return new Promise((resolve, reject) => fs.read(this.#fd, into, 0, into.length, position, settle(resolve, reject)));
   }
 
-  /** A small write only goes into the kernel's memory, which takes less time than another thread would to begin with it. */
+  /** Small writes are synchronous: copying to the page cache is faster than handing off to a thread. */
   async write(bytes: Uint8Array, position: number): Promise<number> {
     if (bytes.length <= ON_LOOP_BYTES) return fs.writeSync(this.#fd, bytes, 0, bytes.length, position);
     return await new Promise((resolve, reject) =>
@@ -120,7 +120,7 @@ class NodeFile implements OpenFile {
     return new Promise((resolve, reject) => fs.fdatasync(this.#fd, settle(resolve, reject)));
   }
 
-  /** A second time it does nothing: the number may be another file's by then. */
+  /** Further calls do nothing, since the descriptor may have been reused by then. */
   close(): Promise<void> {
     const fd = this.#fd;
     this.#fd = -1;
@@ -168,18 +168,18 @@ export function errorCode(error: unknown): string {
   return typeof code === "string" ? code : "";
 }
 
-/** True when the disk, or the user's share of it, is full. */
+/** True if the disk is full or the user's quota is exceeded. */
 export function isDiskFull(error: unknown): boolean {
   const code = errorCode(error);
   return code === "ENOSPC" || code === "EDQUOT";
 }
 
-/** What a failed file operation says. */
+/** The message of a failed file operation. */
 export function errorText(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
 }
 
-/** The error as what a caller of a store sees: `disk-full` or `storage-failed`, with `what` could not be done. Others stay as they are. */
+/** Wraps an error as `disk-full` or `storage-failed`, prefixed with `what`. An `OperationalError` is unchanged. */
 export function storageError(what: string, error: unknown): OperationalError {
   if (error instanceof OperationalError) return error;
   const code = isDiskFull(error) ? "disk-full" : "storage-failed";

@@ -2,15 +2,15 @@
 import { OperationalError } from "../../../src/types/error.ts";
 
 const REMEDY =
-  "Nothing was changed on disk. What this server had said was durable may be gone, so it must not go on with the rest: " +
-  "where there are other servers, remove this one from the cluster, move its data directory away and let it join anew; " +
-  "where it is the only one, restore a snapshot into an empty data directory.";
+  "Nothing was changed on disk. Acknowledged writes may be lost, so this server must not use the remaining log. " +
+  "If there are other servers, remove this one from the cluster, move its data directory away and let it rejoin. " +
+  "If it is the only server, restore a snapshot into an empty data directory.";
 
 /** Thrown by `load` for anything that a crash or a power cut does not explain. */
 export class LogDamaged extends OperationalError {
   override readonly name: string = "LogDamaged";
   readonly file: string;
-  /** The byte in the file from which on it is not what was written. */
+  /** The offset in the file where the damage starts. */
   readonly offset: number;
 
   constructor(file: string, offset: number, what: string) {

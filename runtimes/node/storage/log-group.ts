@@ -1,4 +1,4 @@
-// The calls of `LogStore` that share one record: those of one turn of the event loop, or of the time that a sync takes.
+// Groups `LogStore` calls into one record: those made in one turn of the event loop, or during the previous sync.
 import type { OperationalError } from "../../../src/types/error.ts";
 import type { LogState, Operation } from "./log-record.ts";
 
@@ -6,12 +6,12 @@ import type { LogState, Operation } from "./log-record.ts";
 export interface Group {
   operations: Operation[];
   payloadBytes: number;
-  /** False as long as there are only operations that may use the reserve. */
+  /** Only groups without entries may use the reserved space. */
   hasEntries: boolean;
   hasReset: boolean;
-  /** Highest index of its entries, after the last reset in it; 0 without. */
+  /** The highest entry index since the group's last reset; 0 if there is none. */
   lastIndex: number;
-  /** What the log holds after it. */
+  /** The log's state after this group. */
   state: LogState;
   /** True once its record is being written: it takes no more calls. */
   isClosed: boolean;
@@ -20,12 +20,12 @@ export interface Group {
   reject: (error: OperationalError) => void;
 }
 
-/** The state of a log that nothing was ever written to. */
+/** The state of a new, empty log. */
 export function emptyState(): LogState {
   return { hardState: null, base: { index: 0, term: 0 }, last: 0 };
 }
 
-/** A group without calls, after a log with that state. */
+/** Creates an empty group that follows `state`. */
 export function newGroup(state: LogState): Group {
   let resolve: () => void = () => {};
   let reject: (error: OperationalError) => void = () => {};
@@ -48,7 +48,7 @@ export function newGroup(state: LogState): Group {
   };
 }
 
-/** Adds a call, with so many bytes of payload. */
+/** Adds an operation whose payload size is `bytes`. */
 export function addToGroup(group: Group, operation: Operation, bytes: number): void {
   group.operations.push(operation);
   group.payloadBytes += bytes;

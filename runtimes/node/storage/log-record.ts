@@ -1,20 +1,20 @@
-// The log's records: how they lie in a file, what operations they carry, and how a bad one is judged. A record is one
-// write followed by one sync, so the next record is never written before this one is durable; that is what tells a torn
-// write from damage. All numbers are little-endian; `DESIGN.md` draws the layout.
+// The log's records: their layout, their operations, and how a bad record is classified. A record is one write and one
+// sync, and the next is written only once it is durable. That is how a torn write can be told from damage. All numbers
+// are little-endian. See `runtimes/node/DESIGN.md` for the layout.
 import type { LogBatch } from "../../../src/platform.ts";
 import type { Entry, EntryKind, HardState } from "../../../src/raft/types.ts";
 import { assert } from "../../../src/util/assert.ts";
 import { text, utf8 } from "../../../src/util/bytes.ts";
 import { crc32c } from "../../../src/util/crc32c.ts";
 
-/** One thing that happens to the log. `seal` ends a segment; the rest are calls of `LogStore`. */
+/** One change to the log. `seal` ends a segment; the others correspond to `LogStore` calls. */
 export type Operation =
   | { type: "append"; batch: LogBatch }
   | { type: "base"; index: number; term: number }
   | { type: "reset"; index: number; term: number }
   | { type: "seal" };
 
-/** What the log holds at a place in the stream, save the entries themselves. */
+/** The log's state at some position, without the entries. */
 export interface LogState {
   hardState: HardState | null;
   base: { index: number; term: number };
@@ -22,18 +22,18 @@ export interface LogState {
   last: number;
 }
 
-/** The first record of a segment. With `state` a segment can be the oldest one, whatever was deleted before it. */
+/** The first record of a segment. `state` lets recovery start here after older segments have been deleted. */
 export interface SegmentHeader {
   /** Random, the same in all segments of one log. */
   salt: Uint8Array;
-  /** 1 for the first segment ever, without gaps. */
+  /** Segments are numbered from 1, without gaps. */
   sequence: number;
-  /** How long the segment before was, with its seal; 0 when this is the first. */
+  /** The previous segment's length, including its seal; 0 in the first segment. */
   previousBytes: number;
   state: LogState;
 }
 
-/** What records of one segment are made with: the seed of their checksums, and the four bytes that end each of them. */
+/** A segment's checksum seed, and the four bytes that end each of its records. */
 export interface RecordKey {
   seed: number;
   trailer: number;
@@ -53,7 +53,7 @@ const HIGH = 2 ** 32;
 const KINDS: readonly EntryKind[] = ["command", "noop", "config"];
 const TAG = { hardState: 1, entries: 2, base: 3, reset: 4, seal: 5 } as const;
 
-/** How much of the file a record with that much payload takes. */
+/** The size on disk of a record with this payload size. */
 export function recordBytes(payloadBytes: number): number {
   return Math.ceil((HEADER_BYTES + payloadBytes + TRAILER_BYTES) / ALIGNMENT) * ALIGNMENT;
 }
@@ -61,7 +61,9 @@ export function recordBytes(payloadBytes: number): number {
 /** The size of a `seal` record. */
 export const SEAL_BYTES: number = recordBytes(1);
 
-/** Nobody who does not know the salt can write bytes, say as a KV value, that pass for a record. */
+/**
+ * Derives a segment's key. Without the salt, a user cannot craft data, such as a KV value, that passes for a record.
+ */
 export function recordKey(salt: Uint8Array, sequence: number): RecordKey {
   const seed = crc32c(Uint8Array.of(sequence, sequence >>> 8, sequence >>> 16, sequence >>> 24), crc32c(salt));
   return { seed, trailer: (crc32c(salt, seed) | 0x01010101) >>> 0 };
@@ -103,7 +105,7 @@ export function encodeRecord(
   return frame(bytes, view, end, at);
 }
 
-/** The first record of a segment, whole. */
+/** Encodes the first record of a segment. */
 export function encodeHeader(header: SegmentHeader, previous: number): { bytes: Uint8Array<ArrayBuffer>; crc: number } {
   const { state } = header;
   const payload = STATE_AT + 24 + (state.hardState === null ? 0 : hardStateBytes(state.hardState));
@@ -201,12 +203,12 @@ export interface FoundRecord {
   end: number;
 }
 
-/** What a record says of its own offset; what a user wrote cannot say so, and make the search for records a long one. */
+/** A record's masked offset. User data cannot forge it, and so cannot slow down the scan for records. */
 function placeOf(offset: number, key: RecordKey): number {
   return (offset ^ key.seed) >>> 0;
 }
 
-/** The record at `offset`, or null when what is there is not one, whole and unchanged. */
+/** Returns the record at `offset`, or null unless a complete, intact record is there. */
 export function recordAt(bytes: Uint8Array, view: DataView, offset: number, key: RecordKey): FoundRecord | null {
   if (offset + HEADER_BYTES > bytes.length) return null;
   const length = view.getUint32(offset + 4, true);
@@ -218,7 +220,7 @@ export function recordAt(bytes: Uint8Array, view: DataView, offset: number, key:
   return { crc, previous: view.getUint32(offset + 12, true), payloadStart, payloadEnd: payloadStart + length, end };
 }
 
-/** The salt and the sequence number of a segment, read before its checksum can be; null when it is no segment at all. */
+/** Reads the salt and sequence number needed to verify a segment's checksums; null if the file is not a segment. */
 export function segmentIdentity(bytes: Uint8Array): { version: number; salt: Uint8Array; sequence: number } | null {
   if (bytes.length < HEADER_BYTES + STATE_AT + 24) return null;
   for (let i = 0; i < MAGIC.length; i++) if (bytes[HEADER_BYTES + i] !== MAGIC[i]) return null;
@@ -234,7 +236,7 @@ export function segmentIdentity(bytes: Uint8Array): { version: number; salt: Uin
 /** The only version of the format so far. */
 export const FORMAT_VERSION: number = VERSION;
 
-/** Reads the first record, which `recordAt` found to be whole. */
+/** Decodes the first record, which `recordAt` must have verified. */
 export function decodeHeader(bytes: Uint8Array, view: DataView, record: FoundRecord): SegmentHeader {
   const at = record.payloadStart + MAGIC.length + 1 + SALT_BYTES;
   const base = { index: getNumber(view, at + 8), term: getNumber(view, at + 16) };
@@ -247,7 +249,7 @@ export function decodeHeader(bytes: Uint8Array, view: DataView, record: FoundRec
   };
 }
 
-/** The operations of a whole record; entries' data are views of `bytes`. Null when it holds what this version does not know. */
+/** Decodes a verified record. Entry data are views of `bytes`. Returns null on an unknown operation or entry kind. */
 export function decodeOperations(bytes: Uint8Array, view: DataView, record: FoundRecord): Operation[] | null {
   const operations: Operation[] = [];
   let at = record.payloadStart;
@@ -308,7 +310,7 @@ function decodeEntries(bytes: Uint8Array, view: DataView, start: number): { entr
   return { entries, end: at };
 }
 
-/** Whole numbers up to 2^53, as 64 bits. */
+/** Writes an integer up to 2^53 as 64 bits. */
 function setNumber(view: DataView, at: number, value: number): void {
   view.setUint32(at, value % HIGH, true);
   view.setUint32(at + 4, Math.floor(value / HIGH), true);
@@ -318,20 +320,22 @@ function getNumber(view: DataView, at: number): number {
   return view.getUint32(at + 4, true) * HIGH + view.getUint32(at, true);
 }
 
-/** What the bytes after the last good record are; the reasons are in `judgeTail`. */
+/** The condition of the bytes after the last good record. See `judgeTail`. */
 export type Tail = { kind: "clean" } | { kind: "torn"; end: number } | { kind: "damaged"; why: string };
 
-/** Torn writes leave whole pieces of this size as they were: sectors are larger, and a killed process leaves a prefix. */
+/**
+ * A torn write leaves whole blocks of this size unchanged: sectors are larger, and a killed process leaves a prefix.
+ */
 const TEAR_BYTES = 64;
 
 /**
- * Judges what lies after the last good record, from `start` on, where a segment has nothing but zeros until a record is written.
+ * Classifies the bytes from `start`, the end of the last good record. Unwritten parts of a segment are zeros.
  *
- * 1. Zeros only: nothing was being written.
- * 2. A good record further on: it was written after what is at `start` was durable, so that was damaged since.
- * 3. The bytes end as a record ends and no aligned piece of 64 bytes before is all zeros: all of a record arrived, and it
- *    is wrong. A torn write does not look so, since what it did not write still has its zeros; so this is damage too.
- * 4. Anything else is a write that did not finish, which nobody was told was durable.
+ * - Only zeros: clean. No write was in progress.
+ * - A good record follows: damaged. It was written only after the record at `start` was durable.
+ * - The bytes end in a trailer, and no aligned 64-byte block is all zeros: damaged. The record was written in full,
+ *   whereas a torn write would have left zeros.
+ * - Anything else: torn. The write did not finish and was never acknowledged.
  */
 export function judgeTail(bytes: Uint8Array, view: DataView, start: number, key: RecordKey): Tail {
   const end = lastNonZero(bytes, start, bytes.length);
@@ -343,7 +347,7 @@ export function judgeTail(bytes: Uint8Array, view: DataView, start: number, key:
   }
   const complete = end % ALIGNMENT === 0 && view.getUint32(end - TRAILER_BYTES, true) === key.trailer;
   if (complete && !hasZeroPiece(bytes, start, end)) {
-    return { kind: "damaged", why: "all of it was written, so this is no torn write" };
+    return { kind: "damaged", why: "all of it was written, so this is not a torn write" };
   }
   return { kind: "torn", end };
 }

@@ -1,5 +1,5 @@
-// What happens at the start of a server: read all segments, check that they are one chain, finish what a crash
-// interrupted, make sure that what was read is durable, and hand over the place where writing goes on.
+// Log recovery at server start. Reads all segments, verifies that they form one chain, finishes work interrupted by a
+// crash, makes the result durable, and returns the position for the next write.
 import type { LoadedLog } from "../../../src/platform.ts";
 import type { Entry } from "../../../src/raft/types.ts";
 import { OperationalError } from "../../../src/types/error.ts";
@@ -26,14 +26,14 @@ import {
   writeZeros,
 } from "./log-segment.ts";
 
-/** A file of the log, and the highest index of an entry in it that may still be wanted; 0 when it has none. */
+/** A log file and the highest entry index in it that may still be needed (0 if none). */
 export interface SegmentFile {
   sequence: number;
   path: string;
   lastIndex: number;
 }
 
-/** The log as found, and all that is needed to write on. */
+/** The recovered log and the state needed to continue writing. */
 export interface RecoveredLog {
   loaded: LoadedLog;
   state: LogState;
@@ -42,7 +42,7 @@ export interface RecoveredLog {
   segments: SegmentFile[];
   file: OpenFile;
   key: RecordKey;
-  /** Where the segment's header ends, where the next record goes, the checksum it continues, where the zeros end. */
+  /** In order: the header's end, the next record's offset, the last record's checksum, and the end of the zeros. */
   bodyStart: number;
   end: number;
   chain: number;
@@ -50,15 +50,15 @@ export interface RecoveredLog {
 }
 
 export interface RecoveryOptions {
-  /** How much room a new segment has. */
+  /** Bytes to preallocate for a new segment. */
   allocateBytes: number;
-  /** Told what was repaired. */
+  /** Called for each repair. */
   notice(text: string): void;
 }
 
 /**
- * Reads the log in `dir`, which is made when it is not there.
- * @throws LogDamaged; OperationalError `storage-failed` or `disk-full` when files cannot be read or written.
+ * Reads the log in `dir`, creating it if needed.
+ * @throws LogDamaged; OperationalError `storage-failed` or `disk-full` if files cannot be read or written.
  */
 export async function recoverLog(fs: FileSystem, dir: string, options: RecoveryOptions): Promise<RecoveredLog> {
   await fs.makeDirectory(dir);
@@ -67,7 +67,7 @@ export async function recoverLog(fs: FileSystem, dir: string, options: RecoveryO
 
   const replay = new Replay();
   const segments: SegmentFile[] = [];
-  // Only the last two are kept: the others' bytes live on in the entries that are still wanted.
+  // Keep only the last two segments. Older buffers stay alive through the entries that still refer to them.
   let before: ReadSegment | null = null;
   let active: ReadSegment | null = null;
   for (const [i, sequence] of sequences.entries()) {
@@ -166,10 +166,10 @@ async function readOne(
   return readSegment(path, sequence, bytes, begin, (operation) => replay.apply(operation));
 }
 
-/** Checks that a segment with that header goes on where `before` ended, or where it is to end with the seal that a crash kept from it. */
+/** Checks that a segment continues from the end of `before`, allowing for a seal that is missing after a crash. */
 function checkLink(before: ReadSegment, path: string, header: SegmentHeader, previous: number): void {
   if (!equal(header.salt, before.header.salt)) {
-    throw new LogDamaged(path, 0, `the file is of another log than ${before.path}`);
+    throw new LogDamaged(path, 0, `the file belongs to a different log than ${before.path}`);
   }
   const end = before.sealed ? before.end : before.end + SEAL_BYTES;
   const chain = before.sealed ? before.chain : sealOf(before).crc;
@@ -180,8 +180,8 @@ function checkLink(before: ReadSegment, path: string, header: SegmentHeader, pre
 }
 
 /**
- * A segment has no seal only when a crash came between the making of the next and the sealing: then nothing was written
- * to the next one, and it is the last.
+ * A seal can only be missing after a crash between creating the next segment and sealing this one. The next segment
+ * must then be empty and last.
  */
 function checkSeal(before: ReadSegment, segment: ReadSegment, isLast: boolean): void {
   const isUntouched = isLast && segment.end === segment.bodyStart && segment.tail.kind === "clean";
@@ -200,7 +200,7 @@ function checkLast(dir: string, segment: ReadSegment, sequence: number): void {
   if (segment.tail.kind === "damaged") {
     throw new LogDamaged(segment.path, segment.end, `the record there is bad, and ${segment.tail.why}`);
   }
-  // A record is written only after the zeros behind it are durable, so no crash takes them away.
+  // Zeros are durable before a record is written over them, so a crash cannot explain a short file.
   const size = segment.bytes.length;
   const used = segment.tail.kind === "torn" ? segment.tail.end : segment.end;
   if (size - used < SPARE_BYTES) {
@@ -215,8 +215,8 @@ function sealOf(segment: ReadSegment): { bytes: Uint8Array<ArrayBuffer>; crc: nu
 }
 
 /**
- * Seals the segment that the last one follows, durably: a crash may have come before the seal was written or synced. Nothing
- * is written to the last segment before.
+ * Durably seals the second-to-last segment, in case a crash came before the seal was written or synced. This must
+ * precede any write to the last segment.
  */
 async function settleSeal(fs: FileSystem, segment: ReadSegment, options: RecoveryOptions): Promise<void> {
   const { sealed, lastRecord, end } = segment;
@@ -228,12 +228,12 @@ async function settleSeal(fs: FileSystem, segment: ReadSegment, options: Recover
   } finally {
     await file.close();
   }
-  if (!sealed) options.notice(`${segment.path}: finished the change to the next segment`);
+  if (!sealed) options.notice(`${segment.path}: finished switching to the next segment`);
 }
 
 /**
- * Puts zeros in place of a torn record, and makes the last good one durable: the process may have been killed before its
- * sync. It is written once more for that, because after a failed sync the kernel takes the page for clean.
+ * Zeroes a torn record and makes the last good one durable, in case the process was killed before its sync. The good
+ * record is rewritten first, because the kernel marks pages clean after a failed sync.
  */
 async function settleTail(file: OpenFile, segment: ReadSegment, options: RecoveryOptions): Promise<void> {
   const { tail, end, lastRecord } = segment;
@@ -245,18 +245,18 @@ async function settleTail(file: OpenFile, segment: ReadSegment, options: Recover
   await file.datasync();
 }
 
-/** Follows the operations of a log from its oldest segment on. */
+/** Replays a log's operations, starting at its oldest segment. */
 class Replay {
   state: LogState = { hardState: null, base: { index: 0, term: 0 }, last: 0 };
-  /** Entries from index `first` on. Those before, after the base, were in segments that are not there. */
+  /** The entries from index `first`. Any between the base and `first` were in segments that no longer exist. */
   entries: Entry[] = [];
   first = 1;
   /** The highest index that the current segment has; 0 when there is none. */
   lastIndex = 0;
-  /** True when the current segment has a `reset`: nothing in those before is wanted. */
+  /** True if the current segment contains a `reset`, which makes all earlier segments obsolete. */
   wasReset = false;
 
-  /** Takes the state in a segment's header; says what is wrong with it. */
+  /** Starts a segment with the state from its header. Returns an error message, or null. */
   begin(state: LogState, oldest: boolean): string | null {
     this.lastIndex = 0;
     this.wasReset = false;
@@ -275,7 +275,7 @@ class Replay {
     return same ? null : "the file's header does not agree with the segments before it";
   }
 
-  /** Says what is wrong with the operation, which a good log never has. */
+  /** Applies an operation. Returns an error message if the log is inconsistent, or null. */
   apply(operation: Operation): string | null {
     const { state } = this;
     switch (operation.type) {
@@ -320,7 +320,7 @@ class Replay {
   }
 }
 
-/** Entries are views of whole files; where few are left of one, they get bytes of their own and the file's are let go. */
+/** Entries are views of whole files. Copies them out of mostly unused buffers, so that those can be freed. */
 function tighten(entries: Entry[]): Entry[] {
   const wanted = new Map<ArrayBufferLike, number>();
   for (const { data } of entries) wanted.set(data.buffer, (wanted.get(data.buffer) ?? 0) + data.length);

@@ -19,9 +19,9 @@ import {
   type Tail,
 } from "./log-record.ts";
 
-/** Zeros that always follow what was written, torn or not: room for a seal, and fewer tell that the file was cut. */
+/** At least this many zeros follow any write, even a torn one. They leave room for a seal; fewer mean truncation. */
 export const SPARE_BYTES = 64;
-/** How temporary files end; those left by a crash are removed at the next start. */
+/** The suffix of temporary files. Those left by a crash are removed at the next start. */
 export const TEMPORARY = ".tmp";
 
 const NAME = /^(\d{10})\.log$/;
@@ -43,7 +43,7 @@ export interface ReadSegment {
   bytes: Uint8Array<ArrayBuffer>;
   key: RecordKey;
   header: SegmentHeader;
-  /** Where the header record ends, the last record begins and where it ends. */
+  /** In order: the end of the header record, and the start and end of the last record. */
   bodyStart: number;
   lastRecord: number;
   end: number;
@@ -54,9 +54,10 @@ export interface ReadSegment {
 }
 
 /**
- * Reads the records of a segment up to the first bad one, giving the header, with the checksum of the seal before it, to
- * `begin` and the operations of each to `apply`. Both say what is wrong, or null.
- * @throws LogDamaged for what no crash explains wherever it is; OperationalError `unsupported` for a newer format.
+ * Reads a segment's records up to the first bad one. Passes the header and the previous seal's checksum to `begin`, and
+ * each operation to `apply`. Both return an error message or null.
+ * @throws LogDamaged for faults that a crash cannot cause in any segment; OperationalError `unsupported` for a newer
+ * format.
  */
 export function readSegment(
   path: string,
@@ -118,7 +119,7 @@ function complain(path: string, offset: number, wrong: string | null): void {
 function newerFormat(path: string, what: string): OperationalError {
   return new OperationalError(
     "unsupported",
-    `${path} has ${what}: it was written by a newer version, which has to be used to read it`,
+    `${path} has ${what}: it was written by a newer version; upgrade to read it`,
   );
 }
 
@@ -126,15 +127,15 @@ function newerFormat(path: string, what: string): OperationalError {
 export interface NewSegment {
   path: string;
   key: RecordKey;
-  /** Where the first record goes, the checksum it continues, and where the zeros end. */
+  /** In order: the first record's offset, the header's checksum, and the end of the zeros. */
   end: number;
   chain: number;
   allocated: number;
 }
 
 /**
- * Makes a segment of zeros after its header. Its name appears only when all of it is durable, and is durable on return;
- * after a failure there is at most a temporary file.
+ * Creates a segment with a header followed by zeros. It gets its final name only once its contents are durable, and the
+ * name is durable on return. A failure before the rename leaves at most a temporary file.
  */
 export async function createSegment(
   fs: FileSystem,
@@ -161,7 +162,7 @@ export async function createSegment(
     await fs.unlink(temporary).catch(() => {});
     throw error;
   }
-  // From here on the segment may be there after a crash, so even a full disk is no reason to carry on without it.
+  // The segment may now survive a crash, so the store must not continue without it, even on a full disk.
   await fs.syncDirectory(dir).catch((error: unknown) => {
     throw new Error(`cannot sync ${dir}: ${errorText(error)}`, { cause: error });
   });

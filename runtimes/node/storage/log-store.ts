@@ -1,9 +1,9 @@
-// The Raft log in files, for Node, Bun and Deno: an append-only stream of checksummed, chained records, cut into segments.
-// `DESIGN.md` has the format, the argument why nothing that was said to be durable can be lost, and the measurements.
+// The Raft log in files, for Node, Bun and Deno: an append-only chain of checksummed records, split into segments. See
+// `runtimes/node/DESIGN.md` for the format, the durability argument and measurements. Invariants:
 //
-// 1. A record is one write and one sync. The next record is not written before this one is durable.
-// 2. Nothing but zeros lies after the last record: durable before it was written, and at least `SPARE_BYTES` of them.
-// 3. After a failed write or sync nothing is written any more, except that a full disk is undone.
+// 1. A record is one write and one sync. The next record is written only once it is durable.
+// 2. The last record is followed only by zeros, at least `SPARE_BYTES`, which were durable before it was written.
+// 3. Nothing is written after a failed write or sync. The exception is a full disk, where the write is undone.
 import type { LoadedLog, LogBatch, LogStore } from "../../../src/platform.ts";
 import { OperationalError } from "../../../src/types/error.ts";
 import { assert } from "../../../src/util/assert.ts";
@@ -33,19 +33,19 @@ import { isOutOfDescriptors } from "../spare-descriptors.ts";
 
 export interface LogStoreOptions {
   fileSystem?: FileSystem;
-  /** A segment takes no more records past this size. Small ones free space sooner, large ones change seldom. */
+  /** The size at which a new segment starts. Small segments free space sooner; large ones rotate less often. */
   segmentBytes?: number;
-  /** A file grows by this much, in zeros: more means fewer, longer pauses for it. */
+  /** A file grows by this many zeros at a time. Larger steps mean fewer but longer pauses. */
   allocateBytes?: number;
-  /** Room that entries leave in a file, so that on a full disk terms, votes and compaction still find some. */
+  /** Space that entries may not use, so that terms, votes and compaction still fit on a full disk. */
   reserveBytes?: number;
-  /** Told in plain words what `load` repaired after a crash. */
+  /** Called with a description of each repair that `load` makes after a crash. */
   notice?: (text: string) => void;
 }
 
 /**
- * Opens the log in `dir`, which `load` makes when it is missing. The caller holds the data directory's lock, and does not
- * change the entries that it gave as long as they are not durable.
+ * Opens the log in `dir`, which `load` creates if needed. The caller must hold the data directory's lock, and must not
+ * modify appended entries until they are durable.
  */
 export async function openLogStore(dir: string, options: LogStoreOptions = {}): Promise<LogStore> {
   return new FileLogStore(dir, options);
@@ -53,7 +53,7 @@ export async function openLogStore(dir: string, options: LogStoreOptions = {}): 
 
 /** A record takes no further calls past this size. */
 const GROUP_BYTES = 8 * 1024 * 1024;
-/** A buffer for records is kept up to this size. */
+/** The encoding buffer is reused unless it has grown beyond this size. */
 const SCRATCH_BYTES_MAX = 1024 * 1024;
 
 class FileLogStore implements LogStore {
@@ -63,9 +63,9 @@ class FileLogStore implements LogStore {
 
   #phase: "new" | "loading" | "open" | "closed" = "new";
   #failure: OperationalError | null = null;
-  /** The full disk that refused entries, until entries are written again. */
+  /** The last disk-full error. Cleared once entries are written again. */
   #refusal: OperationalError | null = null;
-  /** What is durable, and what will be once the groups are. */
+  /** The durable state, and the state after all queued groups. */
   #written: LogState = emptyState();
   #queued: LogState = this.#written;
   #groups: Group[] = [];
@@ -126,7 +126,7 @@ class FileLogStore implements LogStore {
     const { last, base } = this.#queued;
     const first = batch.entries[0];
     if (first !== undefined) {
-      // The caller has not seen yet that what comes before was refused.
+      // The caller has not yet learned that the preceding entries were refused.
       if (first.index > last + 1 && this.#refusal !== null) return Promise.reject(this.#refusal);
       assert(first.index > base.index, `append at ${first.index}, which is compacted: the base is ${base.index}`);
       assert(first.index <= last + 1, `append at ${first.index} leaves a gap after ${last}`);
@@ -152,7 +152,7 @@ class FileLogStore implements LogStore {
     return this.#enqueue({ type: "reset", index, term });
   }
 
-  /** Waits for what was called before and lets go of the files. Works, and rejects nothing, after a failure too. */
+  /** Waits for pending calls and closes the files. Never rejects, even after a failure. */
   async close(): Promise<void> {
     if (this.#phase === "closed") return;
     this.#phase = "closed";
@@ -184,7 +184,7 @@ class FileLogStore implements LogStore {
     return group.promise;
   }
 
-  /** Writes what is queued once this turn of the event loop has queued all of its own. */
+  /** Schedules a write for the end of this turn of the event loop, so that its calls share a record. */
   #arm(): void {
     if (this.#isArmed || this.#flight !== null) return;
     this.#isArmed = true;
@@ -199,7 +199,7 @@ class FileLogStore implements LogStore {
     this.#flight = this.#flush(group);
   };
 
-  /** Makes one record durable, or refuses it and all that wait, or ends the store. Never rejects. */
+  /** Makes one record durable. Otherwise refuses all queued calls or fails the store. Never rejects. */
   async #flush(group: Group): Promise<void> {
     const size = recordBytes(group.payloadBytes);
     let step = `Cannot make room in ${this.#dir}`;
@@ -249,8 +249,8 @@ class FileLogStore implements LogStore {
   }
 
   /**
-   * Makes the file longer, by durable zeros, so that the record fits with the reserve behind it; false when the disk is
-   * full. What may not be refused lightly, a vote or a compaction, then takes from the reserve.
+   * Extends the file with durable zeros until the record and the reserve fit. Returns false on a full disk, unless the
+   * record has no entries (a vote or a compaction) and fits in the reserve.
    */
   async #makeRoom(group: Group, size: number): Promise<boolean> {
     const { reserveBytes, allocateBytes } = this.#options;
@@ -268,7 +268,7 @@ class FileLogStore implements LogStore {
     return true;
   }
 
-  /** Goes on in a new segment. On a full disk, or without a descriptor, it leaves things as they are: the segment then grows past its size. */
+  /** Switches to a new segment. Without disk space or a free descriptor, the current segment keeps growing instead. */
   async #roll(): Promise<void> {
     const seal = new Uint8Array(SEAL_BYTES);
     const at = { offset: this.#end, previous: this.#chain, key: this.#key };
@@ -295,7 +295,7 @@ class FileLogStore implements LogStore {
     this.#allocated = made.allocated;
   }
 
-  /** Writes the record. On a full disk it undoes what was written of it, refuses it, and returns false. */
+  /** Writes the record. On a full disk, undoes the partial write, refuses the record and returns false. */
   async #write(file: OpenFile, size: number): Promise<boolean> {
     try {
       await writeAll(file, this.#scratch.subarray(0, size), this.#end);
@@ -321,7 +321,7 @@ class FileLogStore implements LogStore {
     this.#rejectAll(this.#failure);
   }
 
-  /** Later calls build on the rejected ones, so all that wait are rejected. */
+  /** Rejects all queued calls, because later ones depend on earlier ones. */
   #rejectAll(error: OperationalError): void {
     const groups = this.#groups;
     this.#groups = [];
@@ -329,7 +329,7 @@ class FileLogStore implements LogStore {
     for (const group of groups) group.reject(error);
   }
 
-  /** Deletes segments that hold nothing wanted, oldest first and one durable deletion at a time, so that no gap can arise. */
+  /** Deletes obsolete segments oldest first, syncing after each, so that a crash cannot leave a gap. */
   #deleteSegments(): void {
     if (this.#deleting !== null || this.#failure !== null || !this.#isOldestUnwanted()) return;
     this.#deleting = (async () => {

@@ -1,11 +1,11 @@
-// The id of a node, which it keeps for life: servers count votes by it, and the catalog knows an agent by it when its name is another.
+// A node's permanent ID. Servers count votes by it, and the catalog uses it to recognize a renamed agent.
 import type { AgentConfig } from "../../../src/config/agent-config.ts";
 import type { Blobs } from "../../../src/platform.ts";
 import { text, utf8, uuid } from "../../../src/util/bytes.ts";
 
 const FILE = "node-id";
 
-/** The configuration with the node's id: the one that it has, the one kept among the agent's files, or a new one, which is kept. */
+/** Returns the configuration with a node ID: the configured one, else the stored one, else a new one. Stores the ID. */
 export async function withNodeId(config: AgentConfig, blobs: Blobs): Promise<AgentConfig> {
   const kept = await blobs.read(FILE);
   const nodeId =

@@ -61,7 +61,7 @@ test("a snapshot stands under the name that was given, whatever is in it, and is
   well(await snapshot(["save", "-append-filename=dc", `s3://b/x.snap?endpoint=${bucket.endpoint}`]));
   assert.ok(bucket.objects.has("x-dc1.snap"));
   const dots = await snapshot(["save", "s3://b/a/../x.snap"]);
-  assert.match(dots.err, /"a\/\.\.\/x\.snap" cannot be asked for by HTTP/);
+  assert.match(dots.err, /"a\/\.\.\/x\.snap" cannot be requested over HTTP/);
 });
 
 test("what 0.1.0 wrote under an escaped name is found by the name that it was given, and by its own", async () => {

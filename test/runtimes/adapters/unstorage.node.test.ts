@@ -45,7 +45,7 @@ async function keepsNamesApart(driver: Driver): Promise<void> {
   for (const name of names) await storage.set(name, bytes(name));
   for (const name of names) assert.equal(text(await storage.get(name)), name, `under ${name}`);
   assert.equal(await storage.get("none"), null);
-  for (const name of ["", ".", ".."]) await assert.rejects(storage.set(name, bytes("x")), /is no name/);
+  for (const name of ["", ".", ".."]) await assert.rejects(storage.set(name, bytes("x")), /is not a valid name/);
 }
 
 /** Texts that unstorage would turn into something else, and bytes that are no text. */
