@@ -1,0 +1,151 @@
+// Parses and merges the rules of policies, in HCL or JSON: https://developer.hashicorp.com/consul/docs/reference/acl/rule
+// Rules are frozen, because many tokens share them.
+import { parseHcl } from "../config/syntax/hcl.ts";
+import { ConfigSyntaxError, labelledBlocks, type RawObject, type RawValue } from "../config/syntax/raw-value.ts";
+import { OperationalError } from "../types/error.ts";
+import { quote } from "../util/quote.ts";
+import type { Access, Resource } from "./rights.ts";
+
+/** What a rule gives. `write` includes `list`, which includes `read`. */
+export type Disposition = Access | "deny";
+
+/** One rule. A `service` block gives two: one for the service and one for its intentions. */
+export interface Rule {
+  readonly resource: Resource;
+  /** A rule without a name, such as `operator`, is stored as the empty prefix. */
+  readonly name: string;
+  readonly isPrefix: boolean;
+  readonly disposition: Disposition;
+  /** Among rules for the same target, the highest rank wins. */
+  readonly rank: number;
+  /** The rule in HCL, for explanations. */
+  readonly text: string;
+}
+
+/** The rules of one policy. */
+export type ParsedPolicy = readonly Rule[];
+
+const NAMED: readonly Resource[] = ["agent", "event", "key", "node", "query", "service", "session"];
+const UNNAMED: readonly Resource[] = ["acl", "keyring", "mesh", "operator", "peering"];
+const RANKS: Readonly<Record<Disposition, number>> = { read: 1, list: 2, write: 3, deny: 4 };
+
+/** Every resource that a need can name. */
+export const RESOURCES: readonly Resource[] = [...NAMED, "intention", ...UNNAMED];
+
+/** False for resources such as `operator`, which have a single rule. */
+export const hasNames = (resource: Resource): boolean => !UNNAMED.includes(resource);
+
+/** Parses a policy's `Rules`. Like Consul, it ignores unknown kinds of rules. @throws OperationalError `refused` */
+export function parsePolicy(source: string): ParsedPolicy {
+  const root = parseDocument(source);
+  const rules: Rule[] = [];
+  for (const resource of UNNAMED) {
+    const written = argument(root, resource);
+    if (written === "") continue;
+    const disposition = dispositionOf(written, resource);
+    if (disposition === null) throw new OperationalError("refused", `Invalid ${resource} policy: ${quote(written)}`);
+    rules.push({ resource, name: "", isPrefix: true, ...ranked(disposition), text: `${resource} = ${quote(written)}` });
+  }
+  for (const [key, value] of Object.entries(root)) {
+    const kind = key.toLowerCase();
+    const resource = NAMED.find((each) => kind === each || kind === `${each}_prefix`);
+    if (resource === undefined) continue;
+    const blocks = labelledBlocks(value);
+    if (blocks === null) throw malformed(`write ${kind} rules as: ${kind} "name" { policy = "read" }`);
+    for (const { label, body } of blocks) rules.push(...blockRules(resource, kind, label, body));
+  }
+  return Object.freeze(rules.map((rule) => Object.freeze(rule)));
+}
+
+/** Identifies what a rule is about: its resource, its name, and whether that is a prefix. */
+export const targetOf = (rule: Rule): string => `${rule.resource}${rule.isPrefix ? "*" : "="}${rule.name}`;
+
+/** Keeps the winning rule for each target, sorted by target. The order of the policies affects no decision. */
+export function mergePolicies(policies: readonly ParsedPolicy[]): ParsedPolicy {
+  const winners = new Map<string, Rule>();
+  for (const rule of policies.flat()) {
+    const target = targetOf(rule);
+    if (rule.rank > (winners.get(target)?.rank ?? -Infinity)) winners.set(target, rule);
+  }
+  return [...winners.keys()].sort().map((target) => winners.get(target)!);
+}
+
+type Ranked = Pick<Rule, "disposition" | "rank">;
+
+const ranked = (disposition: Disposition): Ranked => ({ disposition, rank: RANKS[disposition] });
+
+function blockRules(resource: Resource, kind: string, name: string, body: RawObject): Rule[] {
+  const policy = argument(body, "policy");
+  const intentions = resource === "service" ? argument(body, "intentions") : "";
+  const text = `${kind} ${quote(name)} { policy = ${quote(policy)}${intentions && ` intentions = ${quote(intentions)}`} }`;
+  const check = (field: string, written: string): Ranked => {
+    const disposition = dispositionOf(written, resource);
+    if (disposition !== null) return ranked(disposition);
+    // For keys, the text is the one recorded from Consul.
+    const detail =
+      resource === "key"
+        ? `&acl.KeyRule{Prefix:${quote(name)}, Policy:${quote(policy)}, EnterpriseRule:acl.EnterpriseRule{}}`
+        : `${text}: set ${field} to "read", "write" or "deny"`;
+    throw new OperationalError("refused", `Invalid ${kind} policy: ${detail}`);
+  };
+  const rule: Rule = { resource, name, isPrefix: kind !== resource, ...check("policy", policy), text };
+  if (resource !== "service") return [rule];
+  const forIntentions = intentions === "" ? impliedIntentions(policy) : check("intentions", intentions);
+  return [rule, { ...rule, resource: "intention", ...forIntentions }];
+}
+
+/** What a service rule without `intentions` gives. The ranks are negative, so any explicit `intentions` wins. */
+function impliedIntentions(policy: string): Ranked {
+  if (policy.toLowerCase() === "deny") return { disposition: "deny", rank: -1 };
+  if (policy === "read" || policy === "write") return { disposition: "read", rank: -2 };
+  // Consul accepts "WRITE" for the service, but derives access to intentions only from lower case.
+  return { disposition: "deny", rank: -3 };
+}
+
+function dispositionOf(written: string, resource: Resource): Disposition | null {
+  const word = written.toLowerCase();
+  if (word === "list") return resource === "key" ? word : null;
+  return word === "read" || word === "write" || word === "deny" ? word : null;
+}
+
+/** Reads a string argument, whatever the case of its key. Returns "" if it is missing. */
+function argument(object: RawObject, name: string): string {
+  const [key, second] = Object.keys(object).filter((each) => each.toLowerCase() === name);
+  if (second !== undefined) throw malformed(`the argument ${quote(name)} can only be set once`);
+  const value: RawValue = key === undefined ? "" : (object[key] ?? "");
+  if (typeof value !== "string") throw malformed(`${name} must be a string, as in: ${name} = "read"`);
+  return value;
+}
+
+function parseDocument(source: string): RawObject {
+  try {
+    return parseHcl(source, { refuseDuplicates: true }).root;
+  } catch (error) {
+    if (!(error instanceof ConfigSyntaxError)) throw error;
+    const isUnfinishedJson = /^\s*\{/.test(source) && error.message.endsWith("got the end of the text");
+    if (isUnfinishedJson) return parseHcl(finishJson(source)).root;
+    throw malformed(error.message);
+  }
+}
+
+/** Consul accepts JSON that ends early. This cuts such a text after its last whole value and closes what is open. */
+function finishJson(source: string): string {
+  let finished = { length: 0, closers: "{}" };
+  let closers = "";
+  let previous = "";
+  for (const { 0: token, index } of source.matchAll(/"[^"\\]*(?:\\.[^"\\]*)*"|[\w.+-]+|\S/g)) {
+    if (token === "{" || token === "[") {
+      closers = (token === "{" ? "}" : "]") + closers;
+    } else {
+      const isCloser = token === "}" || token === "]";
+      if (isCloser) closers = closers.slice(1);
+      if (isCloser || previous === ":") finished = { length: index + token.length, closers };
+    }
+    previous = token;
+  }
+  return source.slice(0, finished.length) + finished.closers;
+}
+
+function malformed(reason: string): OperationalError {
+  return new OperationalError("refused", `Failed to parse ACL rules: ${reason}`);
+}

@@ -1,0 +1,26 @@
+// Consul's texts for a missing permission. They name a token by its accessor, never by its secret.
+import { OperationalError } from "../types/error.ts";
+import { quote } from "../util/quote.ts";
+import { ANONYMOUS_ACCESSOR_ID } from "./builtin.ts";
+import { hasNames } from "./policy.ts";
+import type { Need } from "./rights.ts";
+
+/** The 403 for a token that does not meet a need. Alternatives of the need are not mentioned. */
+export function permissionDenied(accessorId: string, need: Need): OperationalError {
+  const lacks = `lacks permission '${need.resource}:${need.access}'${subjectOf(need)}`;
+  const reason =
+    accessorId === ANONYMOUS_ACCESSOR_ID
+      ? `anonymous token ${lacks}. The anonymous token is used implicitly when a request does not specify a token.`
+      : `token with AccessorID '${accessorId}' ${lacks}`;
+  return new OperationalError("permission-denied", `Permission denied: ${reason}`);
+}
+
+/** The 403 for a token that is unknown, deleted or expired. */
+export const aclNotFound = (): OperationalError => new OperationalError("permission-denied", "ACL not found");
+
+function subjectOf({ resource, name, scope }: Need): string {
+  if (!hasNames(resource)) return "";
+  if (scope === "any") return ` on "any ${resource}"`;
+  const isAll = scope === "prefix" && name === "" && (resource === "service" || resource === "node");
+  return ` on ${quote(isAll ? `all ${resource}s` : name)}`;
+}

@@ -1,0 +1,72 @@
+// Finds the rule that decides about a name, among the merged rules of one resource. Lookups allocate nothing.
+import type { Rule } from "./policy.ts";
+import type { Access } from "./rights.ts";
+
+interface Prefix {
+  readonly rule: Rule;
+  /** The longest other prefix that this one starts with. */
+  readonly parent: Prefix | undefined;
+}
+
+/** True if the rule gives the access. */
+export function grants({ disposition }: Rule, access: Access): boolean {
+  return disposition === access || disposition === "write" || (disposition === "list" && access === "read");
+}
+
+/** The rules of one resource. Each lookup returns undefined if the default policy decides. */
+export class RuleIndex {
+  readonly #rules: readonly Rule[];
+  readonly #exact = new Map<string, Rule>();
+  readonly #prefixes: Prefix[] = [];
+
+  /** @param rules in the order that `mergePolicies` returns. */
+  constructor(rules: readonly Rule[]) {
+    this.#rules = rules;
+    for (const rule of rules) {
+      if (rule.isPrefix) this.#prefixes.push({ rule, parent: this.#longestPrefix(rule.name) });
+      else this.#exact.set(rule.name, rule);
+    }
+  }
+
+  /** The exact rule for a name, or else the rule with the longest prefix. */
+  forName(name: string): Rule | undefined {
+    return this.#exact.get(name) ?? this.#longestPrefix(name)?.rule;
+  }
+
+  /** Decides for every name under a prefix: one rule there that refuses is enough to refuse. */
+  forEvery(prefix: string, access: Access): Rule | undefined {
+    return this.#firstUnder(prefix, access, false) ?? this.#longestPrefix(prefix)?.rule;
+  }
+
+  /** Decides for at least one name: one rule that allows is enough to allow. */
+  forAny(access: Access): Rule | undefined {
+    return this.#firstUnder("", access, true) ?? this.#longestPrefix("")?.rule;
+  }
+
+  #firstUnder(prefix: string, access: Access, isGranted: boolean): Rule | undefined {
+    for (let at = 0; at < this.#rules.length; at += 1) {
+      const rule = this.#rules[at]!;
+      if (grants(rule, access) === isGranted && rule.name.startsWith(prefix)) return rule;
+    }
+    return undefined;
+  }
+
+  /** Every prefix of `name` is also a prefix of the last entry that sorts at or before `name`. */
+  #longestPrefix(name: string): Prefix | undefined {
+    let found: Prefix | undefined;
+    let low = 0;
+    let high = this.#prefixes.length;
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      const candidate = this.#prefixes[middle]!;
+      if (candidate.rule.name <= name) {
+        found = candidate;
+        low = middle + 1;
+      } else {
+        high = middle;
+      }
+    }
+    while (found !== undefined && !name.startsWith(found.rule.name)) found = found.parent;
+    return found;
+  }
+}

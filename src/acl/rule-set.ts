@@ -1,0 +1,80 @@
+// The merged rules of a token, compiled for fast decisions. A rule set knows no token, so tokens can share one.
+import { sha256 } from "@noble/hashes/sha2.js";
+import { encodeBase64Url } from "../util/base64.ts";
+import { utf8 } from "../util/bytes.ts";
+import { mergePolicies, type ParsedPolicy, parsePolicy, RESOURCES, type Rule, targetOf } from "./policy.ts";
+import type { Access, Need, Resource } from "./rights.ts";
+import { grants, RuleIndex } from "./rule-index.ts";
+
+/** The agent's settings that affect decisions. */
+export interface RuleSettings {
+  readonly defaultPolicy: "allow" | "deny";
+  readonly enableKeyListPolicy: boolean;
+}
+
+/** Decides needs. It never changes. */
+export class RuleSet {
+  /** 22 URL-safe characters. They are equal for equal merged rules and settings, on every agent and in every run. */
+  readonly fingerprint: string;
+  readonly #indexes = new Map<Resource, RuleIndex>();
+  readonly #allowsByDefault: boolean;
+  readonly #checksKeyList: boolean;
+
+  constructor(policies: readonly ParsedPolicy[], settings: RuleSettings) {
+    const rules = mergePolicies(policies);
+    this.#allowsByDefault = settings.defaultPolicy === "allow";
+    this.#checksKeyList = settings.enableKeyListPolicy;
+    for (const resource of RESOURCES) {
+      let own = rules.filter((rule) => rule.resource === resource);
+      if (own.length === 0 && (resource === "mesh" || resource === "peering")) {
+        own = rules.filter((rule) => rule.resource === "operator");
+      }
+      if (own.length > 0) this.#indexes.set(resource, new RuleIndex(own));
+    }
+    const effective = rules.map((rule) => [targetOf(rule), rule.disposition]);
+    const digest = sha256(utf8(JSON.stringify([this.#allowsByDefault, this.#checksKeyList, effective])));
+    this.fingerprint = encodeBase64Url(digest.subarray(0, 16));
+  }
+
+  /** What the rules and the default policy say, regardless of `enable_key_list_policy`. */
+  allows(resource: Resource, name: string, access: Access, scope?: Need["scope"]): boolean {
+    const rule = this.decidingRule(resource, name, access, scope);
+    // The default policy never opens the ACL system itself.
+    return rule === undefined ? this.#allowsByDefault && resource !== "acl" : grants(rule, access);
+  }
+
+  /** True if the need or one of its alternatives is met. */
+  meets(need: Need): boolean {
+    if (this.waives(need) || this.allows(need.resource, need.name, need.access, need.scope)) return true;
+    return need.or !== undefined && this.meets(need.or);
+  }
+
+  /** True for the need to list keys while `enable_key_list_policy` is off. */
+  waives(need: Need): boolean {
+    return need.access === "list" && need.resource === "key" && !this.#checksKeyList;
+  }
+
+  /** The rule that decides, or undefined if the default policy does. */
+  decidingRule(resource: Resource, name: string, access: Access, scope?: Need["scope"]): Rule | undefined {
+    const index = this.#indexes.get(resource);
+    if (index === undefined) return undefined;
+    if (scope !== undefined) return scope === "any" ? index.forAny(access) : index.forEvery(name, access);
+    if (resource !== "intention" || name !== "*") return index.forName(name);
+    return access === "read" ? index.forAny(access) : index.forEvery("", access);
+  }
+}
+
+/** The rule set of a token without rules: only the default policy applies. */
+export const defaultRules = (settings: RuleSettings): RuleSet => new RuleSet([], settings);
+
+/** Allows everything except `acl`, as `down_policy = "allow"` does. */
+export const ALLOW_ALL: RuleSet = defaultRules({ defaultPolicy: "allow", enableKeyListPolicy: true });
+
+/** Meets no need, as `down_policy = "deny"` does. */
+export const DENY_ALL: RuleSet = defaultRules({ defaultPolicy: "deny", enableKeyListPolicy: true });
+
+/** The rule set of the `agent_recovery` token: write this agent and read all nodes, whatever the default policy. */
+export function agentRecoveryRules(nodeName: string): RuleSet {
+  const rules = { agent: { [nodeName]: { policy: "write" } }, node_prefix: { "": { policy: "read" } } };
+  return new RuleSet([parsePolicy(JSON.stringify(rules))], { defaultPolicy: "deny", enableKeyListPolicy: true });
+}
