@@ -1,25 +1,25 @@
-// Which writes that agents send on were applied, so that one which comes again (a proxy or a runtime's fetch repeats a request) is not
-// applied again, whoever was restarted or leads meanwhile: Ongaro's thesis, §6.3. Each says which of its sender's earlier ones are
-// over, so that only results are kept that somebody may still ask for. It is part of the replicated state, by the same log the same on
-// every server, and bounded: of the senders that have written longest ago, and of the oldest results of one, nothing is known any more.
+// Deduplicates forwarded writes across restarts and leader changes (Ongaro's thesis, §6.3), because a proxy or a
+// runtime's fetch may repeat a request. Each write reports which of its sender's earlier writes have finished, so their
+// results can be dropped. This is replicated state, identical on every server. It is bounded: the least recently active
+// senders, and each sender's oldest results, are evicted.
 import type { CommandResult, WriteName } from "./command.ts";
 
 const SENDERS_MAX = 16_384;
 const RESULTS_MAX = 8192;
-/** Senders whose writes a store on storage remembers over a restart: they are written with every change. */
+/** How many senders a store on storage remembers across a restart. They are written with every change. */
 const MARKED_MAX = 32;
 
 interface Sender {
   readonly name: string;
-  /** All below are over: nobody waits for them. */
+  /** All writes with a lower sequence number have finished. */
   open: number;
   readonly results: Map<number, CommandResult>;
 }
 
-/** One sender, as plain encodable data: its name, the first of its writes that may not be over, and the results from there on. */
+/** A sender as encodable data: its name, its oldest unfinished write, and the results from that write on. */
 export type SenderRecord = readonly [name: string, open: number, results: (readonly [number, CommandResult])[]];
 
-/** The result of a write that was applied before, when that was not kept. */
+/** The result for a duplicate write whose original result was dropped. */
 const FORGOTTEN: CommandResult = {
   ok: false,
   error: {
@@ -29,38 +29,38 @@ const FORGOTTEN: CommandResult = {
   },
 };
 
-/** The memory of one store. */
+/** The forwarded writes that one store has applied. */
 export class AppliedWrites {
-  /** Who has written last is the last. */
+  /** Ordered from least to most recently active. */
   readonly #senders = new Map<string, Sender>();
   #latest: Sender | null = null;
 
-  /** What came of a write that was applied, or is over; undefined when it is to be applied. */
+  /** The result of a write that was already applied or has finished. Undefined if the write is new. */
   resultOf([name, number]: WriteName): CommandResult | undefined {
     const sender = this.#senders.get(name);
     if (sender === undefined) return undefined;
     return number < sender.open ? FORGOTTEN : sender.results.get(number);
   }
 
-  /** Notes what came of a write. */
+  /** Records the result of a write. */
   add([name, number, behind]: WriteName, result: CommandResult): void {
     const sender = this.#latest?.name === name ? this.#latest : this.#move(name);
     const { results } = sender;
     const open = number - behind;
     if (open > sender.open) {
       sender.open = open;
-      // Nearly in order: one that is passed over goes with a later one, and counts for nothing until then.
+      // Results are almost in order. One that this loop misses is ignored until a later call removes it.
       for (const old of results.keys()) {
         if (old >= open) break;
         results.delete(old);
       }
     }
-    // What a transaction has read may be large.
+    // Object results are not stored, because a transaction's reads may be large.
     results.set(number, result.ok && typeof result.value === "object" ? FORGOTTEN : result);
     if (results.size > RESULTS_MAX) results.delete(results.keys().next().value as number);
   }
 
-  /** The sender, as the one that has written last. */
+  /** Finds or creates a sender and marks it as the most recently active. */
   #move(name: string): Sender {
     const sender = this.#senders.get(name) ?? { name, open: 0, results: new Map<number, CommandResult>() };
     this.#senders.delete(name);
@@ -70,19 +70,19 @@ export class AppliedWrites {
     return sender;
   }
 
-  /** All that is known, for a snapshot. */
+  /** All senders, for a snapshot. */
   records(): SenderRecord[] {
     return Array.from(this.#senders.values(), recordOf);
   }
 
-  /** What a store on storage writes with every change. */
+  /** The most recent senders, which a store on storage writes with every change. */
   marked(): SenderRecord[] {
     const records =
       this.#senders.size > MARKED_MAX ? [...this.#senders.values()].slice(-MARKED_MAX) : this.#senders.values();
     return Array.from(records, recordOf);
   }
 
-  /** Puts what is known elsewhere in place of all that is known here. */
+  /** Replaces all senders with the given ones. */
   load(records: readonly SenderRecord[]): void {
     this.#senders.clear();
     this.#latest = null;

@@ -1,10 +1,10 @@
-// A persistent B+ tree keyed by strings, after Bayer & McCreight (1972) with the copying of Driscoll et al. (1989).
-// A node belongs to the edition that made it. The tree changes nodes of its own edition in place and copies others;
-// `snapshot` keeps the root and begins a new edition, so it costs nothing and later writes copy a path once.
-// Invariants: (1) leaves are at one depth; (2) a branch with n children has n - 1 keys, and keys[i] is at most the least
-// key under children[i + 1] and above every key under children[i]; (3) no node but the root is empty;
-// (4) a node's weight is the greatest weight under it.
-// Splits at the right edge leave the left node full, so that loading in order packs the leaves.
+// A persistent B+ tree with string keys: Bayer & McCreight (1972), with path copying from Driscoll et al. (1989). Each
+// node belongs to the edition that created it. The tree changes nodes of the current edition in place and copies older
+// ones. `snapshot` keeps the root and starts a new edition in constant time; later writes copy each path once.
+// Invariants: (1) all leaves have the same depth; (2) a branch with n children has n - 1 keys, and keys[i] is at most
+// the least key under children[i + 1] and above every key under children[i]; (3) only the root may be empty; (4) a
+// node's weight is the greatest weight under it.
+// Splits at the right edge leave the left node full, so loading in order packs the leaves.
 
 import { assert } from "../util/assert.ts";
 import type { OrderedMap, OrderedMapSnapshot, OrderedMapView } from "./ordered-map.ts";
@@ -12,7 +12,7 @@ import type { OrderedMap, OrderedMapSnapshot, OrderedMapView } from "./ordered-m
 const NODE_MAX = 64;
 const NODE_MIN = 21;
 
-/** A leaf has values, a branch has children: the other is null. One class, so that every access sees one shape. */
+/** A leaf has `values` and a branch has `children`. One class serves both, to keep property access monomorphic. */
 class TreeNode<V> {
   edition: number;
   keys: string[];
@@ -40,7 +40,7 @@ function lowerBound(keys: readonly string[], key: string): number {
   return low;
 }
 
-/** The first position whose key is above `key`: of separators, the child that holds `key`. */
+/** The first position whose key is above `key`. In a branch, this is the child that holds `key`. */
 function upperBound(keys: readonly string[], key: string): number {
   let low = 0;
   let high = keys.length;
@@ -119,7 +119,7 @@ class Scan<V> implements IterableIterator<[string, V]> {
   }
 }
 
-/** Reads of one root: a snapshot, and the reading half of the tree. */
+/** Read access to one root. Serves as a snapshot and as the base class of the tree. */
 class View<V> implements OrderedMapView<V> {
   protected root: TreeNode<V>;
   protected count: number;
@@ -251,10 +251,10 @@ function rangeWeight<V>(
   return greatest;
 }
 
-/** The tree of the header. */
+/** The writable tree. */
 export class BPlusTree<V> extends View<V> implements OrderedMap<V> {
   #edition = 0;
-  /** What the last `set` or `delete` found, while the recursion comes back. */
+  /** Carries the old value out of the recursion of `set` or `delete`. */
   #previous: V | undefined = undefined;
 
   constructor(weigh?: (value: V) => number) {
@@ -292,7 +292,7 @@ export class BPlusTree<V> extends View<V> implements OrderedMap<V> {
     return previous;
   }
 
-  /** The node itself when it is of this edition, else a copy that is. */
+  /** Returns the node if it belongs to the current edition, otherwise a copy that does. */
   #own(node: TreeNode<V>): TreeNode<V> {
     if (node.edition === this.#edition) return node;
     return new TreeNode<V>(
@@ -304,7 +304,7 @@ export class BPlusTree<V> extends View<V> implements OrderedMap<V> {
     );
   }
 
-  /** Inserts under an owned node; gives the new right sibling when the node was split. */
+  /** Inserts under an owned node. Returns the new right sibling if the node was split. */
   #insert(node: TreeNode<V>, key: string, value: V, weight: number, rightEdge: boolean): TreeNode<V> | null {
     const { keys, children } = node;
     if (children === null) return this.#insertIntoLeaf(node, key, value, weight, rightEdge);
@@ -357,7 +357,7 @@ export class BPlusTree<V> extends View<V> implements OrderedMap<V> {
     const at = keys.length >>> 1;
     const rightKeys = keys.slice(at);
     const rightValues = values.slice(at);
-    // Slices are as long as what they hold; an array that shrank would keep its room.
+    // Slice rather than truncate, because a truncated array keeps its capacity.
     leaf.keys = keys.slice(0, at);
     leaf.values = values.slice(0, at);
     const weigh = this.weigh;
@@ -369,7 +369,7 @@ export class BPlusTree<V> extends View<V> implements OrderedMap<V> {
     return sibling;
   }
 
-  /** Sets a leaf's weight after a value of it was replaced by one of weight `weight`, or removed when that is 0. */
+  /** Updates a leaf's weight after `previous` was replaced by a value of weight `weight` (0 if it was removed). */
   #reweigh(leaf: TreeNode<V>, previous: V, weight: number): void {
     const weigh = this.weigh;
     if (weigh === undefined) return;
@@ -401,7 +401,10 @@ export class BPlusTree<V> extends View<V> implements OrderedMap<V> {
     if (length < NODE_MIN && children.length > 1) this.#rebalance(node, position === 0 ? 0 : position - 1);
   }
 
-  /** Merges children `at` and `at + 1` of an owned branch, or shares their entries evenly when one node is too small. */
+  /**
+   * Merges children `at` and `at + 1` of an owned branch, or splits their entries evenly if they do not fit in one
+   * node.
+   */
   #rebalance(node: TreeNode<V>, at: number): void {
     const children = node.children!;
     const left = children[at]!;

@@ -1,5 +1,5 @@
-// Registration and deregistration of nodes, services and checks: one rule for the catalog's commands and for
-// transactions. https://developer.hashicorp.com/consul/api-docs/catalog. What says nothing new makes no change.
+// Registers and deregisters nodes, services and checks, for both catalog commands and transactions
+// (https://developer.hashicorp.com/consul/api-docs/catalog). A registration that matches the stored rows is a no-op.
 
 import type { HealthCheck, Node, NodeService, Uint64 } from "../types/records.ts";
 import { doomBound, nodeConcerns, writeCheck } from "./check.ts";
@@ -10,7 +10,7 @@ import { fold, isKeyPart, keyOf } from "./key.ts";
 import { casMatches } from "./kv.ts";
 import type { Transaction } from "./transaction.ts";
 
-/** The check that the leader keeps for each member: while it is not critical, nobody else takes the node's name. */
+/** The check that the leader maintains for each member. It reserves the node's name unless it is critical. */
 const SERF_HEALTH = "serfHealth";
 
 function refuse(message: string): Refusal {
@@ -21,14 +21,16 @@ function refuseNul(what: string): Refusal {
   return { code: "invalid-request", message: `Invalid ${what}: a name must not contain a NUL character` };
 }
 
-/** Adds what was being done to a refusal's text. */
+/** Prefixes a refusal's message with the step that failed. */
 function within(what: string, refusal: Refusal): Refusal {
   return { code: refusal.code, message: `${what}: ${refusal.message}` };
 }
 
 // Nodes.
 
-/** Creates or replaces a node. A known ID under a new name is a renaming: the old node goes, with all on it. */
+/**
+ * Creates or replaces a node. A known ID with a new name is a rename, which deletes the old node and everything on it.
+ */
 export function ensureNode(tx: Transaction, input: Unindexed<Node>): Refusal | null {
   const { nodes } = tx.tables;
   if (input.Node === "") return refuse("Must provide node");
@@ -38,7 +40,7 @@ export function ensureNode(tx: Transaction, input: Unindexed<Node>): Refusal | n
     known = nodes.byId(input.ID);
     const renamed = known !== undefined && fold(known.Node) !== fold(input.Node);
     if (known === undefined || renamed) {
-      // A name whose node has no ID may be taken over, by a node that is new: so a node gets its ID later.
+      // A new ID may claim the name of a node that has no ID. This is how a node gets its ID later.
       const reserved = nameReserved(tx, input, known === undefined);
       const where = renamed ? ` (${input.Address})` : "";
       if (reserved !== null)
@@ -64,12 +66,12 @@ export function ensureNode(tx: Transaction, input: Unindexed<Node>): Refusal | n
   return null;
 }
 
-/** Why a node may not have its name: another node with another ID has it, and is alive. */
+/** Refuses the name if a live node with a different ID has it. */
 function nameReserved(tx: Transaction, input: Unindexed<Node>, allowWithoutId: boolean): Refusal | null {
   const holder = tx.tables.nodes.get(input.Node);
   if (holder === undefined || fold(holder.ID) === fold(input.ID)) return null;
   if (holder.ID === "" && allowWithoutId) return null;
-  // Without the check the node was registered from outside, and nobody says that it is alive.
+  // A node without this check was registered externally, so it is not known to be alive.
   const serf = tx.tables.checks.get(holder.Node, SERF_HEALTH);
   if (serf === undefined || serf.Status === "critical") return null;
   return refuse(
@@ -77,7 +79,7 @@ function nameReserved(tx: Transaction, input: Unindexed<Node>, allowWithoutId: b
   );
 }
 
-/** True when the registration says of the node what is there. Names that differ in case are one. */
+/** True if the registration matches the stored node. Names are compared case-insensitively. */
 function sameNode(existing: Node, input: Unindexed<Node>): boolean {
   return (
     fold(existing.Node) === fold(input.Node) &&
@@ -89,17 +91,17 @@ function sameNode(existing: Node, input: Unindexed<Node>): boolean {
   );
 }
 
-/** The same, if the node's ModifyIndex is `index` (0: if there is no node); false when it is not. */
+/** Like `ensureNode`, but returns false unless the node's ModifyIndex is `index` (0: the node must not exist). */
 export function nodeCas(tx: Transaction, input: Unindexed<Node>, index: Uint64): boolean | Refusal {
   if (!casMatches(tx.tables.nodes.get(input.Node), index)) return false;
   return ensureNode(tx, input) ?? true;
 }
 
-/** Removes a node with its services, checks and coordinates, and dooms its sessions. */
+/** Removes a node with its services, checks and coordinates, and queues its sessions for invalidation. */
 export function nodeDelete(tx: Transaction, name: string): void {
   const node = tx.tables.nodes.get(name);
   if (node === undefined) return;
-  // The last one first: lists of tens of thousands are made shorter at their end, and never moved.
+  // Delete in reverse order: removing from the end of a long index list does not shift its other entries.
   for (const service of tx.tables.services.onNode(name).toReversed()) serviceDelete(tx, name, service.ID);
   for (const check of tx.tables.checks.onNode(name).toReversed()) writeCheck(tx, check, null);
   coordinatesRemove(tx, name);
@@ -125,7 +127,7 @@ export function ensureService(tx: Transaction, input: Unindexed<NodeService>): R
   return null;
 }
 
-/** True when the registration says of the service what is there. */
+/** True if the registration matches the stored service. */
 function sameService(existing: NodeService, input: Unindexed<NodeService>): boolean {
   return (
     existing.Service === input.Service &&
@@ -176,7 +178,7 @@ function makeService(
   };
 }
 
-/** The same, if the service's ModifyIndex is `index` (0: if there is none); false when it is not. */
+/** Like `ensureService`, but returns false unless the ModifyIndex is `index` (0: the service must not exist). */
 export function serviceCas(tx: Transaction, input: Unindexed<NodeService>, index: Uint64): boolean | Refusal {
   if (!casMatches(tx.tables.services.get(input.Node, input.ID), index)) return false;
   return ensureService(tx, input) ?? true;
@@ -192,7 +194,7 @@ export function serviceDelete(tx: Transaction, node: string, id: string): void {
 
 // Checks.
 
-/** Creates or replaces a check; a service's check takes the name and the tags that its service has now. */
+/** Creates or replaces a check. A service check copies the current name and tags of its service. */
 export function ensureCheck(tx: Transaction, input: Unindexed<HealthCheck>): Refusal | null {
   const node = tx.tables.nodes.get(input.Node);
   if (node === undefined) return refuse("Missing node registration");
@@ -222,7 +224,7 @@ export function ensureCheck(tx: Transaction, input: Unindexed<HealthCheck>): Ref
     ModifyIndex: tx.index,
   };
   if (before === null || !sameCheck(before, after)) writeCheck(tx, before, after);
-  // A check of type "session" may carry sessions though it is critical, until it is said again that it is.
+  // Sessions can bind to a critical check of type "session". Registering it as critical again invalidates them.
   else if (after.Status === "critical") doomBound(tx, after);
   return null;
 }
@@ -245,13 +247,13 @@ function sameCheck(a: HealthCheck, b: HealthCheck): boolean {
   );
 }
 
-/** The same, if the check's ModifyIndex is `index` (0: if there is none); false when it is not. */
+/** Like `ensureCheck`, but returns false unless the ModifyIndex is `index` (0: the check must not exist). */
 export function checkCas(tx: Transaction, input: Unindexed<HealthCheck>, index: Uint64): boolean | Refusal {
   if (!casMatches(tx.tables.checks.get(input.Node, input.CheckID), index)) return false;
   return ensureCheck(tx, input) ?? true;
 }
 
-/** Removes a check, and dooms the sessions that it carried. */
+/** Removes a check and queues the sessions bound to it for invalidation. */
 export function checkDelete(tx: Transaction, node: string, checkId: string): void {
   const check = tx.tables.checks.get(node, checkId);
   if (check !== undefined) writeCheck(tx, check, null);
@@ -259,7 +261,7 @@ export function checkDelete(tx: Transaction, node: string, checkId: string): voi
 
 // The commands.
 
-/** Registers all that the command says, or refuses it whole. */
+/** Registers everything in the command, or refuses the whole command. */
 export function register(tx: Transaction, command: CatalogRegister): Refusal | null {
   const { node, service, checks } = command;
   const existing = tx.tables.nodes.get(node.Node);
@@ -290,7 +292,7 @@ function registerCheck(tx: Transaction, node: string, check: Unindexed<HealthChe
   return refusal === null ? null : within(`failed inserting check on node ${JSON.stringify(node)}`, refusal);
 }
 
-/** Removes the service, else the check, else the node; nothing to do when it is not there. */
+/** Removes the service if one is named, otherwise the check, otherwise the node. A missing target is a no-op. */
 export function deregister(tx: Transaction, command: CatalogDeregister): void {
   if (command.serviceId !== "") serviceDelete(tx, command.node, command.serviceId);
   else if (command.checkId !== "") checkDelete(tx, command.node, command.checkId);

@@ -1,5 +1,5 @@
-// The table of health checks, by node, by instance, by service name and by status; and the one write that they all pass,
-// which dooms the sessions that a check no longer carries.
+// Every write of a health check goes through `writeCheck`. It finds the services that the check affects, and queues
+// sessions for invalidation when their check fails.
 
 import type { HealthCheck, NodeService } from "../types/records.ts";
 import { GroupIndex } from "./group-index.ts";
@@ -10,14 +10,14 @@ import type { Tables } from "./tables.ts";
 import { instanceTopics } from "./topic.ts";
 import type { Transaction } from "./transaction.ts";
 
-/** Checks; the key is node and check ID. The lists given are the table's own: copy what is kept. */
+/** Checks, keyed by node and check ID. Later writes change the returned lists, so copy a list to keep it. */
 export class CheckTable {
   readonly records: OrderedMap<HealthCheck> = createOrderedMap<HealthCheck>();
   readonly #byNode: GroupIndex<HealthCheck> = new GroupIndex();
-  /** By node and service ID, which is "" for the node's own. */
+  /** By node and service ID. The service ID is "" for node checks. */
   readonly #byInstance: GroupIndex<HealthCheck> = new GroupIndex();
   readonly #byService: GroupIndex<HealthCheck> = new GroupIndex();
-  /** Status, node and check ID: groups too big for a list. */
+  /** By status, node and check ID. A tree, because these groups are too large for lists. */
   readonly #byStatus: OrderedMap<HealthCheck> = createOrderedMap<HealthCheck>();
 
   write(key: string, before: HealthCheck | null, after: HealthCheck | null): void {
@@ -33,7 +33,7 @@ export class CheckTable {
     if (after.ServiceName !== "") this.#byService.set(fold(after.ServiceName), key, after);
   }
 
-  /** Takes out of the indexes what `after` will not put in its place. */
+  /** Removes the index entries that `after` will not overwrite. */
   #unindex(key: string, check: HealthCheck, after: HealthCheck | null): void {
     if (after === null) this.#byNode.delete(fold(check.Node), key);
     if (after === null || after.ServiceID !== check.ServiceID) {
@@ -49,40 +49,40 @@ export class CheckTable {
     return this.records.get(keyOf(node, checkId));
   }
 
-  /** All checks on a node, its services' too, by check ID. */
+  /** All checks on a node, including service checks, sorted by check ID. */
   onNode(node: string): readonly HealthCheck[] {
     return this.#byNode.list(fold(node));
   }
 
-  /** The checks of one instance; of the node itself when the service ID is "". */
+  /** The checks of one instance, or the node checks if the service ID is "". */
   ofInstance(node: string, serviceId: string): readonly HealthCheck[] {
     return this.#byInstance.list(keyOf(node, serviceId));
   }
 
-  /** The checks of a service's instances, by node and check ID. */
+  /** The checks of a service's instances, sorted by node and check ID. */
   ofService(name: string): readonly HealthCheck[] {
     return this.#byService.list(fold(name));
   }
 
-  /** The checks in a status, by node and check ID. */
+  /** The checks with this status, sorted by node and check ID. */
   inStatus(status: string): HealthCheck[] {
     return collect(this.#byStatus, under(exact(status)));
   }
 
-  /** True when a check has the status. */
+  /** True if any check has this status. */
   hasStatus(status: string): boolean {
     return hasPrefix(this.#byStatus, under(exact(status)));
   }
 }
 
-/** The topics of the services that show a check: its own instance's, or those of all instances on the node. */
+/** The topics of the services that a check affects: its own instance, or every instance on the node. */
 function checkConcerns(tables: Tables, node: string, serviceId: string): string[] {
   if (serviceId === "") return nodeConcerns(tables, node);
   const service = tables.services.get(node, serviceId);
   return service === undefined ? [] : instanceTopics(service);
 }
 
-/** The topics of the services that have an instance on the node: they show the node, and its own checks. */
+/** The topics of the services with an instance on the node. Their answers include the node and its node checks. */
 export function nodeConcerns(tables: Tables, node: string): string[] {
   const topics = new Set<string>();
   for (const service of tables.services.onNode(node)) addInstanceTopics(topics, service);
@@ -93,7 +93,7 @@ function addInstanceTopics(topics: Set<string>, service: NodeService): void {
   for (const topic of instanceTopics(service)) topics.add(topic);
 }
 
-/** Writes a check, or removes it (`after` null). Sessions bound to a check that is critical or gone are doomed. */
+/** Writes a check, or removes it if `after` is null. A critical or removed check invalidates its sessions. */
 export function writeCheck(tx: Transaction, before: HealthCheck | null, after: HealthCheck | null): void {
   const check = after ?? before;
   if (check === null) return;
@@ -107,7 +107,7 @@ export function writeCheck(tx: Transaction, before: HealthCheck | null, after: H
   if (after === null || after.Status === "critical") doomBound(tx, check);
 }
 
-/** Dooms the sessions that a check carried. */
+/** Queues the sessions bound to a check for invalidation. */
 export function doomBound(tx: Transaction, check: HealthCheck): void {
   for (const id of tx.tables.sessions.boundTo(check.Node, check.CheckID)) tx.doomed.push(id);
 }

@@ -1,7 +1,7 @@
-// The form of every command. What other agents and other datacenters send becomes commands, and an entry that cannot be applied
-// stops every server that has it in its log, again at each start: so a command is looked at before it is proposed, never later.
-// Only its form: what it says is the business of whoever makes it and of `apply`. A field that a later version adds is `optional`
-// here, since agents of before send none.
+// Checks the form of a command before it is proposed. Commands are built from data that other agents and datacenters
+// send, and an entry that cannot be applied would stop every server, again on each restart. Only types are checked
+// here; the endpoint and `apply` check the values. A field added in a later version must be `optional`, because older
+// agents do not send it.
 
 import { OperationalError } from "../types/error.ts";
 import type {
@@ -50,7 +50,7 @@ const textMap = nullable(map(text));
 const seen = optional(record<LockSeen>({ lockIndex: uint64, holder: optional(text) }));
 const put = { key: text, value: bytes, flags: uint64 };
 
-/** Its form without indexes. */
+/** The form of a node in a command. */
 export const node: Form<Unindexed<Node>> = record<Unindexed<Node>>({
   ID: text,
   Node: text,
@@ -60,7 +60,7 @@ export const node: Form<Unindexed<Node>> = record<Unindexed<Node>>({
   Meta: textMap,
 });
 
-/** Its form without indexes. */
+/** The form of a service instance in a command. */
 export const service: Form<Unindexed<NodeService>> = record<Unindexed<NodeService>>({
   Node: text,
   Kind: text,
@@ -81,7 +81,7 @@ export const service: Form<Unindexed<NodeService>> = record<Unindexed<NodeServic
   PeerName: text,
 });
 
-/** Its form without indexes. */
+/** The form of a check in a command. */
 export const check: Form<Unindexed<HealthCheck>> = record<Unindexed<HealthCheck>>({
   Node: text,
   CheckID: text,
@@ -99,7 +99,7 @@ export const check: Form<Unindexed<HealthCheck>> = record<Unindexed<HealthCheck>
   Definition: anyMap,
 });
 
-/** Its form without indexes. */
+/** The form of a session in a command. */
 export const session: Form<Unindexed<Session>> = record<Unindexed<Session>>({
   ID: text,
   Name: text,
@@ -112,7 +112,7 @@ export const session: Form<Unindexed<Session>> = record<Unindexed<Session>>({
   ServiceChecks: nullable(list(record({ ID: text, Namespace: text }))),
 });
 
-/** Its form without indexes. */
+/** The form of a prepared query in a command. */
 export const query: Form<Unindexed<PreparedQuery>> = record<Unindexed<PreparedQuery>>({
   ID: text,
   Name: text,
@@ -139,17 +139,17 @@ export const query: Form<Unindexed<PreparedQuery>> = record<Unindexed<PreparedQu
   DNS: record({ TTL: text }),
 });
 
-/** Its form. */
+/** The form of a reference to the primary datacenter. */
 export const primary: Form<Primary> = record<Primary>({ Datacenter: text, Epoch: integer, From: text, Family: text });
 
-/** Its form. */
+/** The form of a node's coordinate. */
 export const coordinate: Form<NodeCoordinate> = record<NodeCoordinate>({
   Node: text,
   Segment: text,
   Coord: record<Coordinate>({ Vec: list(number), Error: number, Adjustment: number, Height: number }),
 });
 
-/** Its form without indexes. */
+/** The form of the autopilot configuration in a command. */
 export const autopilot: Form<Unindexed<AutopilotConfig>> = record<Unindexed<AutopilotConfig>>({
   CleanupDeadServers: flag,
   LastContactThreshold: number,
@@ -159,7 +159,7 @@ export const autopilot: Form<Unindexed<AutopilotConfig>> = record<Unindexed<Auto
 });
 
 const configSet: Fields<Omit<ConfigSet, "type">> = {
-  // What else is in it is the kind's own.
+  // The other fields depend on the kind.
   entry: record<Pick<ConfigEntryInput, "Kind" | "Name">>({ Kind: text, Name: text }),
   cas: nullable(uint64),
 };
@@ -230,13 +230,17 @@ const form: Form<Action> = oneOf<Action, "type">("type", {
   "level.set": { level: integer },
 });
 
-/** The level that brought a command. Those of version 0.1.0, which speaks level 1, are not listed, and `level.set` comes before its level. */
+/**
+ * The level that introduced each command. Level 1 commands (version 0.1.0) are not listed. Neither is `level.set`,
+ * which is proposed before the level rises.
+ */
 export const SINCE: Map<Action["type"], number> = new Map();
 
 /**
- * @param level at which the group works: servers that do not know a command would stop at it, and again at each start.
- * @throws OperationalError `invalid-request`, which names the field, for a command that `apply` may not be given; `refused` for one that
- * some server may not know yet.
+ * Checks that every server can apply a command.
+ * @param level the group's level. A server stops at a command that it does not know, again on each restart.
+ * @throws OperationalError `invalid-request`, naming the field, if the command is malformed; `refused` if it needs a
+ * higher level.
  */
 export function checkCommand(command: Command, level: number): void {
   if ((SINCE.get(command.type) ?? 1) > level)

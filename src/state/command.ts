@@ -1,5 +1,5 @@
-// The commands of the replicated store: what a log entry of kind "command" says. Plain encodable data told apart by
-// `type`. Ids and times are in the command, minted by the leader: apply never looks at a clock or at randomness.
+// The commands of the store, as held by log entries of kind "command". They are plain encodable data, tagged by `type`.
+// The leader puts IDs and times into the command, so apply needs no clock or randomness.
 // Verbs follow https://developer.hashicorp.com/consul/api-docs (kv, txn, catalog, session, query, config, coordinate).
 
 import type { ErrorCode } from "../types/error.ts";
@@ -20,7 +20,7 @@ import type {
   UserMap,
 } from "../types/records.ts";
 
-/** A record as the user gives it: without the indexes, which only the store sets. */
+/** A row without its indexes, which only the store sets. */
 export type Unindexed<T extends Indexed> = Omit<T, keyof Indexed>;
 
 /** A config entry without its indexes (`Omit` would lose the kind's own fields). */
@@ -53,13 +53,13 @@ export interface KVLock {
   seen?: LockSeen;
 }
 /**
- * How a lock stood when the leader looked whether a lock delay runs, which it keeps in its memory: what comes between that and the
- * command in the log can begin one.
+ * The state of a lock when the leader checked its in-memory lock delays. An entry applied between that check and this
+ * command can start a new delay.
  */
 export interface LockSeen {
-  /** How often it had been taken. */
+  /** How many times the lock had been acquired. */
   lockIndex: Uint64;
-  /** Another session that held it, and whose end begins a delay. */
+  /** The other session that held the lock, if its end would start a delay. */
   holder?: string;
 }
 export interface KVUnlock {
@@ -73,7 +73,7 @@ export interface KVDelete {
   type: "kv.delete";
   key: string;
 }
-/** Deletes only at ModifyIndex `index`; true when there is no entry, and 0 never deletes one. */
+/** Deletes only if the ModifyIndex is `index`, so 0 never deletes. The result is true if there is no entry. */
 export interface KVDeleteCas {
   type: "kv.delete-cas";
   key: string;
@@ -83,7 +83,7 @@ export interface KVDeleteCas {
 export interface KVDeleteTree {
   type: "kv.delete-tree";
   prefix: string;
-  /** No more than the first so many; fewer when they are large. */
+  /** The maximum number of keys to delete. Large values count as several keys. */
   limit?: number;
 }
 
@@ -99,7 +99,7 @@ export interface CatalogRegister {
   checks: Unindexed<HealthCheck>[];
   skipNodeUpdate: boolean;
 }
-/** With `serviceId` the service and its checks, with `checkId` the check, with neither the node and all on it. */
+/** Removes a service and its checks (`serviceId`), a check (`checkId`), or else the node and everything on it. */
 export interface CatalogDeregister {
   type: "catalog.deregister";
   node: string;
@@ -126,7 +126,7 @@ export interface QueryDelete {
   id: string;
 }
 
-/** `cas` null means unconditional; 0 only if there is no entry. */
+/** A `cas` of null writes unconditionally. A `cas` of 0 writes only if there is no entry. */
 export interface ConfigSet {
   type: "config.set";
   entry: ConfigEntryInput;
@@ -156,28 +156,28 @@ export interface Txn {
   operations: TxnOperation[];
 }
 
-/** Forgets the tombstones whose index is at most `index` (the leader proposes it when they are old enough). */
+/** Removes the tombstones up to `index`. The leader proposes this when they are old enough. */
 export interface TombstoneReap {
   type: "tombstone.reap";
   index: number;
-  /** No more keys than the oldest so many. */
+  /** The maximum number of KV tombstones to remove, oldest first. */
   limit?: number;
 }
 
-/** Says what this datacenter is among others. What is left out stays. */
+/** Updates this datacenter's federation state. Omitted fields are unchanged. */
 export interface FederationSet {
   type: "federation.set";
   datacenter: string;
-  /** Only taken when there is none yet. */
+  /** Ignored if the store already has an ID. */
   storeId?: string;
-  /** Only taken when it is newer than what is known. */
+  /** Ignored unless it is newer than the stored primary. */
   primary?: Primary;
-  /** Takes the place of all rules before; what only those needed is forgotten. */
+  /** Replaces all rules. Links and stamps that only the old rules needed are deleted. */
   rules?: KVRuleInput[];
 }
 /**
- * What the primary has and this datacenter had not: all of it or nothing, and only while the primary is that of `epoch` and
- * is another datacenter. With `primary` this datacenter takes over from it.
+ * Applies changes from the primary atomically, provided that the primary is another datacenter and its epoch is still
+ * `epoch`. If `primary` is set, this datacenter then takes over as the primary.
  */
 export interface Replicate {
   type: "replicate";
@@ -186,28 +186,28 @@ export interface Replicate {
   primary: Primary | null;
 }
 
-/** One version of a key on its way between datacenters; `Value` null says that it was deleted. */
+/** One version of a key, as sent between datacenters. A `Value` of null means that the key was deleted. */
 export interface KVVersion {
   Key: string;
   Value: Uint8Array | null;
   Flags: Uint64;
-  /** As those of a stamp; 0, "" and null where nobody keeps stamps. */
+  /** `Ms`, `Origin` and `Seen` come from the key's stamp. They are 0, "" and null for an unstamped key. */
   Ms: number;
   Origin: string;
   Seen: UserMap<number> | null;
 }
 
-/** Takes over versions of keys, and notes how far that has come. */
+/** Applies replicated versions of keys and records the link's progress. */
 export interface KVReplicate {
   type: "kv.replicate";
   link: string;
-  /** ModifyIndex of the link's record when this was planned; 0 when there was none. Another one: nothing is done. */
+  /** The expected ModifyIndex of the link's row, or 0 for no row. On a mismatch the command does nothing. */
   on: number;
   position: Pick<ReplicationLink, "Identity" | "Phase" | "Index" | "After" | "Via">;
   versions: KVVersion[];
 }
 
-/** What taking over came to. */
+/** The result of `kv.replicate`. */
 export interface KVReplicated {
   Written: number;
   Deleted: number;
@@ -216,19 +216,19 @@ export interface KVReplicated {
   ConflictKeys: string[];
 }
 
-/** Forgets the stamps of what was deleted before `beforeMs`. */
+/** Removes the stamps of keys that were deleted before `beforeMs`. */
 export interface KVForget {
   type: "kv.forget";
   beforeMs: number;
 }
 
-/** From the next entry on the log may have all that came with `level`: every server of the group speaks it. */
+/** Raises the group's level once every server supports it. Later entries may use the features of that level. */
 export interface LevelSet {
   type: "level.set";
   level: number;
 }
 
-/** What a command does, without what the leader says with it. */
+/** A command without the metadata that the leader adds. */
 export type Action =
   | KVSet
   | KVCas
@@ -255,19 +255,19 @@ export type Action =
   | KVForget
   | LevelSet;
 
-export type Command = Action & Said;
+export type Command = Action & CommandMetadata;
 
-/** What the leader says with a command. */
-interface Said {
-  /** Its clock when it proposed the command, epoch milliseconds: where keys of it carry stamps. */
+/** The metadata that the leader adds to a command. */
+interface CommandMetadata {
+  /** The leader's clock at proposal, in epoch milliseconds. Used to stamp keys. */
   atMs?: number;
-  /** Of a write that another agent has sent on: under one name nothing is applied twice. */
+  /** The write name of a forwarded write. Each name is applied at most once. */
   once?: WriteName;
 }
 
 /**
- * Names a write that agents send on: the process that sent it first, the how-manieth it is of that, and by how much the first is behind
- * it that may not be over.
+ * Identifies a forwarded write: the process that first sent it, its sequence number there, and how far back that
+ * process's oldest unfinished write is.
  */
 export type WriteName = readonly [sender: string, number: number, behind: number];
 
@@ -289,12 +289,12 @@ export type TxnKVVerb =
 /** The verbs of nodes, services and checks. */
 export type TxnCatalogVerb = "set" | "cas" | "get" | "delete" | "delete-cas";
 
-/** An unknown verb is no type error of the log's: the store answers it with Consul's text. */
+/** An unknown verb may reach the log. The store reports it with Consul's error text. */
 export type TxnOperation =
   | {
       kind: "kv";
       verb: TxnKVVerb;
-      /** For the verbs of trees, the prefix. */
+      /** The prefix, for `get-tree` and `delete-tree`. */
       key: string;
       value: Uint8Array;
       flags: Uint64;
@@ -307,7 +307,7 @@ export type TxnOperation =
   | { kind: "service"; verb: TxnCatalogVerb; service: Unindexed<NodeService>; index: Uint64 }
   | { kind: "check"; verb: TxnCatalogVerb; check: Unindexed<HealthCheck>; index: Uint64 };
 
-/** A KV result shows its value only to the verbs that read it; null otherwise. */
+/** A KV result. `Value` is null unless the verb reads it. */
 export type TxnKV = Omit<KVEntry, "Value"> & { Value: Uint8Array | null };
 
 export type TxnResult = { KV: TxnKV } | { Node: Node } | { Service: NodeService } | { Check: HealthCheck };
@@ -317,13 +317,13 @@ export interface TxnError {
   What: string;
 }
 
-/** Exactly one of the two is not null: nothing was changed when there are errors. An outcome, not a failure. */
+/** Exactly one field is non-null. With errors nothing was changed, but the command does not count as refused. */
 export interface TxnOutcome {
   Results: TxnResult[] | null;
   Errors: TxnError[] | null;
 }
 
-/** What each command gives when it is not refused. */
+/** The result of each command that is not refused. */
 export interface CommandValues {
   "kv.set": true;
   "kv.cas": boolean;
@@ -331,7 +331,7 @@ export interface CommandValues {
   "kv.unlock": boolean;
   "kv.delete": true;
   "kv.delete-cas": boolean;
-  /** False when there may be more of them. */
+  /** False if more keys may remain. */
   "kv.delete-tree": boolean;
   "catalog.register": true;
   "catalog.deregister": true;
@@ -347,23 +347,23 @@ export interface CommandValues {
   "coordinate.update": true;
   "autopilot.set": boolean;
   txn: TxnOutcome;
-  /** How many tombstones went. */
+  /** The number of tombstones removed. */
   "tombstone.reap": number;
-  /** False when it said nothing new. */
+  /** False if nothing changed. */
   "federation.set": boolean;
-  /** False when the epoch is another one. */
+  /** False if the epoch does not match. */
   replicate: boolean;
-  /** False when the link had moved on. */
+  /** False if the link changed after the command was built. */
   "kv.replicate": KVReplicated | false;
-  /** How many stamps went. */
+  /** The number of stamps removed. */
   "kv.forget": number;
-  /** False when the group worked at that level already. */
+  /** False if the group had already reached that level. */
   "level.set": boolean;
 }
 
 export type CommandValue = CommandValues[Command["type"]];
 
-/** Why a command was refused: deterministic, Consul's text without the prefix ("raft apply failed: ") of its endpoint. */
+/** Why a command was refused. The message is deterministic: Consul's text without "raft apply failed: ". */
 export interface Refusal {
   code: ErrorCode;
   message: string;

@@ -1,6 +1,6 @@
-// Equality of plain data: whether a registration or a write says anything new.
+// Deep equality of plain data, used to detect writes that change nothing.
 
-/** Deep equality of plain data (primitives, arrays, objects, byte arrays). A field that is undefined is absent. */
+/** Compares primitives, arrays, objects and byte arrays deeply. An undefined field counts as absent. */
 export function sameData(a: unknown, b: unknown): boolean {
   if (a === b) return true;
   if (typeof a !== "object" || typeof b !== "object" || a === null || b === null) return false;
@@ -15,7 +15,7 @@ export function sameData(a: unknown, b: unknown): boolean {
   return sameFields(a as Record<string, unknown>, b as Record<string, unknown>, null);
 }
 
-/** Deep equality of two records but for their CreateIndex and ModifyIndex. */
+/** Compares two rows deeply, ignoring CreateIndex and ModifyIndex. */
 export function sameRecord(a: object, b: object): boolean {
   return sameFields(a as Record<string, unknown>, b as Record<string, unknown>, "index");
 }

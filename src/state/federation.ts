@@ -1,7 +1,7 @@
-// What a datacenter is among others: its name for its own history, who the primary is, which prefixes of keys it takes over
-// from elsewhere, and how far that has come. Consul keeps the first two in files only
+// Commands that change a datacenter's federation state: its store ID, the primary, the KV replication rules and their
+// progress. Consul sets the primary in configuration files only
 // (https://developer.hashicorp.com/consul/docs/reference/agent/configuration-file/general#primary_datacenter).
-// Invariant: the primary's (epoch, name) never falls, so that of two datacenters which both believe to be the primary one gives way.
+// Invariant: the primary's (epoch, name) never decreases, so if two datacenters both claim the role, one steps down.
 
 import type { Federation, KVRule, KVRuleInput, Primary, ReplicationLink } from "../types/records.ts";
 import type { CommandResult, FederationSet, Refusal, Replicate } from "./command.ts";
@@ -43,14 +43,14 @@ export function linkKey({ From, Prefix, ToPrefix }: KVRuleInput): string {
   return [From, Prefix, ToPrefix].join("\u0000");
 }
 
-/** Whether a primary takes the place of another: the higher epoch does, and of equal ones the greater name. */
+/** True if `primary` supersedes `than`. The higher epoch wins, and the greater name breaks a tie. */
 export function isNewer(primary: Primary, than: Primary | null): boolean {
   if (than === null) return true;
   if (primary.Epoch !== than.Epoch) return primary.Epoch > than.Epoch;
   return primary.Datacenter > than.Datacenter;
 }
 
-/** Writes what the command says that is new; false when nothing is. */
+/** Updates the federation row. Returns false if nothing changed. */
 export function federationSet(tx: Transaction, command: FederationSet): boolean {
   const before = tx.tables.federation.record;
   const { primary, rules } = command;
@@ -71,7 +71,7 @@ export function federationSet(tx: Transaction, command: FederationSet): boolean 
   return true;
 }
 
-/** The rules with the index at which each began. */
+/** Adds to each rule the index at which it took effect. */
 function begun(rules: readonly KVRuleInput[], before: readonly KVRule[], index: number): KVRule[] {
   return rules.map((rule) => {
     const old = before.find((known) => sameData({ ...known, Since: 0 }, { ...rule, Since: 0 }));
@@ -79,7 +79,7 @@ function begun(rules: readonly KVRuleInput[], before: readonly KVRule[], index: 
   });
 }
 
-/** Drops the links and stamps that no rule needs any more. */
+/** Deletes the links and stamps that the rules no longer need. */
 function forgetOthers(tx: Transaction, rules: readonly KVRule[]): void {
   const { links, stamps } = tx.tables;
   const keys = new Set(rules.map(linkKey));
@@ -92,8 +92,8 @@ function forgetOthers(tx: Transaction, rules: readonly KVRule[]): void {
 }
 
 /**
- * Notes that the store came from a snapshot: whoever follows it must look at all of it again. What a move of the primary has
- * said since the snapshot was taken, in the store that was there `until` now, still counts.
+ * Records a restore, which makes other datacenters replicate this store from scratch. `until` is the federation row of
+ * the replaced store. Its primary is kept if it is newer than the snapshot's.
  */
 export function federationRestored(tx: Transaction, until: Federation | null): void {
   const before = tx.tables.federation.record;
@@ -114,8 +114,8 @@ export function federationRestored(tx: Transaction, until: Federation | null): v
 }
 
 /**
- * Why an entry of the log may not write what only the primary writes: an earlier one made another datacenter the primary, and
- * was not applied yet when the leader let this one in. The new primary would never hear of it.
+ * Refuses a primary-only write if another datacenter is the primary. The leader may have accepted the write before it
+ * applied the entry that moved the primary, and the new primary would never see it.
  */
 export function notPrimary({ tables }: Transaction): Refusal | null {
   const { record } = tables.federation;
@@ -124,7 +124,7 @@ export function notPrimary({ tables }: Transaction): Refusal | null {
   return { code: "not-primary", message: `the primary datacenter was moved to ${primary}; nothing was written` };
 }
 
-/** Takes over what the primary has. */
+/** Applies config entry changes replicated from the primary. */
 export function replicate(tx: Transaction, command: Replicate): CommandResult {
   const known = tx.tables.federation.record?.Primary ?? null;
   const isOwn = known !== null && known.Datacenter === tx.tables.federation.record?.Datacenter;

@@ -1,6 +1,6 @@
-// The keys under a prefix as another datacenter follows them: all of them in the order of their names, a part at a time, or
-// what changed since an index, deletions among it, in the order of the changes. Read from the records' own indexes and the tombstones:
-// there is no log to keep. Once tombstones that somebody has not seen are reaped, the answer says so.
+// The feed from which another datacenter replicates a KV prefix. It pages through either all keys in key order, or the
+// writes and deletions since an index in index order. It reads the entries' indexes and the tombstones, so it needs no
+// log. An answer reports when tombstones that the reader has not seen were reaped.
 
 import type { KVVersion } from "./command.ts";
 import { linkKey } from "./federation.ts";
@@ -8,17 +8,17 @@ import { prefixEnd } from "./key.ts";
 import { isStamped, versionOf } from "./kv-version-stamp.ts";
 import type { Tables } from "./tables.ts";
 
-/** How much one answer may hold. One version is in it, however large. */
+/** The size limits of one answer. The first version is always included, however large. */
 export interface FeedLimits {
   versionsMax: number;
   bytesMax: number;
 }
 
-/** Asks for what changed after (`index`, `after`); with `after` "" everything up to `index` is known. */
+/** Asks for the changes after (`index`, `after`). If `after` is "", the reader has everything up to `index`. */
 export interface ChangesArgs extends FeedLimits {
   prefix: string;
   index: number;
-  /** The last key that is known of those that changed at `index` itself. */
+  /** The last key that the reader has received among those changed at `index`. */
   after: string;
 }
 
@@ -28,25 +28,25 @@ export interface RangeArgs extends FeedLimits {
   after: string;
 }
 
-/** One answer: a part of the keys, or of the changes. */
+/** One page of keys or changes. */
 export interface Feed {
-  /** Names the history: with another one nothing that was read before counts. */
+  /** Identifies the store's history. If it changes, the reader must start over. */
   Identity: string;
-  /** The datacenters that these keys are taken over from here. */
+  /** The datacenters from which this one replicates these keys. */
   Via: string[];
-  /** The keys carry stamps: a two-way rule covers them here too. */
+  /** True if a two-way rule covers the keys here too, so that they have stamps. */
   Stamped: boolean;
   Versions: KVVersion[];
-  /** Where to go on: see `ChangesArgs` and `RangeArgs`. */
+  /** `Index` and `After` are the cursor for the next page: see `ChangesArgs` and `RangeArgs`. */
   Index: number;
   After: string;
-  /** There is more already. */
+  /** True if another page is available now. */
   More: boolean;
-  /** False when deletions since then were forgotten, or so much has changed that all keys tell it sooner. */
+  /** False if needed tombstones were reaped, or if so much changed that reading all keys is faster. */
   Known: boolean;
 }
 
-/** Of a prefix the part of the answers that does not depend on where somebody is. */
+/** The fields of an answer that do not depend on the cursor. */
 function header(tables: Tables, prefix: string): Pick<Feed, "Identity" | "Via" | "Stamped"> {
   const { record, twoWay } = tables.federation;
   const stampedBy = twoWay.find((rule) => prefix.startsWith(rule.Prefix));
@@ -63,15 +63,17 @@ function header(tables: Tables, prefix: string): Pick<Feed, "Identity" | "Via" |
   };
 }
 
-/** Whoever is so many changes behind reads all keys by name: each answer by index looks at all changes since. */
+/**
+ * A reader that is more changes behind than this reads all keys, because each page of changes scans the whole backlog.
+ */
 const FAR = 32_768;
 /**
- * Unless that is no more than this share of all keys: reading those takes the longer the more there are, and as many more change
- * meanwhile, so that with a fixed number alone a large store that is written to would be read by name for ever.
+ * The backlog must also exceed this share of all keys. A full read of a large, busy store takes so long that a fixed
+ * limit alone would be exceeded again every time.
  */
 const FAR_SHARE = 0.25;
 
-/** A change under way to the answer. */
+/** A change that may go into the answer. */
 interface Found {
   index: number;
   key: string;
@@ -79,7 +81,7 @@ interface Found {
 
 const inOrder = (a: Found, b: Found): number => a.index - b.index || (a.key < b.key ? -1 : 1);
 
-/** What changed since. */
+/** The next page of changes after the cursor. */
 export function changesSince(tables: Tables, args: ChangesArgs, lastIndex: number): Feed {
   const { prefix, index, after } = args;
   const head = header(tables, prefix);
@@ -107,7 +109,7 @@ export function changesSince(tables: Tables, args: ChangesArgs, lastIndex: numbe
   };
 }
 
-/** The next keys in order, and with stamps the deleted ones among them. */
+/** The next page of keys, in order. For a stamped prefix it includes deleted keys. */
 export function rangeAfter(tables: Tables, args: RangeArgs, lastIndex: number): Feed {
   const { prefix, after } = args;
   const head = header(tables, prefix);
@@ -129,7 +131,7 @@ export function rangeAfter(tables: Tables, args: RangeArgs, lastIndex: number): 
   return { ...head, Versions, Index: lastIndex, After: More ? Versions.at(-1)!.Key : "", More, Known: true };
 }
 
-/** The first of them that an answer may hold. */
+/** Builds versions, in order, until the answer is full. */
 function cut<T>(limits: FeedLimits, all: readonly T[], make: (one: T) => KVVersion): KVVersion[] {
   const versions: KVVersion[] = [];
   let bytes = 0;
@@ -142,7 +144,7 @@ function cut<T>(limits: FeedLimits, all: readonly T[], make: (one: T) => KVVersi
   return versions;
 }
 
-/** What is under the key now. */
+/** The current version of a key. */
 function version(tables: Tables, key: string): KVVersion {
   const entry = tables.kv.entries.get(key);
   const stamp = isStamped(tables, key) ? versionOf(tables, key) : null;
@@ -156,13 +158,13 @@ function version(tables: Tables, key: string): KVVersion {
   };
 }
 
-/** The first few of many, without keeping the many. */
+/** Selects the earliest `limit` changes in bounded memory. */
 class Earliest {
   readonly #limit: number;
   #kept: Found[] = [];
-  /** Nothing above this can be among the first ones. */
+  /** A change above this index cannot be among the earliest. */
   #bound = Number.POSITIVE_INFINITY;
-  /** How many there were. */
+  /** The total number of changes added. */
   count = 0;
 
   constructor(limit: number) {

@@ -1,5 +1,5 @@
-// Taking over versions of keys from another datacenter: as they are for a copy, by their stamps where several datacenters
-// write. Locks are never carried: a key that a session holds here stays locked.
+// Applies versions of keys from another datacenter. A one-way rule copies them, and a two-way rule resolves them by
+// their stamps. Locks are not replicated: a key that a local session holds stays locked.
 
 import type { Federation, KVRule, ReplicationLink } from "../types/records.ts";
 import type { KVReplicate, KVReplicated, KVVersion } from "./command.ts";
@@ -9,15 +9,15 @@ import { kvDelete, kvSet } from "./kv.ts";
 import { beats, hasSeen, mergeSeen, type Version, versionOf, writeStamp } from "./kv-version-stamp.ts";
 import type { Transaction } from "./transaction.ts";
 
-/** How many of the keys that were in conflict are named. */
+/** The maximum number of conflicting keys listed in a result. */
 const CONFLICT_KEYS_MAX = 16;
 
-/** The rule of a link, null when there is none any more. */
+/** The rule of a link, or null if the rule was removed. */
 function ruleOf(federation: Federation | null, link: string): KVRule | null {
   return federation?.Rules.find((rule) => linkKey(rule) === link) ?? null;
 }
 
-/** Takes over what the command says and notes where the link is now; false when it was elsewhere already. */
+/** Applies the versions and records the link's position. Returns false if the link changed in the meantime. */
 export function kvReplicate(tx: Transaction, command: KVReplicate): KVReplicated | false {
   const rule = ruleOf(tx.tables.federation.record, command.link);
   const before = tx.tables.links.records.get(command.link) ?? null;
@@ -50,7 +50,7 @@ function take(tx: Transaction, { Key, Value, Flags }: KVVersion, result: KVRepli
   else result.Written += 1;
 }
 
-/** Keeps one of two versions, the same one wherever both are known. */
+/** Chooses between the local and the incoming version. Every datacenter makes the same choice. */
 function resolve(tx: Transaction, incoming: KVVersion, result: KVReplicated): void {
   const { Key, Value, Ms, Origin } = incoming;
   const version: Version = { Ms, Origin, Seen: incoming.Seen ?? mergeSeen({}, {}) };
@@ -63,7 +63,7 @@ function resolve(tx: Transaction, incoming: KVVersion, result: KVReplicated): vo
   if (hasSeen(local, version)) return;
   const merged: Version = { ...version, Seen: mergeSeen(local.Seen, version.Seen) };
   const isConflict = !hasSeen(version, local);
-  if (isConflict && !isSaid(tx, incoming)) {
+  if (isConflict && !matchesStored(tx, incoming)) {
     result.Conflicts += 1;
     if (result.ConflictKeys.length < CONFLICT_KEYS_MAX) result.ConflictKeys.push(Key);
   }
@@ -76,21 +76,23 @@ function resolve(tx: Transaction, incoming: KVVersion, result: KVReplicated): vo
   writeStamp(tx, Key, merged, Value === null);
 }
 
-/** A version that says what is there already has an index of its own too: by that a third datacenter, which follows this one, hears of it. */
+/** Raises the key's ModifyIndex even if its value is unchanged, so that downstream datacenters get the new version. */
 function touch(tx: Transaction, key: string): void {
   const before = tx.tables.kv.entries.get(key);
   if (before === undefined || before.ModifyIndex === tx.index) return;
   tx.write({ table: "kv", key, before, after: { ...before, ModifyIndex: tx.index } });
 }
 
-/** True when that is what is there already, whoever wrote it. */
-function isSaid(tx: Transaction, { Key, Value, Flags }: KVVersion): boolean {
+/** True if the stored key already matches this version's value and flags, whatever its origin. */
+function matchesStored(tx: Transaction, { Key, Value, Flags }: KVVersion): boolean {
   const entry = tx.tables.kv.entries.get(Key);
   if (entry === undefined || Value === null) return entry === undefined && Value === null;
   return entry.Flags === Flags && sameBytes(entry.Value, Value);
 }
 
-/** What is here stays, and knows of the other version from now on: that is nobody's news, so its index stays too. */
+/**
+ * Keeps the local version and records that it has seen the other. Its index stays, as there is nothing to replicate.
+ */
 function keep(tx: Transaction, key: string, { Ms, Origin, Seen }: Version): void {
   const before = tx.tables.stamps.records.get(key) ?? null;
   const entry = tx.tables.kv.entries.get(key);
@@ -103,7 +105,7 @@ function keep(tx: Transaction, key: string, { Ms, Origin, Seen }: Version): void
   });
 }
 
-/** Forgets deletions before `beforeMs`; gives how many. */
+/** Removes the stamps of keys deleted before `beforeMs`. Returns how many it removed. */
 export function kvForget(tx: Transaction, beforeMs: number): number {
   const { federation, stamps } = tx.tables;
   const before = federation.record;

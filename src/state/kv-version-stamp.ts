@@ -1,8 +1,9 @@
-// Stamps of keys that several datacenters write: who wrote this version, when, and which versions it has taken into account.
-// A hybrid clock (Kulkarni et al. 2014) orders versions, above every version that they replace; a version vector
-// (Parker et al. 1983) says which writes knew nothing of each other. Versions are never changed, so whoever has seen the same ones
-// keeps the same one: the greatest by (Ms, Origin).
-// A key without a record was not written since its rule began: its stamp follows from its ModifyIndex, below every clock.
+// Stamps for keys that several datacenters write. A stamp holds a version's origin, its time and the versions it has
+// seen. A hybrid clock (Kulkarni et al. 2014) orders each version after those it replaces, and a version vector (Parker
+// et al. 1983) detects concurrent writes. Versions are immutable, so datacenters that have seen the same ones pick the
+// same winner: the greatest by (Ms, Origin).
+// A key with no stored stamp has not been written since its rule began. Its ModifyIndex serves as its time, which is
+// lower than any real clock reading.
 
 import type { KVEntry, KVStamp, UserMap } from "../types/records.ts";
 import { toUserMap } from "../util/user-map.ts";
@@ -12,7 +13,7 @@ import type { OrderedMap } from "./ordered-map.ts";
 import type { Tables } from "./tables.ts";
 import type { Transaction } from "./transaction.ts";
 
-/** What orders two versions and says whether one knew the other. */
+/** The fields that order two versions and show whether one has seen the other. */
 export type Version = Pick<KVStamp, "Ms" | "Origin" | "Seen">;
 
 /** Stamps by key; of deleted keys the index of their deletion is the weight. */
@@ -25,17 +26,17 @@ export class StampTable {
   }
 }
 
-/** True when datacenters besides this one write the key. */
+/** True if a two-way rule covers the key. */
 export function isStamped(tables: Tables, key: string): boolean {
   return tables.federation.twoWay.some(({ Prefix }) => key.startsWith(Prefix));
 }
 
-/** The stamp of an entry that has no record. */
+/** The implied version of an entry that has no stored stamp. */
 function derived(datacenter: string, { ModifyIndex }: KVEntry): Version {
   return { Ms: ModifyIndex, Origin: datacenter, Seen: toUserMap([[datacenter, ModifyIndex]]) };
 }
 
-/** The stamp of what is there under a key, or of its deletion; null when nothing is known of the key. */
+/** The version of a key or of its deletion. Null if the key is unknown. */
 export function versionOf(tables: Tables, key: string): Version | null {
   const stamp = tables.stamps.records.get(key);
   if (stamp !== undefined) return stamp;
@@ -43,25 +44,25 @@ export function versionOf(tables: Tables, key: string): Version | null {
   return entry === undefined ? null : derived(tables.federation.record?.Datacenter ?? "", entry);
 }
 
-/** True when `version` has taken `other` into account, or is it. */
+/** True if `version` is `other` or has seen it. */
 export function hasSeen(version: Version, other: Version): boolean {
   return (version.Seen[other.Origin] ?? 0) >= other.Ms;
 }
 
-/** True when of two versions that knew nothing of each other this one stays: the later, and of the same time that of the greater name. */
+/** True if `version` wins over a concurrent one. The later time wins, and the greater origin breaks a tie. */
 export function beats(version: Version, other: Version): boolean {
   if (version.Ms !== other.Ms) return version.Ms > other.Ms;
   return version.Origin > other.Origin;
 }
 
-/** Everything that either has taken into account. */
+/** Merges two version vectors. */
 export function mergeSeen(a: UserMap<number>, b: UserMap<number>): UserMap<number> {
   const merged = toUserMap(Object.entries(a));
   for (const [datacenter, ms] of Object.entries(b)) merged[datacenter] = Math.max(merged[datacenter] ?? 0, ms);
   return merged;
 }
 
-/** Writes the stamp of a version that is here from this index on. */
+/** Writes a version's stamp at the transaction's index. */
 export function writeStamp(tx: Transaction, key: string, version: Version, isDeleted: boolean): void {
   const { Ms, Origin, Seen } = version;
   const before = tx.tables.stamps.records.get(key) ?? null;
@@ -69,10 +70,10 @@ export function writeStamp(tx: Transaction, key: string, version: Version, isDel
   tx.write({ table: "stamps", key, before, after });
 }
 
-/** Stamps what a command of this datacenter wrote under the prefixes of two-way rules. */
+/** Stamps the keys that a local command wrote under the prefixes of two-way rules. */
 export function stampWrites(tx: Transaction, atMs: number): void {
   const { tables } = tx;
-  /** What was there before the command, by key. */
+  /** The entry that each key had before the command. */
   const written = new Map<string, KVEntry | null>();
   for (const change of tx.changes)
     if (change.table === "kv" && !written.has(change.key) && isStamped(tables, change.key))
@@ -82,7 +83,7 @@ export function stampWrites(tx: Transaction, atMs: number): void {
     const after = tables.kv.entries.get(key) ?? null;
     const base = tables.stamps.records.get(key) ?? (before === null ? null : derived(datacenter, before));
     if (isSame(before, after)) {
-      // Only a lock changed: the version stays what it was, whatever its index is now.
+      // Only the lock changed. Store the old version, so that it does not follow the new ModifyIndex.
       if (base !== null && !tables.stamps.records.has(key)) writeStamp(tx, key, base, after === null);
       continue;
     }

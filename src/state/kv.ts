@@ -1,5 +1,5 @@
-// Keys and values: the table, its tombstones, and the verbs that a command or a transaction applies.
-// https://developer.hashicorp.com/consul/api-docs/kv. A write that changes nothing makes no change and keeps the index.
+// The KV operations of commands and transactions (https://developer.hashicorp.com/consul/api-docs/kv). A write that
+// matches the stored entry is a no-op and keeps its ModifyIndex.
 
 import type { KVEntry, Uint64 } from "../types/records.ts";
 import type { LockSeen, Refusal } from "./command.ts";
@@ -35,7 +35,7 @@ export class KVTable {
     this.#bySession = storage === null ? new GroupIndex() : new StoredGroups(storage, "kv-by-session");
   }
 
-  /** Puts what a change says. */
+  /** Applies a change to the entries and the session index. */
   write(key: string, before: KVEntry | null, after: KVEntry | null): void {
     if (after === null) this.entries.delete(key);
     else this.entries.set(key, after);
@@ -44,7 +44,7 @@ export class KVTable {
     if (after?.Session !== undefined) this.#bySession.set(after.Session, key, key);
   }
 
-  /** Keeps the tombstones right, once a change of the key at `index` is final. */
+  /** Updates the key's tombstone once its change at `index` is final. */
   settle(key: string, before: KVEntry | null, after: KVEntry | null, index: number): void {
     if (after === null) this.bury(key, index);
     else if (before === null) this.tombstones.delete(key);
@@ -55,7 +55,7 @@ export class KVTable {
     this.queue.push(key, index);
   }
 
-  /** Forgets the tombstones up to `index`, the oldest `limit` of them; gives how many. */
+  /** Removes at most `limit` tombstones up to `index`, oldest first. Returns how many it removed. */
   reap(index: number, limit: number): number {
     let count = 0;
     this.queue.take(index, (key, at) => {
@@ -68,25 +68,25 @@ export class KVTable {
     return count;
   }
 
-  /** The keys that a session holds, in order: the table's own list. */
+  /** The keys that a session holds, in order. Later writes change the returned list. */
   heldBy(session: string): readonly string[] {
     return this.#bySession.list(session);
   }
 
-  /** The entry's ModifyIndex; of a missing key the index of its deletion, or the floor. */
+  /** The entry's ModifyIndex. For a missing key, the index of its deletion, or else the floor. */
   keyIndex(key: string): number {
     const entry = this.entries.get(key);
     if (entry !== undefined) return entry.ModifyIndex;
     return Math.max(1, this.tombstones.get(key) ?? this.#floor.index);
   }
 
-  /** The same without the floor, 0 when there is nothing. */
+  /** Like `prefixIndex`, but ignores the floor. Returns 0 if the prefix has no entries or tombstones. */
   touched(prefix: string): number {
     const [from, to] = [prefix === "" ? null : prefix, prefixEnd(prefix)];
     return Math.max(this.entries.maxWeight(from, to), this.tombstones.maxWeight(from, to));
   }
 
-  /** The index of the last change under the prefix: of what is there, of what was deleted there, or the floor. */
+  /** The index of the last write or deletion under the prefix, and at least the floor. */
   prefixIndex(prefix: string): number {
     return Math.max(1, this.touched(prefix), this.#floor.index);
   }
@@ -119,7 +119,7 @@ export class KVTable {
     return { value, index: this.prefixIndex(prefix), topics: [kvPrefixTopic(prefix)] };
   }
 
-  /** Goes from one folder to the next by its end, so that what is inside costs nothing. */
+  /** Lists keys and folders. It seeks past each folder, so the size of a folder does not matter. */
   #folders(prefix: string, end: string | null, separator: string, into: string[]): void {
     let from: string | null = prefix;
     while (from !== null) {
@@ -166,7 +166,7 @@ function makeEntry(
   return entry;
 }
 
-/** Writes an entry, unless it is as it was; gives the entry that is there now. */
+/** Writes an entry unless it is unchanged. Returns the current entry. */
 function put(
   tx: Transaction,
   before: KVEntry | null,
@@ -190,23 +190,23 @@ function put(
   return after;
 }
 
-/** Sets a key, and leaves a lock on it as it is. Gives the entry. */
+/** Sets a key without affecting its lock. Returns the entry. */
 export function kvSet(tx: Transaction, key: string, value: Uint8Array, flags: Uint64): KVEntry {
   const before = tx.tables.kv.entries.get(key) ?? null;
   return put(tx, before, key, value, flags, before?.LockIndex ?? 0, before?.Session);
 }
 
-/** True when `index` lets a write through: the ModifyIndex of what is there, or 0 for nothing there. */
+/** The check-and-set condition: `index` must be the row's ModifyIndex, or 0 if there is no row. */
 export function casMatches(existing: { ModifyIndex: number } | null | undefined, index: Uint64): boolean {
   return existing == null ? Number(index) === 0 : Number(index) !== 0 && index === existing.ModifyIndex;
 }
 
-/** Sets a key if its ModifyIndex is `index`, 0 meaning that there is none; null when it is not. */
+/** Sets a key if its ModifyIndex is `index` (0: the key must not exist). Returns null otherwise. */
 export function kvCas(tx: Transaction, key: string, value: Uint8Array, flags: Uint64, index: Uint64): KVEntry | null {
   return casMatches(tx.tables.kv.entries.get(key), index) ? kvSet(tx, key, value, flags) : null;
 }
 
-/** Takes the lock for a session and sets the key; null when another session has it, or has just lost it. */
+/** Acquires the lock and sets the key. Returns null if another session holds the lock or has just lost it. */
 export function kvLock(
   tx: Transaction,
   key: string,
@@ -226,12 +226,15 @@ export function kvLock(
   return put(tx, before, key, value, flags, next, session.ID);
 }
 
-/** A lock that is free was taken, or its holder has ended, since somebody looked: its delay may run, and nobody has asked for it. */
+/**
+ * True if the lock was acquired, or its holder ended, after the leader checked it. A lock delay may have started since
+ * that check.
+ */
 function mayBeDelayed(tx: Transaction, lockIndex: Uint64, { lockIndex: seenIndex, holder }: LockSeen): boolean {
   return lockIndex > seenIndex || (holder !== undefined && tx.tables.sessions.get(holder) === undefined);
 }
 
-/** Gives the lock back and sets the key; null when the session does not hold it. */
+/** Releases the lock and sets the key. Returns null if the session does not hold the lock. */
 export function kvUnlock(
   tx: Transaction,
   key: string,
@@ -245,19 +248,19 @@ export function kvUnlock(
   return put(tx, before, key, value, flags, before.LockIndex, undefined);
 }
 
-/** Takes the lock of an ended session away, and leaves the value. */
+/** Releases the lock of an ended session and keeps the value. */
 export function kvRelease(tx: Transaction, key: string): void {
   const before = tx.tables.kv.entries.get(key);
   if (before !== undefined) put(tx, before, key, before.Value, before.Flags, before.LockIndex, undefined);
 }
 
-/** Deletes a key; nothing to do when there is none. */
+/** Deletes a key if it exists. */
 export function kvDelete(tx: Transaction, key: string): void {
   const before = tx.tables.kv.entries.get(key);
   if (before !== undefined) tx.write({ table: "kv", key, before, after: null });
 }
 
-/** Deletes a key if its ModifyIndex is `index`. True also when there is none; 0 deletes nothing. */
+/** Deletes a key if its ModifyIndex is `index`, so 0 never deletes. Also returns true if the key is missing. */
 export function kvDeleteCas(tx: Transaction, key: string, index: Uint64): boolean {
   const before = tx.tables.kv.entries.get(key);
   if (before === undefined) return true;
@@ -266,10 +269,10 @@ export function kvDeleteCas(tx: Transaction, key: string, index: Uint64): boolea
   return true;
 }
 
-/** The work of deleting one more key: its value is hashed. */
+/** The cost of deleting a key. Large values cost more because they are hashed. */
 const workOf = ({ Value }: KVEntry): number => 1 + Value.length / 4096;
 
-/** Deletes every key that begins with the prefix; the first ones when that is more work than `limit` keys. True when none is left. */
+/** Deletes the keys under a prefix, until their cost reaches `limit`. Returns false if some may remain. */
 export function kvDeleteTree(tx: Transaction, prefix: string, limit: number = Infinity): boolean {
   const doomed: KVEntry[] = [];
   let work = 0;

@@ -1,5 +1,5 @@
-// Prepared queries: the table, by ID, by name, by template and by session. What a query means for one name, and the
-// rendering of templates, is the endpoint's. https://developer.hashicorp.com/consul/api-docs/query
+// Creates, replaces and deletes prepared queries (https://developer.hashicorp.com/consul/api-docs/query). The endpoint
+// executes them and renders templates.
 
 import type { PreparedQuery } from "../types/records.ts";
 import type { Refusal, Unindexed } from "./command.ts";
@@ -10,7 +10,7 @@ import { createOrderedMap } from "./ordered-map.ts";
 import type { OrderedMap } from "./ordered-map.ts";
 import type { Transaction } from "./transaction.ts";
 
-/** True when the query stands for every name with its own as prefix. */
+/** True if the query is a template, which matches every name that starts with its own name. */
 export function isTemplate(query: Unindexed<PreparedQuery>): boolean {
   return query.Template.Type !== "";
 }
@@ -18,7 +18,7 @@ export function isTemplate(query: Unindexed<PreparedQuery>): boolean {
 /** Queries; the key is the ID. */
 export class QueryTable {
   readonly records: OrderedMap<PreparedQuery> = createOrderedMap<PreparedQuery>();
-  /** By folded name, of those that have one; templates too. */
+  /** Named queries, including templates, by folded name. */
   readonly #byName: Map<string, PreparedQuery> = new Map();
   /** Templates by folded prefix; one may have the empty prefix. */
   readonly #templates: Map<string, PreparedQuery> = new Map();
@@ -65,12 +65,12 @@ export class QueryTable {
     return this.#templates.get(fold(prefix));
   }
 
-  /** The template with the longest prefix of the name. */
+  /** The template whose prefix is the longest match for the name. */
   templateFor(name: string): PreparedQuery | undefined {
     const folded = fold(name);
     let longest = -1;
     let found: PreparedQuery | undefined;
-    // Not each prefix of the name: to look for all those of a long one takes seconds.
+    // Try only the lengths in use. Looking up every prefix of a long name would take seconds.
     for (const length of this.#lengths.keys()) {
       if (length <= longest || length > folded.length) continue;
       const template = this.#templates.get(folded.slice(0, length));
@@ -79,7 +79,7 @@ export class QueryTable {
     return found;
   }
 
-  /** The queries that end with a session. */
+  /** The queries that are deleted when the session ends. */
   boundTo(session: string): readonly PreparedQuery[] {
     return this.#bySession.list(fold(session));
   }
@@ -99,7 +99,7 @@ export function querySet(tx: Transaction, input: Unindexed<PreparedQuery>): Refu
   if (input.Name === "" && isTemplate(input) && !sameId(queries.template(""))) {
     return refuse("a query template with an empty name already exists");
   }
-  // Queries are found by ID, then by name: a name must not hide behind another's ID.
+  // Lookups try IDs before names, so a name that equals an ID could never be found.
   if (queries.get(input.Name) !== undefined) {
     return refuse(`name '${input.Name}' aliases an existing query ID`);
   }
@@ -127,7 +127,7 @@ export function queryRemove(tx: Transaction, query: PreparedQuery): void {
   tx.write({ table: "queries", key: fold(query.ID), before: query, after: null });
 }
 
-/** Removes the query with an ID; nothing to do when there is none. */
+/** Removes the query with this ID, if there is one. */
 export function queryDelete(tx: Transaction, id: string): void {
   const query = tx.tables.queries.get(id);
   if (query !== undefined) queryRemove(tx, query);

@@ -9,13 +9,13 @@ import { createOrderedMap } from "./ordered-map.ts";
 import type { OrderedMap } from "./ordered-map.ts";
 import { connectTarget } from "./topic.ts";
 
-/** How many instances of one name have each tag; `sorted` is null when the set of tags moved. */
+/** How many instances of one service have each tag. `sorted` is reset to null when the set of tags changes. */
 interface TagCounts {
   counts: Map<string, number>;
   sorted: readonly string[] | null;
 }
 
-/** Instances; the key is node and service ID. The lists given are the table's own: copy what is kept. */
+/** Instances, keyed by node and service ID. Later writes change the returned lists, so copy a list to keep it. */
 export class ServiceTable {
   readonly records: OrderedMap<NodeService> = createOrderedMap<NodeService>();
   /** The derived table `service-names`, by folded name. */
@@ -23,7 +23,7 @@ export class ServiceTable {
   readonly #byNode: GroupIndex<NodeService> = new GroupIndex();
   readonly #byName: GroupIndex<NodeService> = new GroupIndex();
   readonly #byTarget: GroupIndex<NodeService> = new GroupIndex();
-  /** Of those that have an address of their own. */
+  /** Only instances that have their own address. */
   readonly #byAddress: GroupIndex<NodeService> = new GroupIndex();
   readonly #tags: Map<string, TagCounts> = new Map();
   readonly #kinds: Map<string, number> = new Map();
@@ -47,7 +47,7 @@ export class ServiceTable {
     this.#count(service, 1);
   }
 
-  /** Takes out of the indexes what `after` will not put in its place. */
+  /** Removes the index entries that `after` will not overwrite. */
   #unindex(key: string, service: NodeService, after: NodeService | null): void {
     if (after === null) this.#byNode.delete(fold(service.Node), key);
     if (after === null || after.Service !== service.Service) this.#byName.delete(fold(service.Service), key);
@@ -69,9 +69,9 @@ export class ServiceTable {
     if (tags.counts.size === 0) this.#tags.delete(name);
   }
 
-  /** What `service-names` should say of a folded name, by its instances now; null when it has none. */
+  /** Computes the `service-names` row for a folded name. Returns null if the service has no instances. */
   deriveName(name: string): ServiceName | null {
-    // The first instance's spelling is the one that lists show.
+    // Lists use the spelling of the first instance.
     const first = this.#byName.list(name)[0];
     if (first === undefined) return null;
     const tags = this.#tags.get(name);
@@ -80,7 +80,7 @@ export class ServiceTable {
     return { Name: first.Service, Tags: tags.sorted };
   }
 
-  /** Derives every name: after a load. */
+  /** Builds `service-names` from the loaded instances. */
   deriveNames(): void {
     for (const [, service] of this.records.scan()) {
       const name = fold(service.Service);
@@ -126,12 +126,12 @@ export class ServiceTable {
     return this.#byAddress.list(fold(address))[0];
   }
 
-  /** Instances by kind, and `connect-native`. */
+  /** Instance counts by kind, plus `connect-native`. */
   get kinds(): ReadonlyMap<string, number> {
     return this.#kinds;
   }
 
-  /** Instances of a typical kind that are not Consul itself. */
+  /** The number of instances of the typical kind, excluding the `consul` service. */
   get billable(): number {
     return this.#billable;
   }
@@ -141,7 +141,7 @@ function isBillable(service: NodeService): boolean {
   return service.Kind === "" && service.Service !== "consul";
 }
 
-/** True when the counter came or went. */
+/** Adjusts a counter. Returns true if that created or removed it. */
 function add(counts: Map<string, number>, name: string, by: 1 | -1): boolean {
   const count = (counts.get(name) ?? 0) + by;
   if (count === 0) counts.delete(name);

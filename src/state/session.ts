@@ -1,6 +1,6 @@
-// Sessions: the table, creation with its checks, and the end of sessions with all that follows from it in the same apply
-// (https://developer.hashicorp.com/consul/docs/automate/session): locks released or their keys deleted, queries removed,
-// checks of type "session" turned. Lock delay is the leader's: `releasedLocks` of change.ts tells it what to hold back.
+// Creates and invalidates sessions (https://developer.hashicorp.com/consul/docs/automate/session). In the same apply,
+// invalidation releases or deletes the session's keys, removes its queries and updates checks of type "session". The
+// leader enforces lock delay, using `releasedLocks` in change.ts.
 
 import type { HealthCheck, Session } from "../types/records.ts";
 import { writeCheck } from "./check.ts";
@@ -55,7 +55,7 @@ export class SessionTable {
   }
 }
 
-/** The IDs of all checks that a session is bound to, none twice: those given in the old way come first, as in Consul. */
+/** The distinct IDs of a session's checks. Those in the legacy `Checks` field come first, as in Consul. */
 function checkIds(session: Unindexed<Session>): string[] {
   const ids = new Set<string>(session.Checks);
   for (const id of session.NodeChecks ?? []) ids.add(id);
@@ -63,7 +63,7 @@ function checkIds(session: Unindexed<Session>): string[] {
   return [...ids];
 }
 
-/** Makes a session, when its node and its checks let it. The same session again is no change. */
+/** Creates a session if its node and checks allow it. Creating an identical session again is a no-op. */
 export function sessionCreate(tx: Transaction, input: Unindexed<Session>): Refusal | null {
   const { sessions, nodes } = tx.tables;
   if (input.ID === "") return { code: "refused", message: "Missing session ID" };
@@ -74,13 +74,13 @@ export function sessionCreate(tx: Transaction, input: Unindexed<Session>): Refus
   if (nodes.get(input.Node) === undefined) return { code: "refused", message: "Missing node registration" };
   const existing = sessions.get(input.ID);
   if (existing !== undefined) {
-    // Ids are random: this is the same proposal, applied once more after its answer was lost.
+    // IDs are random, so this is a retry of a proposal whose reply was lost.
     return sameRecord(existing, input) ? null : { code: "conflict", message: `Session '${input.ID}' exists already` };
   }
   for (const id of ids) {
     const check = tx.tables.checks.get(input.Node, id);
     if (check === undefined) return { code: "refused", message: `Missing check '${id}' registration` };
-    // A check of type "session" waits for its session in critical state.
+    // A check of type "session" is critical until its session exists.
     if (check.Status === "critical" && check.Type !== "session") {
       return { code: "refused", message: `Check '${id}' is in critical state` };
     }
@@ -99,16 +99,16 @@ export function sessionCreate(tx: Transaction, input: Unindexed<Session>): Refus
     ModifyIndex: tx.index,
   };
   tx.write({ table: "sessions", key: fold(session.ID), before: null, after: session });
-  turnSessionChecks(tx, session, session);
+  updateSessionChecks(tx, session, session);
   return null;
 }
 
-/** Ends a session and all that hangs on it; nothing to do when there is none. Follow with `endSessions`. */
+/** Queues a session for invalidation by `endSessions`. An unknown ID is a no-op. */
 export function sessionDestroy(tx: Transaction, id: string): void {
   tx.doomed.push(id);
 }
 
-/** Ends the doomed sessions in the order of their doom, and those that their end dooms, until none is left. */
+/** Invalidates the queued sessions in order, including any that are queued as a result. */
 export function endSessions(tx: Transaction): void {
   for (let i = 0; i < tx.doomed.length; i++) {
     const session = tx.tables.sessions.get(tx.doomed[i]!);
@@ -119,20 +119,23 @@ export function endSessions(tx: Transaction): void {
 
 function end(tx: Transaction, session: Session): void {
   tx.write({ table: "sessions", key: fold(session.ID), before: session, after: null });
-  // The last one first: lists of tens of thousands are made shorter at their end, and never moved.
+  // Go in reverse order: removing from the end of a long index list does not shift its other entries.
   for (const key of tx.tables.kv.heldBy(session.ID).toReversed()) {
     if (session.Behavior === "delete") kvDelete(tx, key);
     else kvRelease(tx, key);
   }
   for (const query of tx.tables.queries.boundTo(session.ID).slice()) queryRemove(tx, query);
-  turnSessionChecks(tx, session, null);
+  updateSessionChecks(tx, session, null);
 }
 
-/** Turns the node's checks of type "session" that name this session: passing with `made`, or another of that name, else critical. */
-function turnSessionChecks(tx: Transaction, session: Session, made: Session | null): void {
+/**
+ * Updates the node's checks of type "session" that name this session. They pass while the node has a session with that
+ * name, and are critical otherwise.
+ */
+function updateSessionChecks(tx: Transaction, session: Session, made: Session | null): void {
   for (const check of tx.tables.checks.onNode(session.Node).slice()) {
     if (check.Type !== "session" || check.Definition["SessionName"] !== session.Name) continue;
-    // Looked for only here: a node that fails ends all of its sessions in one apply, and there may be thousands.
+    // Search only when a check matches: a failing node may end thousands of sessions in one apply.
     const holder = made ?? tx.tables.sessions.onNode(session.Node).find(({ Name }) => Name === session.Name) ?? null;
     const after: HealthCheck = {
       ...check,

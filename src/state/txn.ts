@@ -1,6 +1,6 @@
-// Transactions: operations on keys, nodes, services and checks that all happen or none does
-// (https://developer.hashicorp.com/consul/api-docs/txn). After a failed operation the others are still tried, so that all
-// errors are told; then everything is taken back.
+// Transactions: atomic lists of operations on keys, nodes, services and checks
+// (https://developer.hashicorp.com/consul/api-docs/txn). After a failure the remaining operations still run, so that
+// every error is reported. Then everything is rolled back.
 
 import type { KVEntry } from "../types/records.ts";
 import {
@@ -22,10 +22,10 @@ import type { Transaction } from "./transaction.ts";
 
 type Operation<K extends TxnOperation["kind"]> = Extract<TxnOperation, { kind: K }>;
 
-/** What an operation gives: results (maybe none), or why it failed. */
+/** An operation's results (possibly none), or its error message. */
 type Outcome = TxnResult[] | string;
 
-/** Runs the operations. With errors the caller has to roll back. */
+/** Runs the operations. The caller must roll back if there are errors. */
 export function runTxn(tx: Transaction, operations: readonly TxnOperation[]): TxnOutcome {
   const results: TxnResult[] = [];
   const errors: TxnError[] = [];
@@ -33,7 +33,7 @@ export function runTxn(tx: Transaction, operations: readonly TxnOperation[]): Tx
     const outcome = run(tx, operation);
     if (typeof outcome === "string") errors.push({ OpIndex: index, What: outcome });
     else for (const result of outcome) results.push(result);
-    // What the operation ended is ended before the next one looks.
+    // The next operation must not see sessions that this one invalidated.
     endSessions(tx);
   }
   return errors.length > 0 ? { Results: null, Errors: errors } : { Results: results, Errors: null };
@@ -54,7 +54,7 @@ function run(tx: Transaction, operation: TxnOperation): Outcome {
   }
 }
 
-/** Names as Consul quotes them. */
+/** Quotes a name as Consul does. */
 function quote(name: string): string {
   return JSON.stringify(name);
 }

@@ -1,15 +1,15 @@
-// Who waits for which topic. Waiting is level-triggered: a waiter is told that what it read may have changed, and reads
-// again. Registration and firing cost what is touched: each topic has a list of its own, and a changed key is looked up
-// under each length that some waiting prefix has, so that neither many waiters elsewhere nor many prefixes matter.
+// Tracks the waiters on each topic. A waiter learns only that its answer may have changed, and must read again. The
+// cost of a notification does not depend on unrelated waiters: each topic has its own list, and a changed key is looked
+// up once for each distinct length among the watched prefixes.
 
 import { KV_PREFIX_TOPIC, KV_TOPIC } from "./topic.ts";
 
-/** Ends a watch; harmless when it is over. */
+/** Cancels a watch. Safe to call after the watch has ended. */
 export interface WatchHandle {
   cancel(): void;
 }
 
-/** One waiter on one topic: a link of the topic's list. */
+/** An element of a topic's linked list of waiters. */
 interface Link {
   waiter: Waiter;
   list: TopicList;
@@ -32,7 +32,7 @@ class TopicList {
 class Waiter implements WatchHandle {
   readonly watches: Watches;
   readonly call: () => void;
-  /** Stays after it was called. */
+  /** True if the waiter stays registered after it is called. */
   readonly stays: boolean;
   readonly afterIndex: number;
   links: Link[] = [];
@@ -54,28 +54,28 @@ class Waiter implements WatchHandle {
 export class Watches {
   readonly #topics: Map<string, TopicList> = new Map();
   readonly #prefixes: Map<string, TopicList> = new Map();
-  /** How many of the waited-for prefixes have each length, and the lengths. */
+  /** The number of watched prefixes of each length. */
   readonly #lengths: Map<number, number> = new Map();
   #round = 0;
   #size = 0;
 
   /**
-   * Calls `wake` once, at the first `notify` with an index above `afterIndex` that touches any of the topics (KV prefixes
-   * too), then forgets it. Read and add in one synchronous turn: nothing can be missed between.
+   * Calls `wake` once, at the first `notify` above `afterIndex` that touches any of the topics, including KV prefixes.
+   * Read the store and call this in the same synchronous turn, so that no change is missed.
    */
   add(topics: readonly string[], afterIndex: number, wake: () => void): WatchHandle {
     return this.#register(topics, new Waiter(this, wake, false, afterIndex));
   }
 
   /**
-   * Calls `touched` at every `notify` that touches any of the topics, once per notify, until cancelled: for forgetting
-   * cached answers. They are called before any `wake`, so that whoever wakes reads anew.
+   * Calls `touched` once for each `notify` that touches any of the topics, until cancelled. Used to invalidate caches.
+   * These callbacks run before any `wake`, so a woken waiter never reads a stale answer.
    */
   onTouch(topics: readonly string[], touched: () => void): WatchHandle {
     return this.#register(topics, new Waiter(this, touched, true, 0));
   }
 
-  /** Tells what an apply at `index` touched: `Applied.topics`. Each waiter is called at most once. */
+  /** Reports the topics that the apply at `index` touched (`Applied.topics`). Calls each waiter at most once. */
   notify(topics: readonly string[], index: number): void {
     if (this.#size === 0 || topics.length === 0) return;
     const round = ++this.#round;
@@ -87,7 +87,7 @@ export class Watches {
     this.#call(reached);
   }
 
-  /** Calls everyone: the store was replaced. */
+  /** Calls every waiter. Used when the store is replaced. */
   notifyAll(): void {
     const round = ++this.#round;
     const reached: Waiter[] = [];
@@ -97,12 +97,12 @@ export class Watches {
     this.#call(reached);
   }
 
-  /** How many waiters there are, the staying ones too. */
+  /** The number of waiters, including `onTouch` callbacks. */
   get size(): number {
     return this.#size;
   }
 
-  /** Forgets a waiter. */
+  /** Removes a waiter. */
   remove(handle: WatchHandle): void {
     const waiter = handle as Waiter;
     if (waiter.over) return;
