@@ -4,19 +4,7 @@
 // agents do not send it.
 
 import { OperationalError } from "../types/error.ts";
-import type {
-  AutopilotConfig,
-  Coordinate,
-  HealthCheck,
-  Node,
-  NodeCoordinate,
-  NodeService,
-  PreparedQuery,
-  Primary,
-  Session,
-} from "../types/records.ts";
 import {
-  anyMap,
   bytes,
   type Fields,
   flag,
@@ -42,121 +30,18 @@ import type {
   KVVersion,
   LockSeen,
   TxnOperation,
-  Unindexed,
 } from "./command.ts";
+import { autopilotForm } from "./tables/autopilot.ts";
+import { checkForm } from "./tables/checks.ts";
+import { coordinateForm } from "./tables/coordinates.ts";
+import { primaryForm } from "./tables/federation.ts";
+import { nodeForm } from "./tables/nodes.ts";
+import { queryForm } from "./tables/queries.ts";
+import { serviceForm } from "./tables/services.ts";
+import { sessionForm } from "./tables/sessions.ts";
 
-const texts = nullable(list(text));
-const textMap = nullable(map(text));
 const seen = optional(record<LockSeen>({ lockIndex: uint64, holder: optional(text) }));
 const put = { key: text, value: bytes, flags: uint64 };
-
-/** The form of a node in a command. */
-export const node: Form<Unindexed<Node>> = record<Unindexed<Node>>({
-  ID: text,
-  Node: text,
-  Address: text,
-  Datacenter: text,
-  TaggedAddresses: textMap,
-  Meta: textMap,
-});
-
-/** The form of a service instance in a command. */
-export const service: Form<Unindexed<NodeService>> = record<Unindexed<NodeService>>({
-  Node: text,
-  Kind: text,
-  ID: text,
-  Service: text,
-  Tags: list(text),
-  Address: text,
-  TaggedAddresses: nullable(map(record({ Address: text, Port: integer }))),
-  Meta: textMap,
-  Port: integer,
-  Ports: nullable(list(record({ Name: text, Port: integer, Default: flag }))),
-  SocketPath: text,
-  Weights: record({ Passing: integer, Warning: integer }),
-  EnableTagOverride: flag,
-  Proxy: anyMap,
-  Connect: anyMap,
-  Locality: textMap,
-  PeerName: text,
-});
-
-/** The form of a check in a command. */
-export const check: Form<Unindexed<HealthCheck>> = record<Unindexed<HealthCheck>>({
-  Node: text,
-  CheckID: text,
-  Name: text,
-  Status: text,
-  Notes: text,
-  Output: text,
-  ServiceID: text,
-  ServiceName: text,
-  ServiceTags: list(text),
-  Type: text,
-  Interval: text,
-  Timeout: text,
-  ExposedPort: integer,
-  Definition: anyMap,
-});
-
-/** The form of a session in a command. */
-export const session: Form<Unindexed<Session>> = record<Unindexed<Session>>({
-  ID: text,
-  Name: text,
-  Node: text,
-  LockDelay: integer,
-  Behavior: text,
-  TTL: text,
-  Checks: optional(list(text)),
-  NodeChecks: texts,
-  ServiceChecks: nullable(list(record({ ID: text, Namespace: text }))),
-});
-
-/** The form of a prepared query in a command. */
-export const query: Form<Unindexed<PreparedQuery>> = record<Unindexed<PreparedQuery>>({
-  ID: text,
-  Name: text,
-  Session: text,
-  Token: text,
-  Template: record({ Type: text, Regexp: text, RemoveEmptyTags: flag }),
-  Service: record<PreparedQuery["Service"]>({
-    Service: text,
-    SamenessGroup: text,
-    Failover: record<PreparedQuery["Service"]["Failover"]>({
-      NearestN: integer,
-      Datacenters: texts,
-      Targets: nullable(list(record({ Peer: text, Datacenter: text }))),
-    }),
-    OnlyPassing: flag,
-    IgnoreCheckIDs: texts,
-    Near: text,
-    Tags: texts,
-    NodeMeta: textMap,
-    ServiceMeta: textMap,
-    Connect: flag,
-    Peer: text,
-  }),
-  DNS: record({ TTL: text }),
-});
-
-/** The form of a reference to the primary datacenter. */
-export const primary: Form<Primary> = record<Primary>({ Datacenter: text, Epoch: integer, From: text, Family: text });
-
-/** The form of a node's coordinate. */
-export const coordinate: Form<NodeCoordinate> = record<NodeCoordinate>({
-  Node: text,
-  Segment: text,
-  Coord: record<Coordinate>({ Vec: list(number), Error: number, Adjustment: number, Height: number }),
-});
-
-/** The form of the autopilot configuration in a command. */
-export const autopilot: Form<Unindexed<AutopilotConfig>> = record<Unindexed<AutopilotConfig>>({
-  CleanupDeadServers: flag,
-  LastContactThreshold: number,
-  MaxTrailingLogs: integer,
-  MinQuorum: integer,
-  ServerStabilizationTime: number,
-});
 
 const configSet: Fields<Omit<ConfigSet, "type">> = {
   // The other fields depend on the kind.
@@ -167,9 +52,9 @@ const configDelete: Fields<Omit<ConfigDelete, "type">> = { kind: text, name: tex
 
 const operation = oneOf<TxnOperation, "kind">("kind", {
   kv: { ...put, verb: text, index: uint64, session: text, seen },
-  node: { verb: text, node, index: uint64 },
-  service: { verb: text, service, index: uint64 },
-  check: { verb: text, check, index: uint64 },
+  node: { verb: text, node: nodeForm, index: uint64 },
+  service: { verb: text, service: serviceForm, index: uint64 },
+  check: { verb: text, check: checkForm, index: uint64 },
 });
 
 const form: Form<Action> = oneOf<Action, "type">("type", {
@@ -180,22 +65,22 @@ const form: Form<Action> = oneOf<Action, "type">("type", {
   "kv.delete": { key: text },
   "kv.delete-cas": { key: text, index: uint64 },
   "kv.delete-tree": { prefix: text, limit: optional(integer) },
-  "catalog.register": { node, service: nullable(service), checks: list(check), skipNodeUpdate: flag },
+  "catalog.register": { node: nodeForm, service: nullable(serviceForm), checks: list(checkForm), skipNodeUpdate: flag },
   "catalog.deregister": { node: text, serviceId: text, checkId: text },
-  "session.create": { session },
+  "session.create": { session: sessionForm },
   "session.destroy": { id: text },
-  "query.set": { query },
+  "query.set": { query: queryForm },
   "query.delete": { id: text },
   "config.set": configSet,
   "config.delete": configDelete,
-  "coordinate.update": { updates: list(coordinate) },
-  "autopilot.set": { config: autopilot, cas: nullable(uint64) },
+  "coordinate.update": { updates: list(coordinateForm) },
+  "autopilot.set": { config: autopilotForm, cas: nullable(uint64) },
   txn: { operations: list(operation) },
   "tombstone.reap": { index: integer, limit: optional(integer) },
   "federation.set": {
     datacenter: text,
     storeId: optional(text),
-    primary: optional(primary),
+    primary: optional(primaryForm),
     rules: optional(list(record({ From: text, Prefix: text, ToPrefix: text, Mode: text }))),
   },
   replicate: {
@@ -203,7 +88,7 @@ const form: Form<Action> = oneOf<Action, "type">("type", {
     commands: list(
       oneOf<ConfigSet | ConfigDelete, "type">("type", { "config.set": configSet, "config.delete": configDelete }),
     ),
-    primary: nullable(primary),
+    primary: nullable(primaryForm),
   },
   "kv.replicate": {
     link: text,

@@ -4,56 +4,9 @@
 import type { AutopilotConfig, ConfigEntry, Uint64 } from "../types/records.ts";
 import type { ConfigEntryInput, Refusal, Unindexed } from "./command.ts";
 import { sameRecord } from "./equal.ts";
-import { configKey, exact, isKeyPart, under } from "./key.ts";
+import { configKey, isKeyPart } from "./key.ts";
 import { casMatches } from "./kv.ts";
-import { collect, createOrderedMap } from "./ordered-map.ts";
-import type { OrderedMap } from "./ordered-map.ts";
 import type { Transaction } from "./transaction.ts";
-
-/** Entries; the key is kind and name. */
-export class ConfigTable {
-  readonly records: OrderedMap<ConfigEntry> = createOrderedMap<ConfigEntry>();
-  readonly #kinds: Map<string, number> = new Map();
-
-  write(key: string, before: ConfigEntry | null, after: ConfigEntry | null): void {
-    if (before !== null) this.#count(before.Kind, -1);
-    if (after === null) {
-      this.records.delete(key);
-      return;
-    }
-    this.records.set(key, after);
-    this.#count(after.Kind, 1);
-  }
-
-  #count(kind: string, by: number): void {
-    const count = (this.#kinds.get(kind) ?? 0) + by;
-    if (count === 0) this.#kinds.delete(kind);
-    else this.#kinds.set(kind, count);
-  }
-
-  get(kind: string, name: string): ConfigEntry | undefined {
-    return this.records.get(configKey(kind, name));
-  }
-
-  /** The entries of a kind, by name; of all kinds when it is null. */
-  ofKind(kind: string | null): ConfigEntry[] {
-    return collect(this.records, kind === null ? "" : under(exact(kind)));
-  }
-
-  /** How many entries each kind has. */
-  get kinds(): ReadonlyMap<string, number> {
-    return this.#kinds;
-  }
-}
-
-/** The table of the one autopilot configuration. */
-export class AutopilotTable {
-  record: AutopilotConfig | null = null;
-
-  write(_key: string, _before: AutopilotConfig | null, after: AutopilotConfig | null): void {
-    this.record = after;
-  }
-}
 
 /** Writes an entry; false when `cas` does not let it. The same entry again is no change. */
 export function configSet(tx: Transaction, input: ConfigEntryInput, cas: Uint64 | null): boolean | Refusal {

@@ -3,25 +3,8 @@
 
 import type { NodeCoordinate } from "../types/records.ts";
 import { sameData } from "./equal.ts";
-import { fold, isKeyPart, keyOf, under } from "./key.ts";
-import { collect, createOrderedMap } from "./ordered-map.ts";
-import type { OrderedMap } from "./ordered-map.ts";
+import { isKeyPart, keyOf } from "./key.ts";
 import type { Transaction } from "./transaction.ts";
-
-/** Coordinates; the key is node and segment. */
-export class CoordinateTable {
-  readonly records: OrderedMap<NodeCoordinate> = createOrderedMap<NodeCoordinate>();
-
-  write(key: string, _before: NodeCoordinate | null, after: NodeCoordinate | null): void {
-    if (after === null) this.records.delete(key);
-    else this.records.set(key, after);
-  }
-
-  /** The coordinates of a node, by segment. */
-  ofNode(node: string): NodeCoordinate[] {
-    return collect(this.records, under(fold(node)));
-  }
-}
 
 /** Takes the updates of nodes that are in the catalog, if all their numbers are finite. */
 export function coordinateUpdate(tx: Transaction, updates: readonly NodeCoordinate[]): void {

@@ -3,40 +3,11 @@
 // (https://developer.hashicorp.com/consul/docs/reference/agent/configuration-file/general#primary_datacenter).
 // Invariant: the primary's (epoch, name) never decreases, so if two datacenters both claim the role, one steps down.
 
-import type { Federation, KVRule, KVRuleInput, Primary, ReplicationLink } from "../types/records.ts";
+import type { Federation, KVRule, KVRuleInput, Primary } from "../types/records.ts";
 import type { CommandResult, FederationSet, Refusal, Replicate } from "./command.ts";
 import { configDelete, configSet } from "./config-entry.ts";
 import { sameData, sameRecord } from "./equal.ts";
-import { createOrderedMap } from "./ordered-map.ts";
-import type { OrderedMap } from "./ordered-map.ts";
 import type { Transaction } from "./transaction.ts";
-
-const NO_RULES: readonly KVRule[] = [];
-
-/** The table of the one record. */
-export class FederationTable {
-  record: Federation | null = null;
-  /** The rules by which keys carry stamps, and those whose keys are nobody's to write here. */
-  twoWay: readonly KVRule[] = NO_RULES;
-  copies: readonly KVRule[] = NO_RULES;
-
-  write(_key: string, _before: Federation | null, after: Federation | null): void {
-    this.record = after;
-    const rules = after?.Rules ?? NO_RULES;
-    this.twoWay = rules.filter(({ Mode }) => Mode === "two-way");
-    this.copies = rules.filter(({ Mode }) => Mode === "one-way");
-  }
-}
-
-/** The links' records; the key is the link's own (`linkKey`). */
-export class LinkTable {
-  readonly records: OrderedMap<ReplicationLink> = createOrderedMap<ReplicationLink>();
-
-  write(key: string, _before: ReplicationLink | null, after: ReplicationLink | null): void {
-    if (after === null) this.records.delete(key);
-    else this.records.set(key, after);
-  }
-}
 
 /** The key of a rule's link. */
 export function linkKey({ From, Prefix, ToPrefix }: KVRuleInput): string {

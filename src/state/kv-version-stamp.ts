@@ -8,23 +8,11 @@
 import type { KVEntry, KVStamp, UserMap } from "../types/records.ts";
 import { toUserMap } from "../util/user-map.ts";
 import { sameBytes } from "./equal.ts";
-import { createOrderedMap } from "./ordered-map.ts";
-import type { OrderedMap } from "./ordered-map.ts";
 import type { Tables } from "./tables.ts";
 import type { Transaction } from "./transaction.ts";
 
 /** The fields that order two versions and show whether one has seen the other. */
 export type Version = Pick<KVStamp, "Ms" | "Origin" | "Seen">;
-
-/** Stamps by key; of deleted keys the index of their deletion is the weight. */
-export class StampTable {
-  readonly records: OrderedMap<KVStamp> = createOrderedMap<KVStamp>(({ Deleted, Index }) => (Deleted ? Index : 0));
-
-  write(key: string, before: KVStamp | null, after: KVStamp | null): void {
-    if (after !== null) this.records.set(key, after);
-    else if (before !== null) this.records.delete(key);
-  }
-}
 
 /** True if a two-way rule covers the key. */
 export function isStamped(tables: Tables, key: string): boolean {

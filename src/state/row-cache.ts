@@ -1,10 +1,11 @@
 // Records of a stored table that are read one by one, while nobody has asked for the whole of it: a store that has just woken answers
 // for one node or one service without reading the catalog. A row's weight is the hash of a name by which it is looked for;
 // rows of before there were such weights have 0, and are looked at each time.
+
 import type { StateStorage, StoredTable } from "./stored-tables.ts";
 
 /** After so many it is as well to read the whole table. */
-const LONE_MAX = 1000;
+const ROWS_MAX = 1000;
 
 /** The rows of one table. They hold until the first write, which needs the whole. */
 export class RowCache<V extends object> {
@@ -19,8 +20,8 @@ export class RowCache<V extends object> {
   }
 
   /** True when single look-ups have become too many. */
-  get isWorn(): boolean {
-    return this.#known.size >= LONE_MAX;
+  get isFull(): boolean {
+    return this.#known.size >= ROWS_MAX;
   }
 
   get(key: string): V | undefined {

@@ -6,62 +6,11 @@ import type { HealthCheck, Session } from "../types/records.ts";
 import { writeCheck } from "./check.ts";
 import type { Refusal, Unindexed } from "./command.ts";
 import { sameRecord } from "./equal.ts";
-import { fold, isKeyPart, join, keyOf, under } from "./key.ts";
+import { fold, isKeyPart } from "./key.ts";
 import { kvDelete, kvRelease } from "./kv.ts";
-import { collect, createOrderedMap, hasPrefix } from "./ordered-map.ts";
-import type { OrderedMap } from "./ordered-map.ts";
 import { queryRemove } from "./prepared-query.ts";
+import { checkIds } from "./tables/sessions.ts";
 import type { Transaction } from "./transaction.ts";
-
-/** Sessions; the key is the ID. A node may have thousands, which end together when it fails: too many for lists. */
-export class SessionTable {
-  readonly records: OrderedMap<Session> = createOrderedMap<Session>();
-  /** Node and ID. */
-  readonly #byNode: OrderedMap<Session> = createOrderedMap<Session>();
-  /** Node, check ID and ID: which sessions a check carries. */
-  readonly #byCheck: OrderedMap<string> = createOrderedMap<string>();
-
-  write(key: string, before: Session | null, after: Session | null): void {
-    if (before !== null) {
-      this.#byNode.delete(join(fold(before.Node), key));
-      for (const check of checkIds(before)) this.#byCheck.delete(join(keyOf(before.Node, check), key));
-    }
-    if (after === null) {
-      this.records.delete(key);
-      return;
-    }
-    this.records.set(key, after);
-    this.#byNode.set(join(fold(after.Node), key), after);
-    for (const check of checkIds(after)) this.#byCheck.set(join(keyOf(after.Node, check), key), after.ID);
-  }
-
-  get(id: string): Session | undefined {
-    return this.records.get(fold(id));
-  }
-
-  /** The sessions of a node, by ID. */
-  onNode(node: string): Session[] {
-    return collect(this.#byNode, under(fold(node)));
-  }
-
-  /** True when a session is on the node. */
-  hasOnNode(node: string): boolean {
-    return hasPrefix(this.#byNode, under(fold(node)));
-  }
-
-  /** The IDs of the sessions that a check carries. */
-  boundTo(node: string, checkId: string): string[] {
-    return collect(this.#byCheck, under(keyOf(node, checkId)));
-  }
-}
-
-/** The distinct IDs of a session's checks. Those in the legacy `Checks` field come first, as in Consul. */
-function checkIds(session: Unindexed<Session>): string[] {
-  const ids = new Set<string>(session.Checks);
-  for (const id of session.NodeChecks ?? []) ids.add(id);
-  for (const check of session.ServiceChecks ?? []) ids.add(check.ID);
-  return [...ids];
-}
 
 /** Creates a session if its node and checks allow it. Creating an identical session again is a no-op. */
 export function sessionCreate(tx: Transaction, input: Unindexed<Session>): Refusal | null {

@@ -1,25 +1,10 @@
 // A consistent view of the store as a sequence of plain records, for the snapshot file, and the way back.
 
 import { OperationalError } from "../types/error.ts";
-import type {
-  AutopilotConfig,
-  ConfigEntry,
-  Federation,
-  HealthCheck,
-  KVEntry,
-  KVStamp,
-  Node,
-  NodeCoordinate,
-  NodeService,
-  PreparedQuery,
-  ReplicationLink,
-  Session,
-} from "../types/records.ts";
 import { fromNewerVersion, readableLevel } from "../version.ts";
 import type { AppliedWrites, SenderRecord } from "./applied-writes.ts";
 import type { IndexTable } from "./index-table.ts";
-import { configKey, fold, keyOf } from "./key.ts";
-import type { OrderedMapSnapshot } from "./ordered-map.ts";
+import { type RowOf, TABLE_BY_NAME, type TableName, TABLES } from "./schema.ts";
 import type { Tables } from "./tables.ts";
 
 /** First `header`, then the tables' records in order, then `end`. Plain encodable data. */
@@ -29,18 +14,7 @@ export type SnapshotRecord =
    * may come again.
    */
   | { table: "header"; version: number; index: number; floor: number; writes?: readonly SenderRecord[] }
-  | { table: "kv"; record: KVEntry }
-  | { table: "nodes"; record: Node }
-  | { table: "services"; record: NodeService }
-  | { table: "checks"; record: HealthCheck }
-  | { table: "sessions"; record: Session }
-  | { table: "queries"; record: PreparedQuery }
-  | { table: "config"; record: ConfigEntry }
-  | { table: "coordinates"; record: NodeCoordinate }
-  | { table: "autopilot"; record: AutopilotConfig }
-  | { table: "federation"; record: Federation }
-  | { table: "links"; record: ReplicationLink }
-  | { table: "stamps"; record: KVStamp }
+  | { [N in TableName]: { table: N; record: RowOf<N> } }[TableName]
   /** A deleted key and the index of its deletion. */
   | { table: "tombstones"; key: string; index: number }
   /** A topic and its index; topics of keys are not listed. */
@@ -70,36 +44,16 @@ export function takeSnapshot(
   const views = {
     topics: topics.snapshot(),
     tombstones: tables.kv.tombstones.snapshot(),
-    nodes: tables.nodes.records.snapshot(),
-    services: tables.services.records.snapshot(),
-    checks: tables.checks.records.snapshot(),
-    sessions: tables.sessions.records.snapshot(),
-    queries: tables.queries.records.snapshot(),
-    config: tables.config.records.snapshot(),
-    coordinates: tables.coordinates.records.snapshot(),
-    links: tables.links.records.snapshot(),
-    stamps: tables.stamps.records.snapshot(),
-    kv: tables.kv.entries.snapshot(),
+    rows: TABLES.map((table) => [table.name, tables.open(table).snapshot()] as const),
   };
-  const autopilot = tables.autopilot.record;
-  const federation = tables.federation.record;
 
   function* body(): Generator<SnapshotRecord, void, undefined> {
     yield { table: "header", version, index, floor, ...(writes.length > 0 ? { writes } : {}) };
     for (const [topic, at] of views.topics.scan()) yield { table: "topics", topic, index: at };
     for (const [key, at] of views.tombstones.scan()) yield { table: "tombstones", key, index: at };
-    for (const record of values(views.nodes)) yield { table: "nodes", record };
-    for (const record of values(views.services)) yield { table: "services", record };
-    for (const record of values(views.checks)) yield { table: "checks", record };
-    for (const record of values(views.sessions)) yield { table: "sessions", record };
-    for (const record of values(views.queries)) yield { table: "queries", record };
-    for (const record of values(views.config)) yield { table: "config", record };
-    for (const record of values(views.coordinates)) yield { table: "coordinates", record };
-    if (autopilot !== null) yield { table: "autopilot", record: autopilot };
-    if (federation !== null) yield { table: "federation", record: federation };
-    for (const record of values(views.links)) yield { table: "links", record };
-    for (const record of values(views.stamps)) yield { table: "stamps", record };
-    for (const record of values(views.kv)) yield { table: "kv", record };
+    for (const [table, view] of views.rows) {
+      for (const entry of view.scan()) yield { table, record: entry[1] } as SnapshotRecord;
+    }
   }
 
   function* records(): Generator<SnapshotRecord, void, undefined> {
@@ -112,10 +66,6 @@ export function takeSnapshot(
   }
 
   return { index, hash, records };
-}
-
-function* values<V>(view: OrderedMapSnapshot<V>): Generator<V, void, undefined> {
-  for (const entry of view.scan()) yield entry[1];
 }
 
 /** Puts a snapshot's records into empty tables, one at a time, so that the host may do it in slices. */
@@ -153,62 +103,20 @@ export class SnapshotLoader {
       case "tombstones":
         this.#tombstones.push([record.key, record.index]);
         break;
-      case "kv":
-        tables.write({ table: "kv", key: record.record.Key, before: null, after: record.record });
-        break;
-      case "nodes": {
-        const after = record.record;
-        tables.write({ table: "nodes", key: fold(after.Node), before: null, after, concerns: [] });
-        break;
-      }
-      case "services":
-        tables.write({
-          table: "services",
-          key: keyOf(record.record.Node, record.record.ID),
-          before: null,
-          after: record.record,
-        });
-        break;
-      case "checks": {
-        const after = record.record;
-        tables.write({ table: "checks", key: keyOf(after.Node, after.CheckID), before: null, after, concerns: [] });
-        break;
-      }
-      case "sessions":
-        tables.write({ table: "sessions", key: fold(record.record.ID), before: null, after: record.record });
-        break;
-      case "queries":
-        tables.write({ table: "queries", key: fold(record.record.ID), before: null, after: record.record });
-        break;
-      case "config": {
-        const after = record.record;
-        tables.write({ table: "config", key: configKey(after.Kind, after.Name), before: null, after });
-        break;
-      }
-      case "coordinates": {
-        const after = record.record;
-        tables.write({ table: "coordinates", key: keyOf(after.Node, after.Segment), before: null, after });
-        break;
-      }
-      case "autopilot":
-        tables.write({ table: "autopilot", key: "", before: null, after: record.record });
-        break;
-      case "federation":
-        tables.write({ table: "federation", key: "", before: null, after: record.record });
-        break;
-      case "links":
-        tables.write({ table: "links", key: record.record.Link, before: null, after: record.record });
-        break;
-      case "stamps":
-        tables.write({ table: "stamps", key: record.record.Key, before: null, after: record.record });
-        break;
       case "end":
         this.#end(record.records, record.hash);
         return;
       default:
-        throw fromNewerVersion("the snapshot");
+        this.#addRow(record.table, record.record);
     }
     this.#count++;
+  }
+
+  #addRow(name: string, row: object): void {
+    const table = TABLE_BY_NAME.get(name);
+    if (table === undefined) throw fromNewerVersion("the snapshot");
+    if (table.level > this.#tables.level) throw damaged(`table ${name} does not exist at level ${this.#tables.level}`);
+    this.#tables.writeRow(table, table.key(row), null, row);
   }
 
   #end(records: number, hash: string): void {
@@ -217,7 +125,7 @@ export class SnapshotLoader {
     if (hash !== found) throw damaged(`its records hash to ${found}, and it says ${hash}`);
     this.#tombstones.sort((a, b) => a[1] - b[1]);
     for (const [key, at] of this.#tombstones) this.#tables.kv.bury(key, at);
-    this.#tables.services.deriveNames();
+    for (const table of TABLES) this.#tables.open(table).loaded?.();
     this.#topics.loaded();
     this.#ended = true;
   }

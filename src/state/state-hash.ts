@@ -3,9 +3,7 @@
 // It finds divergence; it is no defence against somebody who makes records to collide.
 // Two lanes of 32 bits with xor, rotate and multiply, and the finaliser of MurmurHash3 (Appleby, public domain).
 
-import type { KVEntry } from "../types/records.ts";
 import { unreachable } from "../util/assert.ts";
-import type { TableName, TableRecords } from "./change.ts";
 
 const FACTOR_A = 0xcc9e2d51;
 const FACTOR_B = 0x1b873593;
@@ -19,6 +17,9 @@ function finish(lane: number): number {
   return h ^ (h >>> 16);
 }
 
+/** Feeds the fields of a row into its hash. */
+export type HashFields<Row> = (row: Row, hasher: Pick<StateHash, "number" | "string" | "bytes" | "value">) => void;
+
 /** The running sum, and the record hash under way. */
 export class StateHash {
   #sumA = 0;
@@ -29,16 +30,16 @@ export class StateHash {
   #text: string | null = null;
 
   /** Adds a record of a table. */
-  add<T extends TableName>(table: T, key: string, record: TableRecords[T]): void {
-    this.#hash(table, key, record);
+  add<Row>(table: string, key: string, record: Row, fields?: HashFields<Row>): void {
+    this.#hash(table, key, record, fields);
     this.#sumA = (this.#sumA + this.#a) | 0;
     this.#sumB = (this.#sumB + this.#b) | 0;
     this.#text = null;
   }
 
   /** Takes away a record that was added. */
-  subtract<T extends TableName>(table: T, key: string, record: TableRecords[T]): void {
-    this.#hash(table, key, record);
+  subtract<Row>(table: string, key: string, record: Row, fields?: HashFields<Row>): void {
+    this.#hash(table, key, record, fields);
     this.#sumA = (this.#sumA - this.#a) | 0;
     this.#sumB = (this.#sumB - this.#b) | 0;
     this.#text = null;
@@ -57,13 +58,13 @@ export class StateHash {
     return this.#text;
   }
 
-  #hash<T extends TableName>(table: T, key: string, record: TableRecords[T]): void {
+  #hash<Row>(table: string, key: string, record: Row, fields?: HashFields<Row>): void {
     this.#a = 0x9747b28c;
     this.#b = 0x2f0b4c47;
-    this.#string(table);
-    this.#string(key);
-    if (table === "kv") this.#entry(record as KVEntry);
-    else this.#value(record);
+    this.string(table);
+    this.string(key);
+    if (fields !== undefined) fields(record, this);
+    else this.value(record);
     this.#a = finish(this.#a);
     this.#b = finish(this.#b);
   }
@@ -75,14 +76,14 @@ export class StateHash {
     this.#b = (Math.imul((b << 13) | (b >>> 19), 5) + 0x561ccd1b) | 0;
   }
 
-  #string(text: string): void {
+  string(text: string): void {
     this.#word(text.length);
     let i = 0;
     for (; i + 1 < text.length; i += 2) this.#word(text.charCodeAt(i) | (text.charCodeAt(i + 1) << 16));
     if (i < text.length) this.#word(text.charCodeAt(i));
   }
 
-  #bytes(bytes: Uint8Array): void {
+  bytes(bytes: Uint8Array): void {
     this.#word(bytes.length);
     let i = 0;
     for (; i + 3 < bytes.length; i += 4) {
@@ -91,7 +92,7 @@ export class StateHash {
     for (; i < bytes.length; i++) this.#word(bytes[i]!);
   }
 
-  #number(value: number): void {
+  number(value: number): void {
     if (Number.isSafeInteger(value)) {
       this.#word(value | 0);
       this.#word(Math.floor(value / 0x100000000) | 0);
@@ -103,43 +104,33 @@ export class StateHash {
     this.#word(float.getInt32(4));
   }
 
-  /** The commonest record, without a walk over its field names. */
-  #entry(entry: KVEntry): void {
-    this.#number(entry.CreateIndex);
-    this.#number(entry.ModifyIndex);
-    this.#value(entry.LockIndex);
-    this.#value(entry.Flags);
-    this.#string(entry.Session ?? "");
-    this.#bytes(entry.Value);
-  }
-
-  #value(value: unknown): void {
+  value(value: unknown): void {
     switch (typeof value) {
       case "number":
         this.#word(1);
-        this.#number(value);
+        this.number(value);
         return;
       case "string":
         this.#word(2);
-        this.#string(value);
+        this.string(value);
         return;
       case "boolean":
         this.#word(value ? 5 : 4);
         return;
       case "bigint":
         this.#word(6);
-        this.#string(value.toString());
+        this.string(value.toString());
         return;
       case "undefined":
         this.#word(7);
         return;
       case "object":
         if (value === null) this.#word(8);
-        else if (value instanceof Uint8Array) this.#bytes(value);
+        else if (value instanceof Uint8Array) this.bytes(value);
         else if (Array.isArray(value)) {
           this.#word(9);
           this.#word(value.length);
-          for (const element of value) this.#value(element);
+          for (const element of value) this.value(element);
         } else this.#object(value as Record<string, unknown>);
         return;
       default:
@@ -158,8 +149,8 @@ export class StateHash {
       if (value === undefined) continue;
       this.#a = 0x3c6ef372;
       this.#b = 0x510e527f;
-      this.#string(name);
-      this.#value(value);
+      this.string(name);
+      this.value(value);
       sumA = (sumA + finish(this.#a)) | 0;
       sumB = (sumB + finish(this.#b)) | 0;
     }

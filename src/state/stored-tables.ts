@@ -1,6 +1,7 @@
 // Where a store keeps its records when it is not memory: tables of rows on stable storage, written and read at once. The
 // host gives them (platform.ts) and says how records become bytes; see DESIGN.md, "On storage".
-import type { TableName } from "./change.ts";
+
+import { TABLES } from "./schema.ts";
 
 /** The rows of one table, in the order of their keys: by UTF-16 code unit, as in memory. */
 export interface StoredTable {
@@ -38,23 +39,7 @@ export interface TableStorage {
 
 /** The tables of a store. */
 export const STATE_TABLES: readonly string[] = [
-  ...Object.keys({
-    kv: true,
-    nodes: true,
-    services: true,
-    checks: true,
-    sessions: true,
-    queries: true,
-    config: true,
-    coordinates: true,
-    autopilot: true,
-    federation: true,
-    links: true,
-    stamps: true,
-  } satisfies Record<Exclude<TableName, "service-names">, true>),
-  "kv-by-session",
-  "tombstones",
-  "tombstone-queue",
+  ...TABLES.flatMap((table) => table.ownStorage ?? [table.name]),
   "topics",
   "topic-queue",
 ];

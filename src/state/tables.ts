@@ -1,233 +1,134 @@
-// All tables, and the one way to write them: it keeps every index and the state hash right, forwards and backwards.
+// The tables of one store. Every write goes through here, which keeps the secondary indexes, the stored rows and the
+// state hash consistent, also during a rollback.
 
-import { unreachable } from "../util/assert.ts";
-import type { Change, TableName, TableRecords } from "./change.ts";
 import type { HealthCheck, NodeService } from "../types/records.ts";
-import { CheckTable } from "./check.ts";
-import { AutopilotTable, ConfigTable } from "./config-entry.ts";
-import { CoordinateTable } from "./coordinate.ts";
-import { FederationTable, LinkTable } from "./federation.ts";
-import { KVTable } from "./kv.ts";
-import { NodeTable } from "./node.ts";
+import { assert } from "../util/assert.ts";
+import type { Change } from "./change.ts";
 import { fold, keyOf, prefixEnd, under } from "./key.ts";
-import { RowCache, nameWeight } from "./row-cache.ts";
-import { QueryTable } from "./prepared-query.ts";
-import { ServiceTable } from "./service.ts";
-import { SessionTable } from "./session.ts";
-import { StampTable } from "./kv-version-stamp.ts";
+import { nameWeight, RowCache } from "./row-cache.ts";
+import { type ListedTable, type RowOf, TABLE_BY_NAME, type TableName, TABLES, type TablesByName } from "./schema.ts";
 import { StateHash } from "./state-hash.ts";
 import type { StateStorage } from "./stored-tables.ts";
+import type { Table } from "./table-descriptor.ts";
+import { kv } from "./tables/kv.ts";
 import { Floor } from "./tombstone.ts";
 
-/** The tables that are in memory as a whole, whatever else there is of them on storage. */
-interface WholeTables {
-  nodes: NodeTable;
-  services: ServiceTable;
-  checks: CheckTable;
-  sessions: SessionTable;
-  queries: QueryTable;
-  config: ConfigTable;
-  coordinates: CoordinateTable;
-  autopilot: AutopilotTable;
-  federation: FederationTable;
-  links: LinkTable;
-  stamps: StampTable;
-}
+/* oxlint-disable typescript/no-unsafe-declaration-merging */
+/** Each table is a property, such as `tables.nodes`. The static block of the class defines the getters. */
+export interface Tables extends TablesByName {}
 
-/** What can be read without the whole of its table. */
-interface Lone {
-  readonly services: RowCache<NodeService>;
-  readonly checks: RowCache<HealthCheck>;
-}
-
-/** The state but for the indexes of topics. */
+/** All rows of a store, with its hash, floor and level. */
 export class Tables {
   readonly floor: Floor = new Floor();
-  /** At which the group works: `LEVELS` in version.ts. */
+  /** The group's level: see `LEVELS` in version.ts. */
   level = 1;
-  readonly kv: KVTable;
   readonly hash: StateHash = new StateHash();
   readonly #storage: StateStorage | null;
-  readonly #whole: WholeTables = {
-    nodes: new NodeTable(),
-    services: new ServiceTable(),
-    checks: new CheckTable(),
-    sessions: new SessionTable(),
-    queries: new QueryTable(),
-    config: new ConfigTable(),
-    coordinates: new CoordinateTable(),
-    autopilot: new AutopilotTable(),
-    federation: new FederationTable(),
-    links: new LinkTable(),
-    stamps: new StampTable(),
-  };
-  /** Those that storage has and nobody has asked for yet. */
-  readonly #unread: Set<keyof WholeTables>;
-  readonly #lone: Lone | null;
+  /** The tables that have been used so far, by position. */
+  readonly #open: (Table<object> | undefined)[] = [];
+  /** Rows that were read individually from tables that are not open yet, by position. */
+  readonly #caches: (RowCache<object> | undefined)[] = [];
 
-  constructor(storage: StateStorage | null = null) {
-    this.#storage = storage;
-    this.kv = new KVTable(this.floor, storage);
-    this.#lone = storage && { services: new RowCache(storage, "services"), checks: new RowCache(storage, "checks") };
-    this.#unread = new Set(storage === null ? [] : (Object.keys(this.#whole) as (keyof WholeTables)[]));
-  }
-
-  get nodes(): NodeTable {
-    return this.#table("nodes");
-  }
-  get services(): ServiceTable {
-    return this.#table("services");
-  }
-  get checks(): CheckTable {
-    return this.#table("checks");
-  }
-  get sessions(): SessionTable {
-    return this.#table("sessions");
-  }
-  get queries(): QueryTable {
-    return this.#table("queries");
-  }
-  get config(): ConfigTable {
-    return this.#table("config");
-  }
-  get coordinates(): CoordinateTable {
-    return this.#table("coordinates");
-  }
-  get autopilot(): AutopilotTable {
-    return this.#table("autopilot");
-  }
-  get federation(): FederationTable {
-    return this.#table("federation");
-  }
-  get links(): LinkTable {
-    return this.#table("links");
-  }
-  get stamps(): StampTable {
-    return this.#table("stamps");
-  }
-
-  /** A check. Until somebody needs all of them it is read alone, as is what the next ones give. */
-  check(node: string, checkId: string): HealthCheck | undefined {
-    const lone = this.#alone("checks");
-    return lone === null ? this.checks.get(node, checkId) : lone.get(keyOf(node, checkId));
-  }
-
-  /** The instances on a node, by ID. */
-  servicesOn(node: string): readonly NodeService[] {
-    return this.#alone("services")?.range(...onNode(node)) ?? this.services.onNode(node);
-  }
-
-  /** All checks on a node, by check ID. */
-  checksOn(node: string): readonly HealthCheck[] {
-    return this.#alone("checks")?.range(...onNode(node)) ?? this.checks.onNode(node);
-  }
-
-  /** The instances of a service, by node and ID. */
-  servicesNamed(name: string): readonly NodeService[] {
-    const lone = this.#alone("services");
-    if (lone === null) return this.services.named(name);
-    const folded = fold(name);
-    return lone.named(null, null, folded).filter(({ Service }) => fold(Service) === folded);
-  }
-
-  /** The checks of one instance, by check ID; of the node itself when the service ID is "". */
-  checksOf(node: string, serviceId: string): readonly HealthCheck[] {
-    const lone = this.#alone("checks");
-    if (lone === null) return this.checks.ofInstance(node, serviceId);
-    const folded = fold(serviceId);
-    return lone.named(...onNode(node), folded).filter(({ ServiceID }) => fold(ServiceID) === folded);
-  }
-
-  /** Null once the whole table is in memory, or as well may be. */
-  #alone<T extends keyof Lone>(name: T): Lone[T] | null {
-    if (this.#lone === null || !this.#unread.has(name)) return null;
-    const lone = this.#lone[name];
-    return lone.isWorn ? null : lone;
-  }
-
-  #table<T extends keyof WholeTables>(name: T): WholeTables[T] {
-    if (this.#unread.size > 0 && this.#unread.has(name)) this.#read(name);
-    return this.#whole[name];
-  }
-
-  #read(name: keyof WholeTables): void {
-    this.#unread.delete(name);
-    const storage = this.#storage as StateStorage;
-    const write = this.#whole[name].write.bind(this.#whole[name]) as (
-      key: string,
-      before: null,
-      after: unknown,
-    ) => void;
-    const lone = name === "services" || name === "checks" ? this.#lone?.[name] : undefined;
-    for (const [key, record] of (lone ?? new RowCache(storage, name)).takeAll()) write(key, null, record);
-    if (name === "services") this.#whole.services.deriveNames();
-  }
-
-  /** Puts what a change says. */
-  write(change: Change): void {
-    switch (change.table) {
-      case "kv":
-        this.kv.write(change.key, change.before, change.after);
-        return this.#follow("kv", change.key, change.before, change.after);
-      case "nodes":
-        this.nodes.write(change.key, change.before, change.after);
-        return this.#follow("nodes", change.key, change.before, change.after);
-      case "services":
-        this.services.write(change.key, change.before, change.after);
-        return this.#follow("services", change.key, change.before, change.after);
-      case "checks":
-        this.checks.write(change.key, change.before, change.after);
-        return this.#follow("checks", change.key, change.before, change.after);
-      case "sessions":
-        this.sessions.write(change.key, change.before, change.after);
-        return this.#follow("sessions", change.key, change.before, change.after);
-      case "queries":
-        this.queries.write(change.key, change.before, change.after);
-        return this.#follow("queries", change.key, change.before, change.after);
-      case "config":
-        this.config.write(change.key, change.before, change.after);
-        return this.#follow("config", change.key, change.before, change.after);
-      case "coordinates":
-        this.coordinates.write(change.key, change.before, change.after);
-        return this.#follow("coordinates", change.key, change.before, change.after);
-      case "autopilot":
-        this.autopilot.write(change.key, change.before, change.after);
-        return this.#follow("autopilot", change.key, change.before, change.after);
-      case "federation":
-        this.federation.write(change.key, change.before, change.after);
-        return this.#follow("federation", change.key, change.before, change.after);
-      case "links":
-        this.links.write(change.key, change.before, change.after);
-        return this.#follow("links", change.key, change.before, change.after);
-      case "stamps":
-        this.stamps.write(change.key, change.before, change.after);
-        return this.#follow("stamps", change.key, change.before, change.after);
-      case "service-names":
-        return this.services.writeName(change.key, change.after);
-      default:
-        return unreachable(change);
+  static {
+    for (const table of TABLES) {
+      const { name, position } = table;
+      Object.defineProperty(this.prototype, name, {
+        get(this: Tables) {
+          return this.#open[position] ?? this.#load(table);
+        },
+      });
     }
   }
 
-  /** Takes a change back, the last one first. */
+  constructor(storage: StateStorage | null = null) {
+    this.#storage = storage;
+  }
+
+  /** Returns a table. The first use creates it and loads its rows from storage. */
+  open(table: ListedTable): Table<object> {
+    return this.#open[table.position] ?? this.#load(table);
+  }
+
+  #load(table: ListedTable): Table<object> {
+    const rows = table.create(this.floor, this.#storage);
+    if (this.#storage !== null && table.ownStorage === undefined && table.level <= this.level) {
+      const cache = this.#caches[table.position] ?? new RowCache(this.#storage, table.name);
+      for (const [key, row] of cache.takeAll()) rows.write(key, null, row);
+      rows.loaded?.();
+    }
+    this.#open[table.position] = rows;
+    return rows;
+  }
+
+  /** Applies a change. */
+  write(change: Change): void {
+    if (change.table === "kv") {
+      // The hot path: the same effect as `writeRow`, without its lookup and polymorphic calls.
+      this.kv.write(change.key, change.before, change.after);
+      if (change.before !== null) this.hash.subtract("kv", change.key, change.before, kv.hash);
+      if (change.after !== null) this.hash.add("kv", change.key, change.after, kv.hash);
+    } else if (change.table === "service-names") this.services.writeName(change.key, change.after);
+    else this.writeRow(TABLE_BY_NAME.get(change.table)!, change.key, change.before, change.after);
+  }
+
+  /** Undoes a change. Changes must be undone in reverse order. */
   unwrite(change: Change): void {
     this.write({ ...change, before: change.after, after: change.before } as Change);
   }
 
-  /** Keeps what follows from a change of any table: the row on storage, and the hash. */
-  #follow<T extends TableName>(
-    table: T,
-    key: string,
-    before: TableRecords[T] | null,
-    after: TableRecords[T] | null,
-  ): void {
-    if (this.#storage !== null && table !== "kv") {
-      const rows = this.#storage.tables.table(table);
+  /** Writes a row to its table, to storage and to the hash. */
+  writeRow(table: ListedTable, key: string, before: object | null, after: object | null): void {
+    assert(table.level <= this.level, "a table is written only after the group has reached its level");
+    this.open(table).write(key, before, after);
+    if (this.#storage !== null && table.ownStorage === undefined) {
+      const rows = this.#storage.tables.table(table.name);
       if (after === null) rows.delete(key);
-      else rows.set(key, this.#storage.encode(after), weightOf(table, after));
+      else rows.set(key, this.#storage.encode(after), table.lookupName ? nameWeight(table.lookupName(after)) : 0);
     }
-    if (before !== null) this.hash.subtract(table, key, before);
-    if (after !== null) this.hash.add(table, key, after);
+    if (before !== null) this.hash.subtract(table.name, key, before, table.hash);
+    if (after !== null) this.hash.add(table.name, key, after, table.hash);
+  }
+
+  /** Reads single rows from storage. Null if the table is in memory, or if loading it has become the cheaper choice. */
+  rowCache<N extends TableName>(name: N): RowCache<RowOf<N>> | null {
+    if (this.#storage === null) return null;
+    const { position } = TABLE_BY_NAME.get(name)!;
+    if (this.#open[position] !== undefined) return null;
+    const cache = (this.#caches[position] ??= new RowCache(this.#storage, name));
+    return cache.isFull ? null : (cache as RowCache<RowOf<N>>);
+  }
+
+  // Catalog lookups that avoid loading a whole table from storage.
+
+  check(node: string, checkId: string): HealthCheck | undefined {
+    const cache = this.rowCache("checks");
+    return cache === null ? this.checks.get(node, checkId) : cache.get(keyOf(node, checkId));
+  }
+
+  /** The instances on a node, by ID. */
+  servicesOn(node: string): readonly NodeService[] {
+    return this.rowCache("services")?.range(...onNode(node)) ?? this.services.onNode(node);
+  }
+
+  /** All checks on a node, by check ID. */
+  checksOn(node: string): readonly HealthCheck[] {
+    return this.rowCache("checks")?.range(...onNode(node)) ?? this.checks.onNode(node);
+  }
+
+  /** The instances of a service, by node and ID. */
+  servicesNamed(name: string): readonly NodeService[] {
+    const cache = this.rowCache("services");
+    if (cache === null) return this.services.named(name);
+    const folded = fold(name);
+    return cache.named(null, null, folded).filter(({ Service }) => fold(Service) === folded);
+  }
+
+  /** The checks of one instance, sorted by check ID. A service ID of "" selects the node checks. */
+  checksOf(node: string, serviceId: string): readonly HealthCheck[] {
+    const cache = this.rowCache("checks");
+    if (cache === null) return this.checks.ofInstance(node, serviceId);
+    const folded = fold(serviceId);
+    return cache.named(...onNode(node), folded).filter(({ ServiceID }) => fold(ServiceID) === folded);
   }
 }
 
@@ -235,10 +136,4 @@ export class Tables {
 function onNode(node: string): [string, string | null] {
   const first = under(fold(node));
   return [first, prefixEnd(first)];
-}
-
-/** By which rows of the catalog are looked for alone (row-cache.ts). */
-function weightOf(table: TableName, record: TableRecords[TableName]): number {
-  if (table === "services") return nameWeight(fold((record as NodeService).Service));
-  return table === "checks" ? nameWeight(fold((record as HealthCheck).ServiceID)) : 0;
 }

@@ -1,41 +1,22 @@
-// Whether what a topic names exists: if not, its index is a tombstone and may be reaped.
+// Tests whether the subject of a topic still exists. If it does not, the topic's index is a tombstone and may be reaped.
 
-import { configKey } from "./key.ts";
+import { TABLES } from "./schema.ts";
 import type { Tables } from "./tables.ts";
 
-const STANDING_STATES: ReadonlySet<string> = new Set(["passing", "warning", "critical"]);
+/** For each kind of topic, one test for each table that can hold its subject. */
+const TESTS = new Map<string, ((tables: Tables, name: string) => boolean)[]>();
+for (const table of TABLES) {
+  for (const [kind, exists] of Object.entries(table.topicExists ?? {})) {
+    TESTS.set(kind, [...(TESTS.get(kind) ?? []), (tables, name) => exists(tables.open(table), name)]);
+  }
+}
 
-/** True for whole tables, and for topics of things that are in the tables. Names in topics are folded already. */
+/** True for the topic of a whole table, and for a topic that still has rows. Names in topics are already folded. */
 export function topicExists(tables: Tables, topic: string): boolean {
   const colon = topic.indexOf(":");
-  if (colon < 0) return true;
+  const tests = colon < 0 ? undefined : TESTS.get(topic.slice(0, colon));
+  if (tests === undefined) return true;
   const name = topic.slice(colon + 1);
-  switch (topic.slice(0, colon)) {
-    case "node":
-      return tables.nodes.records.has(name);
-    case "node-checks":
-      return tables.checks.onNode(name).length > 0;
-    case "node-sessions":
-      return tables.sessions.hasOnNode(name);
-    case "service":
-      return tables.services.named(name).length > 0 || tables.checks.ofService(name).length > 0;
-    case "connect":
-      return tables.services.targeting(name).length > 0;
-    case "check-state":
-      return STANDING_STATES.has(name) || tables.checks.hasStatus(name);
-    case "session":
-      return tables.sessions.records.has(name);
-    case "query":
-      return tables.queries.records.has(name);
-    case "config-kind":
-      return tables.config.kinds.has(name);
-    case "config-entry": {
-      const slash = name.indexOf("/");
-      return tables.config.records.has(configKey(name.slice(0, slash), name.slice(slash + 1)));
-    }
-    case "coordinate":
-      return tables.coordinates.ofNode(name).length > 0;
-    default:
-      return true;
-  }
+  for (const exists of tests) if (exists(tables, name)) return true;
+  return false;
 }

@@ -1,6 +1,6 @@
 // One command under way: every write goes through it, so that the changes are complete and can be taken back whole.
 
-import type { Change, ServiceName } from "./change.ts";
+import type { Change } from "./change.ts";
 import { sameData } from "./equal.ts";
 import type { NodeService } from "../types/records.ts";
 import { fold } from "./key.ts";
@@ -36,7 +36,7 @@ export class Transaction {
 
   #deriveName(name: string): void {
     const key = fold(name);
-    const before: ServiceName | null = this.tables.services.names.get(key) ?? null;
+    const before = this.tables.services.names.get(key) ?? null;
     const after = this.tables.services.deriveName(key);
     if (sameData(before, after)) return;
     this.write({ table: "service-names", key, before, after });

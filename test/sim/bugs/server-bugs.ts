@@ -272,7 +272,7 @@ export const SERVER_BUGS: readonly Bug[] = [
     what: "the index of a key that was deleted is 1 again",
     edits: [
       edit(
-        "state/kv.ts",
+        "state/tables/kv.ts",
         "return Math.max(1, this.tombstones.get(key) ?? this.#floor.index);",
         "return this.tombstones.get(key) === undefined ? Math.max(1, this.#floor.index) : 1;",
       ),

@@ -1,13 +1,48 @@
-// The table of service instances, by node, by name, by what they connect to and by address; and what is derived of them:
-// the names with the union of their tags, and counts.
+// The table of service instances, indexed by node, name, Connect target and address. It also maintains the usage counts
+// and the derived table `service-names`, which holds each service name with the union of its tags.
 
-import type { NodeService } from "../types/records.ts";
-import type { ServiceName } from "./change.ts";
-import { GroupIndex } from "./group-index.ts";
-import { fold, keyOf } from "./key.ts";
-import { createOrderedMap } from "./ordered-map.ts";
-import type { OrderedMap } from "./ordered-map.ts";
-import { connectTarget } from "./topic.ts";
+import type { NodeService } from "../../types/records.ts";
+import { anyMap, flag, type Form, integer, list, map, nullable, record, text } from "../../util/shape-check.ts";
+import type { Unindexed } from "../command.ts";
+import { GroupIndex } from "../group-index.ts";
+import { fold, keyOf } from "../key.ts";
+import { createOrderedMap, type OrderedMap } from "../ordered-map.ts";
+import { RowTable } from "../row-table.ts";
+import { type TableDescriptor, withIndexes } from "../table-descriptor.ts";
+import { connectTarget, instanceTopics, nodeTopic } from "../topic.ts";
+
+/** Only the names and tags of services. */
+export const SERVICES_TOPIC = "services";
+
+/** All service instances, with every field. */
+export const INSTANCES_TOPIC = "instances";
+
+/** The form of a service instance in a command. */
+export const serviceForm: Form<Unindexed<NodeService>> = record<Unindexed<NodeService>>({
+  Node: text,
+  Kind: text,
+  ID: text,
+  Service: text,
+  Tags: list(text),
+  Address: text,
+  TaggedAddresses: nullable(map(record({ Address: text, Port: integer }))),
+  Meta: nullable(map(text)),
+  Port: integer,
+  Ports: nullable(list(record({ Name: text, Port: integer, Default: flag }))),
+  SocketPath: text,
+  Weights: record({ Passing: integer, Warning: integer }),
+  EnableTagOverride: flag,
+  Proxy: anyMap,
+  Connect: anyMap,
+  Locality: nullable(map(text)),
+  PeerName: text,
+});
+
+/** A service name and the sorted union of its instances' tags. */
+export interface ServiceName {
+  Name: string;
+  Tags: readonly string[];
+}
 
 /** How many instances of one service have each tag. `sorted` is reset to null when the set of tags changes. */
 interface TagCounts {
@@ -16,8 +51,7 @@ interface TagCounts {
 }
 
 /** Instances, keyed by node and service ID. Later writes change the returned lists, so copy a list to keep it. */
-export class ServiceTable {
-  readonly records: OrderedMap<NodeService> = createOrderedMap<NodeService>();
+export class ServiceTable extends RowTable<NodeService> {
   /** The derived table `service-names`, by folded name. */
   readonly names: OrderedMap<ServiceName> = createOrderedMap<ServiceName>();
   readonly #byNode: GroupIndex<NodeService> = new GroupIndex();
@@ -29,7 +63,7 @@ export class ServiceTable {
   readonly #kinds: Map<string, number> = new Map();
   #billable = 0;
 
-  write(key: string, before: NodeService | null, after: NodeService | null): void {
+  override write(key: string, before: NodeService | null, after: NodeService | null): void {
     if (before !== null) this.#unindex(key, before, after);
     if (after === null) this.records.delete(key);
     else {
@@ -81,7 +115,7 @@ export class ServiceTable {
   }
 
   /** Builds `service-names` from the loaded instances. */
-  deriveNames(): void {
+  loaded(): void {
     for (const [, service] of this.records.scan()) {
       const name = fold(service.Service);
       if (!this.names.has(name)) this.writeName(name, this.deriveName(name));
@@ -113,7 +147,7 @@ export class ServiceTable {
   }
 
   /** All instances, by name, node and ID. */
-  all(): NodeService[] {
+  allByName(): NodeService[] {
     const all: NodeService[] = [];
     this.names.visit(null, null, (_, name) => {
       for (const service of this.#byName.list(name)) all.push(service);
@@ -152,3 +186,27 @@ function add(counts: Map<string, number>, name: string, by: 1 | -1): boolean {
 function byCodeUnit(a: string, b: string): number {
   return a < b ? -1 : a > b ? 1 : 0;
 }
+
+/** The descriptor of the `services` table. */
+export const services: TableDescriptor<NodeService, ServiceTable> = {
+  level: 1,
+  position: 2,
+  label: "Service",
+  form: withIndexes(serviceForm),
+  key: (service) => keyOf(service.Node, service.ID),
+  create: () => new ServiceTable(),
+  topics(change) {
+    const topics = new Set([INSTANCES_TOPIC]);
+    for (const service of [change.before, change.after]) {
+      if (service === null) continue;
+      topics.add(nodeTopic(service.Node));
+      for (const topic of instanceTopics(service)) topics.add(topic);
+    }
+    return [...topics];
+  },
+  topicExists: {
+    service: (table, name) => table.named(name).length > 0,
+    connect: (table, name) => table.targeting(name).length > 0,
+  },
+  lookupName: (service) => fold(service.Service),
+};

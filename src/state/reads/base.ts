@@ -1,0 +1,35 @@
+// The base of `StateStore`. Each file in this folder adds the reads of one noun by extending the previous class, so that
+// callers see one flat interface: BaseReads, KVReads, CatalogReads, FederationReads, then StateStore.
+
+import { IndexTable } from "../index-table.ts";
+import type { Read } from "../read.ts";
+import type { StateStorage } from "../stored-tables.ts";
+import { Tables } from "../tables.ts";
+import { topicExists } from "../topic-exists.ts";
+import { KV_PREFIX_TOPIC, KV_TOPIC } from "../topic.ts";
+
+/** Holds the tables and the topic indexes. */
+export class BaseReads {
+  protected readonly tables: Tables;
+  protected readonly topics: IndexTable;
+  protected appliedIndex = 0;
+
+  constructor(storage: StateStorage | null) {
+    this.tables = new Tables(storage);
+    const exists = (topic: string): boolean => topicExists(this.tables, topic);
+    this.topics = new IndexTable(this.tables.floor, exists, storage);
+  }
+
+  /** The index of a topic, at least 1. */
+  topicIndex(topic: string): number {
+    if (topic.startsWith(KV_TOPIC)) return this.tables.kv.keyIndex(topic.slice(KV_TOPIC.length));
+    if (topic.startsWith(KV_PREFIX_TOPIC)) return this.tables.kv.prefixIndex(topic.slice(KV_PREFIX_TOPIC.length));
+    return this.topics.indexOf(topic);
+  }
+
+  protected read<T>(value: T, ...topics: string[]): Read<T> {
+    let index = 1;
+    for (const topic of topics) index = Math.max(index, this.topicIndex(topic));
+    return { value, index, topics };
+  }
+}

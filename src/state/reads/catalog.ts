@@ -1,0 +1,131 @@
+// The store's reads of nodes, services and checks.
+
+import type { HealthCheck, Node, NodeService } from "../../types/records.ts";
+import { assert } from "../../util/assert.ts";
+import { fold } from "../key.ts";
+import type { InstanceHealth, NodeServices, Read, ServiceInstance, ServiceOptions } from "../read.ts";
+import type { Tables } from "../tables.ts";
+import { CHECKS_TOPIC, checkStateTopic, nodeChecksTopic } from "../tables/checks.ts";
+import { mayBeIdPrefix, NODES_TOPIC } from "../tables/nodes.ts";
+import { INSTANCES_TOPIC, SERVICES_TOPIC } from "../tables/services.ts";
+import { connectTopic, nodeTopic, serviceTopic } from "../topic.ts";
+import { KVReads } from "./kv.ts";
+
+/** The catalog reads of `StateStore`. */
+export class CatalogReads extends KVReads {
+  /** All nodes, by name. */
+  nodes(): Read<readonly Node[]> {
+    return this.read(this.tables.nodes.all(), NODES_TOPIC);
+  }
+  /** By name, else by ID or by a prefix of it of at least two characters that only one node has. */
+  node(nameOrId: string): Read<Node | null> {
+    const { node, topics } = findNode(this.tables, nameOrId);
+    return this.read(node, ...topics);
+  }
+  /** The node that `node` finds, with its services. */
+  nodeServices(nameOrId: string): Read<NodeServices | null> {
+    const { node, topics } = findNode(this.tables, nameOrId);
+    const value = node === null ? null : { Node: node, Services: this.tables.servicesOn(node.Node).slice() };
+    return this.read(value, ...topics);
+  }
+  /** Service names in order, each with its sorted tags. */
+  services(): Read<ReadonlyMap<string, readonly string[]>> {
+    const value = new Map<string, readonly string[]>();
+    this.tables.services.names.visit(null, null, ({ Name, Tags }) => {
+      value.set(Name, Tags);
+    });
+    return this.read(value, SERVICES_TOPIC);
+  }
+  /** Every instance of every service, by service, node and service ID. */
+  serviceInstances(): Read<readonly ServiceInstance[]> {
+    const value = serviceInstances(this.tables, this.tables.services.allByName());
+    return this.read(value, INSTANCES_TOPIC, NODES_TOPIC);
+  }
+  /** By node, then by service ID. */
+  serviceNodes(name: string, options: ServiceOptions = {}): Read<readonly ServiceInstance[]> {
+    const found = options.connect === true ? this.tables.services.targeting(name) : this.tables.servicesNamed(name);
+    const value = serviceInstances(this.tables, found, options.tags);
+    return this.read(value, options.connect === true ? connectTopic(name) : serviceTopic(name));
+  }
+  /** The same instances in the same order, with their checks. */
+  healthService(name: string, options: ServiceOptions = {}): Read<readonly InstanceHealth[]> {
+    const { value, index, topics } = this.serviceNodes(name, options);
+    return { value: instanceHealth(this.tables, value), index, topics };
+  }
+  /** The first node, by name, that has the address. */
+  nodeByAddress(address: string): Read<Node | null> {
+    return this.read(this.tables.nodes.byAddress(address) ?? null, NODES_TOPIC);
+  }
+  /** The first service instance, by node and service ID, that has the address as its own. */
+  serviceByAddress(address: string): Read<NodeService | null> {
+    return this.read(this.tables.services.byAddress(address) ?? null, INSTANCES_TOPIC);
+  }
+
+  // Checks.
+
+  /** All checks on a node, its services' too, by check ID. */
+  nodeChecks(node: string): Read<readonly HealthCheck[]> {
+    return this.read(this.tables.checksOn(node).slice(), nodeChecksTopic(node));
+  }
+  /** The checks of a service's instances, by node and check ID; not their nodes' own. */
+  serviceChecks(name: string): Read<readonly HealthCheck[]> {
+    return this.read(this.tables.checks.ofService(name).slice(), serviceTopic(name));
+  }
+  /** By node and check ID; `state` is a status, or "any". */
+  checksInState(state: string): Read<readonly HealthCheck[]> {
+    if (state !== "any") return this.read(this.tables.checks.inStatus(state), checkStateTopic(state));
+    return this.read(this.tables.checks.all(), CHECKS_TOPIC);
+  }
+  check(node: string, checkId: string): Read<HealthCheck | null> {
+    return this.read(this.tables.check(node, checkId) ?? null, nodeChecksTopic(node));
+  }
+}
+
+/** The node that a name, an ID or the beginning of an ID means, and what that depends on. */
+function findNode(tables: Tables, nameOrId: string): { node: Node | null; topics: string[] } {
+  const named = tables.nodes.get(nameOrId);
+  if (named !== undefined || !mayBeIdPrefix(nameOrId)) {
+    return { node: named ?? null, topics: [nodeTopic(nameOrId)] };
+  }
+  // Another node may take the name, or an ID that begins alike: it depends on all of them.
+  const byId = tables.nodes.byIdPrefix(nameOrId);
+  if (byId === undefined) return { node: null, topics: [NODES_TOPIC] };
+  return { node: byId, topics: [NODES_TOPIC, nodeTopic(byId.Node)] };
+}
+
+/** Services joined with their nodes; with `tags` only those that have all of them. */
+function serviceInstances(
+  tables: Tables,
+  services: readonly NodeService[],
+  tags: readonly string[] = [],
+): ServiceInstance[] {
+  const wanted = tags.map(fold);
+  const instances: ServiceInstance[] = [];
+  for (const service of services) {
+    if (wanted.length > 0 && !hasTags(service, wanted)) continue;
+    const node = tables.nodes.get(service.Node);
+    assert(node !== undefined, "a service's node is in the catalog");
+    instances.push({ Node: node, Service: service });
+  }
+  return instances;
+}
+
+function hasTags(service: NodeService, folded: readonly string[]): boolean {
+  return folded.every((tag) => service.Tags.some((own) => fold(own) === tag));
+}
+
+/** Adds to each instance the checks of its node and then its own, each by check ID. */
+function instanceHealth(tables: Tables, instances: readonly ServiceInstance[]): InstanceHealth[] {
+  const health: InstanceHealth[] = [];
+  let lastNode: string | null = null;
+  let nodeChecks: readonly HealthCheck[] = [];
+  for (const { Node, Service } of instances) {
+    if (Service.Node !== lastNode) {
+      lastNode = Service.Node;
+      nodeChecks = tables.checksOf(lastNode, "").slice();
+    }
+    const own = tables.checksOf(Service.Node, Service.ID);
+    health.push({ Node, Service, Checks: own.length === 0 ? nodeChecks : nodeChecks.concat(own) });
+  }
+  return health;
+}

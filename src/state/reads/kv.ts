@@ -1,0 +1,53 @@
+// The store's reads of keys and values, including the feeds for watches and for other datacenters.
+
+import type { KVEntry } from "../../types/records.ts";
+import { prefixEnd } from "../key.ts";
+import { type ChangesArgs, changesSince, type Feed, rangeAfter, type RangeArgs } from "../kv-feed.ts";
+import { type KVSince, kvSince, type SinceArgs } from "../kv-since.ts";
+import type { Read } from "../read.ts";
+import { kvPrefixTopic, kvTopic } from "../topic.ts";
+import { BaseReads } from "./base.ts";
+
+/** The KV reads of `StateStore`. */
+export class KVReads extends BaseReads {
+  kvGet(key: string): Read<KVEntry | null> {
+    return this.tables.kv.get(key);
+  }
+  kvList(prefix: string): Read<readonly KVEntry[]> {
+    return this.tables.kv.list(prefix);
+  }
+  /** Keys under `prefix`, cut after the first `separator` past the prefix and then listed once; "" cuts nothing. */
+  kvKeys(prefix: string, separator: string): Read<readonly string[]> {
+    return this.tables.kv.keys(prefix, separator);
+  }
+
+  /** What changed under a prefix since an index, in order. */
+  kvChanges(args: ChangesArgs): Read<Feed> {
+    const { prefix } = args;
+    const value = changesSince(this.tables, args, this.appliedIndex);
+    return { value, index: this.tables.kv.prefixIndex(prefix), topics: [kvPrefixTopic(prefix)] };
+  }
+  /** What changed of a key, or under a prefix, since an index; and what there is. */
+  kvSince(args: SinceArgs): Read<KVSince> {
+    const { kv } = this.tables;
+    const { key, recurse } = args;
+    const value = kvSince(this.tables, args, this.appliedIndex);
+    return recurse
+      ? { value, index: kv.prefixIndex(key), topics: [kvPrefixTopic(key)] }
+      : { value, index: kv.keyIndex(key), topics: [kvTopic(key)] };
+  }
+  /** The keys under a prefix after another one. */
+  kvRange(args: RangeArgs): Read<Feed> {
+    const { prefix } = args;
+    const value = rangeAfter(this.tables, args, this.appliedIndex);
+    return { value, index: this.tables.kv.prefixIndex(prefix), topics: [kvPrefixTopic(prefix)] };
+  }
+  /** Calls `visit` for the keys under a prefix from one on, until it returns false. */
+  visitKeys(prefix: string, from: string, visit: (key: string) => boolean): void {
+    this.tables.kv.entries.visitKeys(from, prefixEnd(prefix), visit);
+  }
+  /** The index of the last change under the prefix that is not forgotten, 0 when there is none. */
+  kvTouched(prefix: string): number {
+    return this.tables.kv.touched(prefix);
+  }
+}

@@ -1,0 +1,135 @@
+// The table of health checks, indexed by node, instance, service name and status.
+
+import type { CheckStatus, HealthCheck } from "../../types/records.ts";
+import { anyMap, type Form, integer, list, record, text } from "../../util/shape-check.ts";
+import type { Unindexed } from "../command.ts";
+import { GroupIndex } from "../group-index.ts";
+import { exact, fold, join, keyOf, under } from "../key.ts";
+import { collect, createOrderedMap, hasPrefix, type OrderedMap } from "../ordered-map.ts";
+import { RowTable } from "../row-table.ts";
+import { type TableDescriptor, withIndexes } from "../table-descriptor.ts";
+import { type AffectsServices, serviceTopic } from "../topic.ts";
+
+/** All checks. */
+export const CHECKS_TOPIC = "checks";
+
+/** A node's checks and its services' checks. */
+export function nodeChecksTopic(node: string): string {
+  return "node-checks:" + fold(node);
+}
+
+/** The checks in one state. */
+export function checkStateTopic(status: CheckStatus | string): string {
+  return "check-state:" + status;
+}
+
+/** The topics of these states are never reaped. */
+const STANDING_STATES: ReadonlySet<string> = new Set(["passing", "warning", "critical"]);
+
+/** The form of a check in a command. */
+export const checkForm: Form<Unindexed<HealthCheck>> = record<Unindexed<HealthCheck>>({
+  Node: text,
+  CheckID: text,
+  Name: text,
+  Status: text,
+  Notes: text,
+  Output: text,
+  ServiceID: text,
+  ServiceName: text,
+  ServiceTags: list(text),
+  Type: text,
+  Interval: text,
+  Timeout: text,
+  ExposedPort: integer,
+  Definition: anyMap,
+});
+
+/** Checks, keyed by node and check ID. Later writes change the returned lists, so copy a list to keep it. */
+export class CheckTable extends RowTable<HealthCheck> {
+  readonly #byNode: GroupIndex<HealthCheck> = new GroupIndex();
+  /** By node and service ID. The service ID is "" for node checks. */
+  readonly #byInstance: GroupIndex<HealthCheck> = new GroupIndex();
+  readonly #byService: GroupIndex<HealthCheck> = new GroupIndex();
+  /** By status, node and check ID. A tree, because these groups are too large for lists. */
+  readonly #byStatus: OrderedMap<HealthCheck> = createOrderedMap<HealthCheck>();
+
+  override write(key: string, before: HealthCheck | null, after: HealthCheck | null): void {
+    if (before !== null) this.#unindex(key, before, after);
+    if (after === null) {
+      this.records.delete(key);
+      return;
+    }
+    this.records.set(key, after);
+    this.#byNode.set(fold(after.Node), key, after);
+    this.#byInstance.set(keyOf(after.Node, after.ServiceID), key, after);
+    this.#byStatus.set(join(after.Status, key), after);
+    if (after.ServiceName !== "") this.#byService.set(fold(after.ServiceName), key, after);
+  }
+
+  /** Removes the index entries that `after` will not overwrite. */
+  #unindex(key: string, check: HealthCheck, after: HealthCheck | null): void {
+    if (after === null) this.#byNode.delete(fold(check.Node), key);
+    if (after === null || after.ServiceID !== check.ServiceID) {
+      this.#byInstance.delete(keyOf(check.Node, check.ServiceID), key);
+    }
+    if (after === null || after.Status !== check.Status) this.#byStatus.delete(join(check.Status, key));
+    if (check.ServiceName !== "" && (after === null || after.ServiceName !== check.ServiceName)) {
+      this.#byService.delete(fold(check.ServiceName), key);
+    }
+  }
+
+  get(node: string, checkId: string): HealthCheck | undefined {
+    return this.records.get(keyOf(node, checkId));
+  }
+
+  /** All checks on a node, including service checks, sorted by check ID. */
+  onNode(node: string): readonly HealthCheck[] {
+    return this.#byNode.list(fold(node));
+  }
+
+  /** The checks of one instance, or the node checks if the service ID is "". */
+  ofInstance(node: string, serviceId: string): readonly HealthCheck[] {
+    return this.#byInstance.list(keyOf(node, serviceId));
+  }
+
+  /** The checks of a service's instances, sorted by node and check ID. */
+  ofService(name: string): readonly HealthCheck[] {
+    return this.#byService.list(fold(name));
+  }
+
+  /** The checks with this status, sorted by node and check ID. */
+  inStatus(status: string): HealthCheck[] {
+    return collect(this.#byStatus, under(exact(status)));
+  }
+
+  /** True if any check has this status. */
+  hasStatus(status: string): boolean {
+    return hasPrefix(this.#byStatus, under(exact(status)));
+  }
+}
+
+/** The descriptor of the `checks` table. */
+export const checks: TableDescriptor<HealthCheck, CheckTable, AffectsServices> = {
+  level: 1,
+  position: 3,
+  label: "Check",
+  form: withIndexes(checkForm),
+  key: (check) => keyOf(check.Node, check.CheckID),
+  create: () => new CheckTable(),
+  topics(change) {
+    const topics = new Set([CHECKS_TOPIC, ...change.concerns]);
+    for (const check of [change.before, change.after]) {
+      if (check === null) continue;
+      topics.add(checkStateTopic(check.Status));
+      topics.add(nodeChecksTopic(check.Node));
+      if (check.ServiceName !== "") topics.add(serviceTopic(check.ServiceName));
+    }
+    return [...topics];
+  },
+  topicExists: {
+    "node-checks": (table, node) => table.onNode(node).length > 0,
+    service: (table, name) => table.ofService(name).length > 0,
+    "check-state": (table, status) => STANDING_STATES.has(status) || table.hasStatus(status),
+  },
+  lookupName: (check) => fold(check.ServiceID),
+};

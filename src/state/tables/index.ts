@@ -1,0 +1,15 @@
+// The list of replicated tables. Each export name is a table name. It appears in snapshots, in stored rows and in the
+// state hash, so it must never change after a release. See "How to add a table" in DESIGN.md.
+
+export { nodes } from "./nodes.ts";
+export { services } from "./services.ts";
+export { checks } from "./checks.ts";
+export { sessions } from "./sessions.ts";
+export { queries } from "./queries.ts";
+export { config } from "./config.ts";
+export { coordinates } from "./coordinates.ts";
+export { autopilot } from "./autopilot.ts";
+export { federation } from "./federation.ts";
+export { links } from "./links.ts";
+export { stamps } from "./stamps.ts";
+export { kv } from "./kv.ts";

@@ -1,0 +1,168 @@
+// The table of KV entries and their tombstones. On storage it is read row by row and is never loaded as a whole.
+
+import type { KVEntry } from "../../types/records.ts";
+import { bytes, optional, record, text, uint64 } from "../../util/shape-check.ts";
+import { GroupIndex, type Groups } from "../group-index.ts";
+import { prefixEnd } from "../key.ts";
+import { createOrderedMap, type OrderedMap } from "../ordered-map.ts";
+import type { Read } from "../read.ts";
+import { StoredGroups, StoredQueue } from "../stored-indexes.ts";
+import { StoredMap } from "../stored-map.ts";
+import type { StateStorage } from "../stored-tables.ts";
+import { INDEX_FIELDS, type Table, type TableDescriptor, type TableSnapshot } from "../table-descriptor.ts";
+import { type Floor, type Queue, ReapQueue } from "../tombstone.ts";
+import { kvPrefixTopic, kvTopic } from "../topic.ts";
+
+/** Entries, tombstones of deleted keys, and which keys a session holds. */
+export class KVTable implements Table<KVEntry> {
+  readonly entries: OrderedMap<KVEntry>;
+  readonly tombstones: OrderedMap<number>;
+  readonly queue: Queue;
+  readonly #bySession: Groups<string>;
+  readonly #floor: Floor;
+
+  constructor(floor: Floor, storage: StateStorage | null = null) {
+    this.#floor = floor;
+    const weight = (entry: KVEntry): number => entry.ModifyIndex;
+    const itself = (index: number): number => index;
+    this.entries = storage === null ? createOrderedMap(weight) : new StoredMap(storage, "kv", weight);
+    this.tombstones = storage === null ? createOrderedMap(itself) : new StoredMap(storage, "tombstones", itself);
+    this.queue = storage === null ? new ReapQueue() : new StoredQueue(storage, "tombstone-queue");
+    this.#bySession = storage === null ? new GroupIndex() : new StoredGroups(storage, "kv-by-session");
+  }
+
+  /** Applies a change to the entries and the session index. */
+  write(key: string, before: KVEntry | null, after: KVEntry | null): void {
+    if (after === null) this.entries.delete(key);
+    else this.entries.set(key, after);
+    if (before?.Session === after?.Session) return;
+    if (before?.Session !== undefined) this.#bySession.delete(before.Session, key);
+    if (after?.Session !== undefined) this.#bySession.set(after.Session, key, key);
+  }
+
+  snapshot(): TableSnapshot<KVEntry> {
+    return this.entries.snapshot();
+  }
+
+  /** Updates the key's tombstone once its change at `index` is final. */
+  settle(key: string, before: KVEntry | null, after: KVEntry | null, index: number): void {
+    if (after === null) this.bury(key, index);
+    else if (before === null) this.tombstones.delete(key);
+  }
+
+  bury(key: string, index: number): void {
+    this.tombstones.set(key, index);
+    this.queue.push(key, index);
+  }
+
+  /** Removes at most `limit` tombstones up to `index`, oldest first. Returns how many it removed. */
+  reap(index: number, limit: number): number {
+    let count = 0;
+    this.queue.take(index, (key, at) => {
+      if (this.tombstones.get(key) !== at) return true;
+      this.tombstones.delete(key);
+      this.#floor.raise(at);
+      count++;
+      return count < limit;
+    });
+    return count;
+  }
+
+  /** The keys that a session holds, in order. Later writes change the returned list. */
+  heldBy(session: string): readonly string[] {
+    return this.#bySession.list(session);
+  }
+
+  /** The entry's ModifyIndex. For a missing key, the index of its deletion, or else the floor. */
+  keyIndex(key: string): number {
+    const entry = this.entries.get(key);
+    if (entry !== undefined) return entry.ModifyIndex;
+    return Math.max(1, this.tombstones.get(key) ?? this.#floor.index);
+  }
+
+  /** Like `prefixIndex`, but ignores the floor. Returns 0 if the prefix has no entries or tombstones. */
+  touched(prefix: string): number {
+    const [from, to] = [prefix === "" ? null : prefix, prefixEnd(prefix)];
+    return Math.max(this.entries.maxWeight(from, to), this.tombstones.maxWeight(from, to));
+  }
+
+  /** The index of the last write or deletion under the prefix, and at least the floor. */
+  prefixIndex(prefix: string): number {
+    return Math.max(1, this.touched(prefix), this.#floor.index);
+  }
+
+  get(key: string): Read<KVEntry | null> {
+    const topics = [kvTopic(key)];
+    const entry = this.entries.get(key);
+    if (entry !== undefined) return { value: entry, index: entry.ModifyIndex, topics };
+    return { value: null, index: this.keyIndex(key), topics };
+  }
+
+  list(prefix: string): Read<readonly KVEntry[]> {
+    const value: KVEntry[] = [];
+    this.entries.visit(prefix, prefixEnd(prefix), (entry) => {
+      value.push(entry);
+    });
+    return { value, index: this.prefixIndex(prefix), topics: [kvPrefixTopic(prefix)] };
+  }
+
+  keys(prefix: string, separator: string): Read<readonly string[]> {
+    const value: string[] = [];
+    const end = prefixEnd(prefix);
+    if (separator === "") {
+      this.entries.visitKeys(prefix, end, (key) => {
+        value.push(key);
+      });
+    } else {
+      this.#folders(prefix, end, separator, value);
+    }
+    return { value, index: this.prefixIndex(prefix), topics: [kvPrefixTopic(prefix)] };
+  }
+
+  /** Lists keys and folders. It seeks past each folder, so the size of a folder does not matter. */
+  #folders(prefix: string, end: string | null, separator: string, into: string[]): void {
+    let from: string | null = prefix;
+    while (from !== null) {
+      let next: string | null = null;
+      this.entries.visitKeys(from, end, (key) => {
+        const at = key.indexOf(separator, prefix.length);
+        if (at < 0) {
+          into.push(key);
+          return true;
+        }
+        const folder = key.slice(0, at + separator.length);
+        into.push(folder);
+        next = prefixEnd(folder);
+        return false;
+      });
+      from = next;
+    }
+  }
+}
+
+/** The descriptor of the `kv` table. */
+export const kv: TableDescriptor<KVEntry, KVTable> = {
+  level: 1,
+  position: 12,
+  label: "KVS",
+  form: record<KVEntry>({
+    LockIndex: uint64,
+    Key: text,
+    Flags: uint64,
+    Value: bytes,
+    Session: optional(text),
+    ...INDEX_FIELDS,
+  }),
+  key: (entry) => entry.Key,
+  create: (floor, storage) => new KVTable(floor, storage),
+  topics: (change) => [kvTopic(change.key)],
+  hash(entry, hasher) {
+    hasher.number(entry.CreateIndex);
+    hasher.number(entry.ModifyIndex);
+    hasher.value(entry.LockIndex);
+    hasher.value(entry.Flags);
+    hasher.string(entry.Session ?? "");
+    hasher.bytes(entry.Value);
+  },
+  ownStorage: ["kv", "kv-by-session", "tombstones", "tombstone-queue"],
+};

@@ -1,0 +1,96 @@
+// The table of nodes, indexed by name, ID and address.
+
+import type { Node } from "../../types/records.ts";
+import { type Form, map, nullable, record, text } from "../../util/shape-check.ts";
+import type { Unindexed } from "../command.ts";
+import { GroupIndex } from "../group-index.ts";
+import { fold, prefixEnd } from "../key.ts";
+import { createOrderedMap, type OrderedMap } from "../ordered-map.ts";
+import { RowTable } from "../row-table.ts";
+import { type TableDescriptor, withIndexes } from "../table-descriptor.ts";
+import { type AffectsServices, nodeTopic } from "../topic.ts";
+
+/** All node records. */
+export const NODES_TOPIC = "nodes";
+
+/** The form of a node in a command. */
+export const nodeForm: Form<Unindexed<Node>> = record<Unindexed<Node>>({
+  ID: text,
+  Node: text,
+  Address: text,
+  Datacenter: text,
+  TaggedAddresses: nullable(map(text)),
+  Meta: nullable(map(text)),
+});
+
+/** Matches a prefix of a node ID. Consul requires at least two characters. */
+const ID_PREFIX = /^[0-9a-f-]{2,36}$/i;
+
+/** Nodes; the key is the folded name. */
+export class NodeTable extends RowTable<Node> {
+  readonly #byId: OrderedMap<Node> = createOrderedMap<Node>();
+  readonly #byAddress: GroupIndex<Node> = new GroupIndex();
+
+  override write(key: string, before: Node | null, after: Node | null): void {
+    if (before !== null) {
+      if (before.ID !== "") this.#byId.delete(fold(before.ID));
+      this.#byAddress.delete(fold(before.Address), key);
+    }
+    if (after === null) {
+      this.records.delete(key);
+      return;
+    }
+    this.records.set(key, after);
+    if (after.ID !== "") this.#byId.set(fold(after.ID), after);
+    this.#byAddress.set(fold(after.Address), key, after);
+  }
+
+  get(name: string): Node | undefined {
+    return this.records.get(fold(name));
+  }
+
+  byId(id: string): Node | undefined {
+    return this.#byId.get(fold(id));
+  }
+
+  /** The node whose ID has this prefix. Undefined unless exactly one node matches. */
+  byIdPrefix(prefix: string): Node | undefined {
+    if (!mayBeIdPrefix(prefix)) return undefined;
+    const folded = fold(prefix);
+    let found: Node | undefined;
+    let count = 0;
+    this.#byId.visit(folded, prefixEnd(folded), (node) => {
+      found = node;
+      count++;
+      return count < 2;
+    });
+    return count === 1 ? found : undefined;
+  }
+
+  /** The first node, by name, that has the address. */
+  byAddress(address: string): Node | undefined {
+    return this.#byAddress.list(fold(address))[0];
+  }
+}
+
+/** True if the text could be an ID prefix. Looking it up then depends on all nodes. */
+export function mayBeIdPrefix(text: string): boolean {
+  return ID_PREFIX.test(text);
+}
+
+/** The descriptor of the `nodes` table. */
+export const nodes: TableDescriptor<Node, NodeTable, AffectsServices> = {
+  level: 1,
+  position: 1,
+  label: "Node",
+  form: withIndexes(nodeForm),
+  key: (node) => fold(node.Node),
+  create: () => new NodeTable(),
+  topics(change) {
+    const topics = new Set([NODES_TOPIC, ...change.concerns]);
+    if (change.before !== null) topics.add(nodeTopic(change.before.Node));
+    if (change.after !== null) topics.add(nodeTopic(change.after.Node));
+    return [...topics];
+  },
+  topicExists: { node: (table, name) => table.records.has(name) },
+};

@@ -1,0 +1,133 @@
+// The table of prepared queries, indexed by ID, name, template prefix and session.
+
+import type { PreparedQuery } from "../../types/records.ts";
+import { flag, type Form, integer, list, map, nullable, record, text } from "../../util/shape-check.ts";
+import type { Unindexed } from "../command.ts";
+import { GroupIndex } from "../group-index.ts";
+import { fold } from "../key.ts";
+import { RowTable } from "../row-table.ts";
+import { type TableDescriptor, withIndexes } from "../table-descriptor.ts";
+
+/** All prepared queries. */
+export const QUERIES_TOPIC = "queries";
+
+/** One prepared query, by ID. */
+export function queryTopic(id: string): string {
+  return "query:" + fold(id);
+}
+
+/** The form of a prepared query in a command. */
+export const queryForm: Form<Unindexed<PreparedQuery>> = record<Unindexed<PreparedQuery>>({
+  ID: text,
+  Name: text,
+  Session: text,
+  Token: text,
+  Template: record({ Type: text, Regexp: text, RemoveEmptyTags: flag }),
+  Service: record<PreparedQuery["Service"]>({
+    Service: text,
+    SamenessGroup: text,
+    Failover: record<PreparedQuery["Service"]["Failover"]>({
+      NearestN: integer,
+      Datacenters: nullable(list(text)),
+      Targets: nullable(list(record({ Peer: text, Datacenter: text }))),
+    }),
+    OnlyPassing: flag,
+    IgnoreCheckIDs: nullable(list(text)),
+    Near: text,
+    Tags: nullable(list(text)),
+    NodeMeta: nullable(map(text)),
+    ServiceMeta: nullable(map(text)),
+    Connect: flag,
+    Peer: text,
+  }),
+  DNS: record({ TTL: text }),
+});
+
+/** True if the query is a template, which matches every name that starts with its own name. */
+export function isTemplate(query: Unindexed<PreparedQuery>): boolean {
+  return query.Template.Type !== "";
+}
+
+/** Queries; the key is the ID. */
+export class QueryTable extends RowTable<PreparedQuery> {
+  /** Named queries, including templates, by folded name. */
+  readonly #byName: Map<string, PreparedQuery> = new Map();
+  /** Templates by folded prefix; one may have the empty prefix. */
+  readonly #templates: Map<string, PreparedQuery> = new Map();
+  /** How many of those prefixes have each length. */
+  readonly #lengths: Map<number, number> = new Map();
+  readonly #bySession: GroupIndex<PreparedQuery> = new GroupIndex();
+
+  override write(key: string, before: PreparedQuery | null, after: PreparedQuery | null): void {
+    if (before !== null) {
+      const name = fold(before.Name);
+      if (name !== "") this.#byName.delete(name);
+      if (isTemplate(before) && this.#templates.delete(name)) this.#count(name.length, -1);
+      if (before.Session !== "") this.#bySession.delete(fold(before.Session), key);
+    }
+    if (after === null) {
+      this.records.delete(key);
+      return;
+    }
+    this.records.set(key, after);
+    const name = fold(after.Name);
+    if (name !== "") this.#byName.set(name, after);
+    if (isTemplate(after)) {
+      this.#templates.set(name, after);
+      this.#count(name.length, 1);
+    }
+    if (after.Session !== "") this.#bySession.set(fold(after.Session), key, after);
+  }
+
+  #count(length: number, by: 1 | -1): void {
+    const count = (this.#lengths.get(length) ?? 0) + by;
+    if (count === 0) this.#lengths.delete(length);
+    else this.#lengths.set(length, count);
+  }
+
+  get(id: string): PreparedQuery | undefined {
+    return this.records.get(fold(id));
+  }
+
+  named(name: string): PreparedQuery | undefined {
+    return this.#byName.get(fold(name));
+  }
+
+  template(prefix: string): PreparedQuery | undefined {
+    return this.#templates.get(fold(prefix));
+  }
+
+  /** The template whose prefix is the longest match for the name. */
+  templateFor(name: string): PreparedQuery | undefined {
+    const folded = fold(name);
+    let longest = -1;
+    let found: PreparedQuery | undefined;
+    // Try only the lengths in use. Looking up every prefix of a long name would take seconds.
+    for (const length of this.#lengths.keys()) {
+      if (length <= longest || length > folded.length) continue;
+      const template = this.#templates.get(folded.slice(0, length));
+      if (template !== undefined) [found, longest] = [template, length];
+    }
+    return found;
+  }
+
+  /** The queries that are deleted when the session ends. */
+  boundTo(session: string): readonly PreparedQuery[] {
+    return this.#bySession.list(fold(session));
+  }
+}
+
+/** The descriptor of the `queries` table. */
+export const queries: TableDescriptor<PreparedQuery, QueryTable> = {
+  level: 1,
+  position: 5,
+  label: "PreparedQuery",
+  form: withIndexes(queryForm),
+  key: (query) => fold(query.ID),
+  create: () => new QueryTable(),
+  topics(change) {
+    const query = change.after ?? change.before;
+    return query === null ? [] : [QUERIES_TOPIC, queryTopic(query.ID)];
+  },
+  topicExists: { query: (table, id) => table.records.has(id) },
+};

@@ -1,0 +1,178 @@
+import assert from "node:assert/strict";
+import { readdirSync } from "node:fs";
+import { test } from "node:test";
+import { createTables } from "../../runtimes/cloudflare/storage/schema.ts";
+import { SqlTables } from "../../runtimes/cloudflare/storage/tables.ts";
+import { decode, encode } from "../../src/codec/value.ts";
+import type { Change } from "../../src/state/change.ts";
+import type { Command } from "../../src/state/command.ts";
+import { linkKey } from "../../src/state/federation.ts";
+import { checkSnapshotRecord } from "../../src/state/record-form.ts";
+import { RowTable } from "../../src/state/row-table.ts";
+import { type ListedTable, TABLES, topicsOf } from "../../src/state/schema.ts";
+import type { SnapshotRecord } from "../../src/state/snapshot.ts";
+import { StateRestorer, StateStore } from "../../src/state/store.ts";
+import { STATE_TABLES, type StateStorage } from "../../src/state/stored-tables.ts";
+import { Tables } from "../../src/state/tables.ts";
+import { topicExists } from "../../src/state/topic-exists.ts";
+import { LEVELS } from "../../src/version.ts";
+import { loadRelease } from "../release/released.ts";
+import { FakeStorage } from "../runtimes/cloudflare/fake-storage.ts";
+import { canonical, check, kv, Log, query, register, service, session } from "./fixtures.ts";
+
+const rule = { From: "dc2", Prefix: "a/", ToPrefix: "a/", Mode: "two-way" } as const;
+const LEVEL_1: Command[] = [
+  register("N", { service: service("Web", { Connect: { Native: true } }), checks: [check("C", { ServiceID: "Web" })] }),
+  { type: "session.create", session: session("S", "N", { NodeChecks: ["C"] }) },
+  { type: "query.set", query: query("Q", "Name") },
+  { type: "config.set", entry: { Kind: "mesh", Name: "M" }, cas: null },
+  {
+    type: "coordinate.update",
+    updates: [{ Node: "N", Segment: "", Coord: { Vec: [1], Error: 0, Adjustment: 0, Height: 0 } }],
+  },
+  {
+    type: "autopilot.set",
+    config: {
+      CleanupDeadServers: true,
+      LastContactThreshold: 1,
+      MaxTrailingLogs: 1,
+      MinQuorum: 0,
+      ServerStabilizationTime: 1,
+    },
+    cas: null,
+  },
+  { type: "federation.set", datacenter: "dc1", rules: [rule] },
+  {
+    type: "kv.replicate",
+    link: linkKey(rule),
+    on: 0,
+    position: { Identity: "i", Phase: "follow", Index: 1, After: "", Via: [] },
+    versions: [],
+  },
+  { type: "kv.lock", key: "a/Key", value: new Uint8Array([1]), flags: 0, session: "S" },
+  kv.set("a/gone"),
+  { type: "kv.delete", key: "a/gone" },
+];
+/** Puts a row into every table. Append a command for each new table. */
+const COMMANDS: Command[] = [...LEVEL_1, { type: "level.set", level: LEVELS.max }];
+
+const log = new Log();
+const changes = COMMANDS.flatMap((command) => log.apply(command).changes);
+
+function firstChange({ name }: ListedTable): Change {
+  const change = changes.find(({ table }) => table === name);
+  assert.ok(change, `add a command that writes to ${name} to COMMANDS`);
+  return change;
+}
+
+function newStorage(): StateStorage & { dump(): unknown[][] } {
+  const fake = new FakeStorage();
+  createTables(fake.sql);
+  const dump = () => [...fake.sql.exec("SELECT * FROM state ORDER BY t, k").raw()];
+  return { tables: new SqlTables(fake), encode, decode, dump };
+}
+
+const tablesAt = (level: number, storage: StateStorage | null = null) => Object.assign(new Tables(storage), { level });
+const recordsOf = (store: StateStore) => [...store.snapshot().records()];
+
+test("tables: every file is listed, and names and positions do not clash", () => {
+  const files = readdirSync(new URL("../../src/state/tables/", import.meta.url));
+  const listed = TABLES.map(({ name }) => `${name.replaceAll(/[A-Z]/g, "-$&").toLowerCase()}.ts`);
+  assert.deepEqual(files.sort(), [...listed, "index.ts"].sort());
+  assert.deepEqual(
+    TABLES.map(({ position }) => position),
+    TABLES.map((_, at) => at + 1),
+  );
+  const names = [...STATE_TABLES, "header", "end", "mark", ...Object.keys(new Tables())];
+  assert.deepEqual(names, [...new Set(names)]);
+});
+
+for (const table of TABLES) {
+  test(`table ${table.name}: its key and form fit the rows that commands write`, () => {
+    const { key, after } = firstChange(table);
+    assert.equal(table.key(after!), key);
+    checkSnapshotRecord({ table: table.name, record: after } as SnapshotRecord);
+    for (const field of Object.keys(after!)) {
+      const broken = { table: table.name, record: { ...after, [field]: Symbol() } } as SnapshotRecord;
+      assert.throws(() => checkSnapshotRecord(broken), new RegExp(`field record.${field} `));
+    }
+  });
+
+  test(`table ${table.name}: a write reaches the hash, storage and topics, and can be undone`, () => {
+    const change = firstChange(table);
+    const storage = newStorage();
+    const tables = tablesAt(table.level, storage);
+    const emptyHash = tables.hash.toString();
+    const earlier = tables.open(table).snapshot();
+    const topics = topicsOf(change);
+    assert.deepEqual(topics, [...new Set(topics)]);
+
+    tables.write(change);
+    assert.notEqual(tables.hash.toString(), emptyHash);
+    assert.deepEqual([...earlier.scan()], []);
+    const reopened = tablesAt(table.level, storage).open(table);
+    assert.equal(canonical([...reopened.snapshot().scan()]), canonical([[change.key, change.after]]));
+    for (const kind of Object.keys(table.topicExists ?? {}))
+      assert.ok(
+        topics.some((topic) => topic.startsWith(`${kind}:`) && topicExists(tables, topic)),
+        kind,
+      );
+
+    tables.unwrite(change);
+    assert.equal(tables.hash.toString(), emptyHash);
+    assert.deepEqual([...tables.open(table).snapshot().scan()], []);
+    assert.deepEqual(storage.dump(), []);
+    // KV topics have their own tombstones, and the standard check states are never reaped.
+    const reapable = topics.filter((topic) => topic.includes(":") && !/^(kv|check-state):/.test(topic));
+    assert.deepEqual(
+      reapable.filter((topic) => topicExists(tables, topic)),
+      [],
+    );
+  });
+
+  test(`table ${table.name}: takes no rows below its level`, () => {
+    const { key, after } = firstChange(table);
+    assert.throws(() => tablesAt(table.level - 1).writeRow(table, key, null, after), /reached its level/);
+    if (table.level === 1) return;
+    const header = { table: "header", version: table.level - 1, index: 2, floor: 0 };
+    const records = [header, { table: table.name, record: after }] as SnapshotRecord[];
+    assert.throws(() => StateStore.restore(records), /does not exist at level/);
+  });
+}
+
+test("tables: all survive a restore onto storage and a restart, and STATE_TABLES covers their rows", () => {
+  const records = recordsOf(log.store);
+  const storage = newStorage();
+  const restorer = new StateRestorer(storage);
+  for (const record of records) restorer.add(record);
+  assert.equal(canonical(recordsOf(new StateStore(storage, restorer.finish().mark()))), canonical(records));
+  for (const name of STATE_TABLES) storage.tables.table(name).clear();
+  assert.deepEqual(storage.dump(), []);
+});
+
+test("tables: at level 1 the stored rows, snapshot and mark are those of version 0.1.0", async () => {
+  const [own, released] = [StateStore, (await loadRelease()).StateStore].map((Store) => {
+    const storage = newStorage();
+    const store = new Store(storage);
+    for (const [at, command] of LEVEL_1.entries()) store.apply(at + 2, command);
+    return { snapshot: encode(recordsOf(store)), mark: encode(store.mark()), rows: storage.dump() };
+  });
+  assert.deepEqual(own, released);
+});
+
+test("a secondary index: follows rows with no, one or several terms", () => {
+  const table = new (class extends RowTable<string[]> {
+    readonly byTerm = this.index((row) => row);
+  })();
+  table.write("2", null, ["a", "b"]);
+  table.write("1", null, ["b"]);
+  table.write("3", null, []);
+  assert.deepEqual(table.byTerm.list("b"), [["b"], ["a", "b"]]);
+  table.write("2", ["a", "b"], ["ab"]);
+  assert.equal(table.byTerm.has("a"), false);
+  const visited: string[][] = [];
+  table.byTerm.visit((row) => void visited.push(row));
+  assert.deepEqual(visited, [["ab"], ["b"]]);
+  table.write("1", ["b"], null);
+  assert.deepEqual(table.byTerm.list("b"), []);
+});
