@@ -1,4 +1,4 @@
-// What each command does: one switch, leaves in the files of their nouns.
+// Dispatches each command to the function that implements it.
 
 import { fromNewerVersion, readableLevel } from "../version.ts";
 import { deregister, register } from "./catalog.ts";
@@ -20,7 +20,7 @@ export function applyCommand(tx: Transaction, topics: IndexTable, command: Comma
   const result = dispatch(tx, topics, command);
   if (result.ok) {
     endSessions(tx);
-    // What came from elsewhere has its stamps already.
+    // Replicated versions already have their stamps.
     if (tx.tables.federation.twoWay.length > 0 && command.type !== "kv.replicate") stampWrites(tx, command.atMs ?? 0);
   } else tx.rollback();
   return result;
@@ -109,7 +109,7 @@ function unless(refusal: Refusal | null, value: true | string): CommandResult {
   return refusal === null ? done(value) : { ok: false, error: refusal };
 }
 
-/** The result of a lock verb: null means that it was not its holder who asked. */
+/** Converts the outcome of a lock or unlock. Null means that the lock was not acquired or released. */
 function written(outcome: object | null): CommandResult {
   if (outcome !== null && "code" in outcome) return { ok: false, error: outcome as Refusal };
   return done(outcome !== null);

@@ -1,27 +1,26 @@
-// What a command changed. The ordered list of changes is the only thing that says so: blocking queries, watches, delta
-// streams, the state hash and history are all made from it.
+// The changes that a command makes. Their ordered list is the single source for topics, rollback and the state hash.
 
 import type { ChangeOf, TableName } from "./schema.ts";
 import type { RowChange } from "./table-descriptor.ts";
 import type { ServiceName } from "./tables/services.ts";
 
-/** One row created, replaced or removed. `service-names` is derived from `services`, and is neither hashed nor stored. */
+/** One row created, replaced or removed. The derived table `service-names` is neither hashed nor stored. */
 export type Change =
   | { [N in TableName]: ChangeOf<N> }[TableName]
   | ({ table: "service-names" } & RowChange<ServiceName>);
 
-/** However long a session's lock delay is: Consul's bound, 60 s. */
+/** Consul caps a session's lock delay at 60 s. */
 const LOCK_DELAY_MAX_NS = 60_000_000_000;
 
-/** A lock that its session's end released, or whose key it deleted. */
+/** A lock that was released, or whose key was deleted, because its session ended. */
 export interface ReleasedLock {
   key: string;
   lockDelayNs: number;
 }
 
 /**
- * The locks that ended with their session in one apply, with the session's lock delay: the leader keeps others from
- * taking them for that long. Locks given back by their holder, and sessions without a delay, are not in it.
+ * The locks that ended with their session in one apply. The leader blocks each of them for the session's lock delay.
+ * Excludes locks that their holder released, and sessions without a delay.
  */
 export function releasedLocks(changes: readonly Change[]): ReleasedLock[] {
   let delays: Map<string, number> | null = null;

@@ -1,5 +1,4 @@
-// The last changes by index, within a bound: what delta streams and history read, and what tells them when they are too
-// late and must read the state instead.
+// A bounded log of recent changes, by index. A reader that falls too far behind must read the state instead.
 
 import { assert } from "../util/assert.ts";
 import type { Change } from "./change.ts";
@@ -11,13 +10,13 @@ export interface LoggedChanges {
 }
 
 export interface ChangesLogLimits {
-  /** Applies kept at most. */
+  /** The maximum number of applies to keep. */
   entriesMax: number;
-  /** Bytes kept at most, as `weighChange` estimates them. The newest apply is kept whatever it weighs. */
+  /** The maximum size, as estimated by `weighChange`. The newest apply is always kept. */
   bytesMax: number;
 }
 
-/** Stands where an apply was dropped and the array is not cut yet, so that nothing keeps its changes alive. */
+/** Replaces a dropped entry until the array is compacted, so that its changes can be garbage-collected. */
 const DROPPED: LoggedChanges = { index: 0, changes: [] };
 
 /** A bounded log of changes. */
@@ -27,17 +26,17 @@ export class ChangesLog {
   #weights: number[] = [];
   #start = 0;
   #bytes = 0;
-  /** Nothing at or below this index can be told. */
+  /** Changes at or below this index are no longer available. */
   #compactedIndex: number;
 
-  /** `index` is where the store is: what came before is compacted. */
+  /** @param index the store's current index. Earlier changes count as compacted. */
   constructor(limits: ChangesLogLimits, index = 0) {
     assert(limits.entriesMax >= 1, "a log of changes keeps at least one");
     this.#limits = limits;
     this.#compactedIndex = index;
   }
 
-  /** Adds what an apply changed; an apply that changed nothing needs none. Indexes must rise. */
+  /** Appends the changes of an apply, if there are any. Indexes must increase. */
   append(index: number, changes: readonly Change[]): void {
     if (changes.length === 0) return;
     assert(index > this.lastIndex, "indexes rise in the log of changes");
@@ -49,7 +48,7 @@ export class ChangesLog {
     while (this.size > this.#limits.entriesMax || (this.#bytes > this.#limits.bytesMax && this.size > 1)) this.#drop();
   }
 
-  /** What was changed after `index`, in order; "compacted" when some of it is not kept any more. */
+  /** The changes after `index`, in order, or "compacted" if some were dropped. */
   since(index: number): readonly LoggedChanges[] | "compacted" {
     if (index < this.#compactedIndex) return "compacted";
     let low = this.#start;
@@ -62,7 +61,7 @@ export class ChangesLog {
     return this.#entries.slice(low);
   }
 
-  /** Forgets all: the store was replaced by one at `index`. */
+  /** Clears the log after the store was replaced by one at `index`. */
   reset(index: number): void {
     this.#entries = [];
     this.#weights = [];
@@ -94,7 +93,7 @@ export class ChangesLog {
   }
 }
 
-/** About how many bytes a change keeps alive. */
+/** Estimates how many bytes a change keeps alive. */
 export function weighChange(change: Change): number {
   if (change.table === "kv") {
     return 200 + change.key.length + (change.before?.Value.length ?? 0) + (change.after?.Value.length ?? 0);

@@ -1,5 +1,5 @@
-// Configuration entries, and the one autopilot configuration. What an entry may say is checked before it is proposed.
-// https://developer.hashicorp.com/consul/api-docs/config
+// Writes config entries (https://developer.hashicorp.com/consul/api-docs/config) and the autopilot configuration. The
+// endpoint validates an entry's content before it is proposed.
 
 import type { AutopilotConfig, ConfigEntry, Uint64 } from "../types/records.ts";
 import type { ConfigEntryInput, Refusal, Unindexed } from "./command.ts";
@@ -8,7 +8,7 @@ import { configKey, isKeyPart } from "./key.ts";
 import { casMatches } from "./kv.ts";
 import type { Transaction } from "./transaction.ts";
 
-/** Writes an entry; false when `cas` does not let it. The same entry again is no change. */
+/** Writes an entry unless it is unchanged. Returns false if `cas` does not match. */
 export function configSet(tx: Transaction, input: ConfigEntryInput, cas: Uint64 | null): boolean | Refusal {
   if (!isKeyPart(input.Kind) || !isKeyPart(input.Name)) {
     return { code: "invalid-request", message: "invalid config entry: a name must not contain a NUL character" };
@@ -21,7 +21,7 @@ export function configSet(tx: Transaction, input: ConfigEntryInput, cas: Uint64 
   return true;
 }
 
-/** Deletes an entry. With `cas` false when there is none or its ModifyIndex is another; without, always true. */
+/** Deletes an entry. Returns false if `cas` is set and the entry is missing or has a different ModifyIndex. */
 export function configDelete(tx: Transaction, kind: string, name: string, cas: Uint64 | null): boolean {
   const before = tx.tables.config.get(kind, name);
   if (cas !== null && (before === undefined || before.ModifyIndex !== cas)) return false;
@@ -31,7 +31,7 @@ export function configDelete(tx: Transaction, kind: string, name: string, cas: U
   return true;
 }
 
-/** Writes the autopilot configuration. With `cas` false when there is none yet or its ModifyIndex is another. */
+/** Writes the autopilot configuration. Returns false if `cas` is set and does not match an existing row. */
 export function autopilotSet(tx: Transaction, input: Unindexed<AutopilotConfig>, cas: Uint64 | null): boolean {
   const before = tx.tables.autopilot.record;
   if (cas !== null && (before === null || before.ModifyIndex !== cas)) return false;

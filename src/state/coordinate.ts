@@ -1,12 +1,12 @@
-// Network coordinates of nodes, one per segment (https://developer.hashicorp.com/consul/api-docs/coordinate). They are
-// hints: an update that does not fit is dropped, not refused.
+// Updates the network coordinates of nodes (https://developer.hashicorp.com/consul/api-docs/coordinate). Coordinates
+// are hints, so an invalid update is dropped rather than refused.
 
 import type { NodeCoordinate } from "../types/records.ts";
 import { sameData } from "./equal.ts";
 import { isKeyPart, keyOf } from "./key.ts";
 import type { Transaction } from "./transaction.ts";
 
-/** Takes the updates of nodes that are in the catalog, if all their numbers are finite. */
+/** Applies each update whose node is in the catalog and whose numbers are all finite. */
 export function coordinateUpdate(tx: Transaction, updates: readonly NodeCoordinate[]): void {
   for (const update of updates) {
     if (tx.tables.nodes.get(update.Node) === undefined || !isKeyPart(update.Segment) || !isFinite(update)) continue;

@@ -1,7 +1,7 @@
-// A secondary index of few records a group (the instances of a service, the checks of an instance): a list a group, in
-// the order of the records' keys. A look-up is one hash and gives the list itself; a write moves the rest of the list.
+// A secondary index for small groups, such as the instances of a service. Each group is a list sorted by row key. A
+// lookup is one hash access and returns the list without copying it. An insert or delete shifts the rest of the list.
 
-/** The list of one group: keys and values side by side. */
+/** One group, as parallel arrays of keys and values. */
 interface Group<V> {
   keys: string[];
   values: V[];
@@ -13,9 +13,9 @@ const NONE: readonly never[] = [];
 export interface Groups<V> {
   /** Puts a value at its key in a group. */
   set(group: string, key: string, value: V): void;
-  /** Takes the value at a key out of a group; nothing to do when there is none. */
+  /** Removes a key from a group, if it is there. */
   delete(group: string, key: string): void;
-  /** The group's values in order: the list itself, which later writes change. Copy what is kept. */
+  /** The group's values in order. Later writes change the returned list, so copy it to keep it. */
   list(group: string): readonly V[];
   /** True when the group has a value. */
   has(group: string): boolean;

@@ -1,5 +1,5 @@
-// The index of each topic but those of keys: the index of the last change that touched it. A topic of something that is
-// gone stays as its tombstone until it is reaped.
+// Holds the index of the last change to each topic, except KV topics. When a topic's subject is deleted, its entry
+// remains as a tombstone until it is reaped.
 
 import { createOrderedMap } from "./ordered-map.ts";
 import type { OrderedMap, OrderedMapSnapshot } from "./ordered-map.ts";
@@ -14,7 +14,7 @@ export class IndexTable {
   readonly #indexes: OrderedMap<number>;
   readonly #queue: Queue;
   readonly #floor: Floor;
-  /** True while the thing that a topic names exists: only then is its index kept for good. */
+  /** Tests whether a topic's subject exists. If it does not, the topic is queued for reaping. */
   readonly #exists: (topic: string) => boolean;
 
   constructor(floor: Floor, exists: (topic: string) => boolean, storage: StateStorage | null = null) {
@@ -24,22 +24,22 @@ export class IndexTable {
     this.#queue = storage === null ? new ReapQueue() : new StoredQueue(storage, "topic-queue");
   }
 
-  /** Notes that a change at `index` touched the topic; the tables must say already what exists after it. */
+  /** Records that a change at `index` touched the topic. The tables must already contain that change. */
   touch(topic: string, index: number): void {
     this.#indexes.set(topic, index);
     if (!this.#exists(topic)) this.#queue.push(topic, index);
   }
 
-  /** At least the floor, at least 1. */
+  /** The topic's index, or the floor if it has none. At least 1. */
   indexOf(topic: string): number {
     return Math.max(1, this.#indexes.get(topic) ?? this.#floor.index);
   }
 
-  /** Forgets the topics of what was gone by `index`; gives how many. */
+  /** Removes the topics whose subjects were deleted at or before `index`. Returns how many it removed. */
   reap(index: number): number {
     let count = 0;
     this.#queue.take(index, (topic, at) => {
-      // Whatever came back has a later index.
+      // A topic that was touched again has a later index, and stays.
       if (this.#indexes.get(topic) !== at) return;
       this.#indexes.delete(topic);
       this.#floor.raise(at);
@@ -48,7 +48,7 @@ export class IndexTable {
     return count;
   }
 
-  /** The queue of what is to be reaped. */
+  /** The topics waiting to be reaped. */
   get queue(): Queue {
     return this.#queue;
   }
@@ -57,12 +57,12 @@ export class IndexTable {
     return this.#indexes.snapshot();
   }
 
-  /** Puts back a topic of a snapshot. */
+  /** Loads a topic from a snapshot. */
   load(topic: string, index: number): void {
     this.#indexes.set(topic, index);
   }
 
-  /** Ends the loading, when all tables are loaded: queues the topics of what is gone. */
+  /** Rebuilds the reap queue. Call it after all tables are loaded. */
   loaded(): void {
     const gone: [string, number][] = [];
     for (const entry of this.#indexes.scan()) if (!this.#exists(entry[0])) gone.push(entry);

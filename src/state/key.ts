@@ -1,18 +1,19 @@
-// Keys of the tables. Names of nodes, services, checks, sessions and entries are case-insensitive, as in Consul; only
-// A-Z are folded, so that every engine folds alike whatever Unicode version it has (Consul folds all letters).
-// Parts are joined by NUL, which no stored name contains: it sorts first, so that order is by part. A name with a NUL can
-// still be asked for: it is marked so that it meets no key.
+// Builds the keys of rows. Names of nodes, services, checks, sessions and config entries are case-insensitive, as in
+// Consul. Only A-Z are folded, so the result does not depend on the engine's Unicode version (Consul folds all
+// letters).
+// Parts are joined by NUL, which sorts first, so keys sort part by part. Stored names never contain NUL. If a name in a
+// lookup does, it gets a prefix that makes it match no key.
 
-/** Between the parts of a key. */
+/** Separates the parts of a key. */
 const SEPARATOR = "\u0000";
 
 const UPPERS = /[A-Z]+/g;
 
-/** The name with A-Z in lower case: two names that fold alike are one. */
+/** Lowercases A-Z. Names that fold to the same string are the same name. */
 export function fold(name: string): string {
   for (let i = 0; i < name.length; i++) {
     const unit = name.charCodeAt(i);
-    // Most names are folded already: one pass, and no copy.
+    // Most names are already folded, and are returned without a copy.
     if (unit === 0 || (unit >= 65 && unit <= 90)) {
       return exact(name.replace(UPPERS, (letters) => letters.toLowerCase()));
     }
@@ -20,27 +21,27 @@ export function fold(name: string): string {
   return name;
 }
 
-/** A part whose case matters. */
+/** A case-sensitive key part. */
 export function exact(name: string): string {
   return name.includes(SEPARATOR) ? SEPARATOR + name : name;
 }
 
-/** The key of two parts, each folded. A joined string is flat: it compares faster than a concatenation. */
+/** Folds and joins two parts. `join` returns a flat string, which compares faster than a concatenation. */
 export function keyOf(first: string, second: string): string {
   return [fold(first), fold(second)].join(SEPARATOR);
 }
 
-/** The key of a config entry: of its kind the case matters, of its name not. */
+/** The key of a config entry. The kind is case-sensitive and the name is not. */
 export function configKey(kind: string, name: string): string {
   return join(exact(kind), fold(name));
 }
 
-/** The key of parts that are folded already. */
+/** Joins parts that are already folded. */
 export function join(...parts: string[]): string {
   return parts.join(SEPARATOR);
 }
 
-/** The beginning of all keys with these first parts, which are folded already. */
+/** The prefix of all keys that start with these folded parts. */
 export function under(...parts: string[]): string {
   return parts.join(SEPARATOR) + SEPARATOR;
 }

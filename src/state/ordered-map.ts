@@ -1,12 +1,11 @@
-// The small synchronous interface that every table is kept in. In memory it is the persistent B+ tree of bplus-tree.ts,
-// on storage the rows of stored-map.ts.
-// Order: by UTF-16 code unit, what `<` says of two strings on every engine. Consul orders by UTF-8 bytes, which differs
-// only between U+E000..U+FFFF and the planes above.
+// The synchronous map that holds a table's rows: bplus-tree.ts in memory, stored-map.ts on storage.
+// Keys are ordered by UTF-16 code unit, as `<` orders strings on every engine. Consul orders by UTF-8 bytes, which
+// differs only between U+E000..U+FFFF and the higher planes.
 
 import { BPlusTree } from "./bplus-tree.ts";
 import { prefixEnd } from "./key.ts";
 
-/** What can be read of an ordered map. Bounds are half-open: `from` is in, `to` is not; null is no bound. */
+/** Read access to an ordered map. Ranges include `from` and exclude `to`. Null means unbounded. */
 export interface OrderedMapView<V> {
   readonly size: number;
   get(key: string): V | undefined;
@@ -15,32 +14,32 @@ export interface OrderedMapView<V> {
   first(from?: string): [string, V] | undefined;
   /** The greatest key. */
   last(): [string, V] | undefined;
-  /** Entries in order, lazily. A live map must not be changed during a scan: scan a snapshot then. */
+  /** Yields entries in order, lazily. To write during a scan, scan a snapshot. */
   scan(from?: string | null, to?: string | null): IterableIterator<[string, V]>;
-  /** The same without an allocation per entry; ends early when `visit` returns false. */
+  /** Like `scan`, without an allocation per entry. Stops when `visit` returns false. */
   visit(from: string | null, to: string | null, visit: (value: V, key: string) => boolean | void): void;
-  /** The keys alone: where a record is read from storage, this does not. */
+  /** Visits only the keys, which avoids reading values from storage. */
   visitKeys(from: string | null, to: string | null, visit: (key: string) => boolean | void): void;
-  /** The entries in the range whose weight is above `weight`, in order: the rest costs next to nothing. */
+  /** Visits the entries with a weight above `weight`, in order. Skipping the others is almost free. */
   visitAbove(from: string | null, to: string | null, weight: number, visit: (value: V, key: string) => void): void;
-  /** The greatest weight in the range, 0 when it is empty: logarithmic, whatever the range holds. */
+  /** The greatest weight in the range, or 0 if it is empty. Takes logarithmic time. */
   maxWeight(from: string | null, to: string | null): number;
 }
 
-/** A view that later changes of the map do not move. */
+/** A view that later changes to the map do not affect. */
 export type OrderedMapSnapshot<V> = OrderedMapView<V>;
 
 /** A map from strings to values, in order. */
 export interface OrderedMap<V> extends OrderedMapView<V> {
-  /** Gives what was there before. */
+  /** Returns the previous value. */
   set(key: string, value: V): V | undefined;
-  /** Gives what was there. */
+  /** Returns the removed value. */
   delete(key: string): V | undefined;
-  /** In constant time; the map copies what it changes later. */
+  /** Takes constant time. Later writes copy what they change. */
   snapshot(): OrderedMapSnapshot<V>;
 }
 
-/** An empty map in memory. `weigh` says what `maxWeight` compares: a number of at least 0, fixed for a value. */
+/** Creates an in-memory map. `weigh` returns a value's weight, which must be constant and at least 0. */
 export function createOrderedMap<V>(weigh?: (value: V) => number): OrderedMap<V> {
   return new BPlusTree<V>(weigh);
 }

@@ -1,11 +1,11 @@
-// What reads of the store give: the value, the index it has, and the topics it was read from. Records are replaced and
-// never mutated, so a value may be kept and shared; nobody may write to it.
+// The results of the store's reads. Rows are replaced and never mutated, so callers may cache and share a result, but
+// must not modify it.
 
 import type { HealthCheck, Node, NodeService, PreparedQuery } from "../types/records.ts";
 
 /**
- * A value with what a blocking query needs. `index` is at least 1, is the index of the last change that touched any of
- * `topics`, and never goes back while the store lives: it is what X-Consul-Index says.
+ * A value with the metadata for a blocking query. `index` is the index of the last change to any of `topics`, and is
+ * sent as X-Consul-Index. It is at least 1 and never decreases within one store.
  */
 export interface Read<T> {
   value: T;
@@ -19,7 +19,7 @@ export interface ServiceInstance {
   Service: NodeService;
 }
 
-/** An instance with the checks that concern it, its node's first: a row of /v1/health/service/:service. */
+/** An instance with its node's checks followed by its own: a row of /v1/health/service/:service. */
 export interface InstanceHealth extends ServiceInstance {
   Checks: readonly HealthCheck[];
 }
@@ -30,20 +30,20 @@ export interface NodeServices {
   Services: readonly NodeService[];
 }
 
-/** What narrows the instances of a service. */
+/** Filters for the instances of a service. */
 export interface ServiceOptions {
-  /** Every one of them, without regard to case. */
+  /** An instance must have all of these tags, ignoring case. */
   tags?: readonly string[];
-  /** The instances that connect to the service (its proxies, or itself when native) in place of its own. */
+  /** Selects the service's Connect proxies and Connect-native instances instead. */
   connect?: boolean;
 }
 
-/** What a name given to /v1/query/:idOrName/execute means. */
+/** The query that /v1/query/:idOrName/execute resolves to. */
 export interface ResolvedQuery {
   query: PreparedQuery;
-  /** True when `query` is a template: it is still to be rendered with the name. */
+  /** True if `query` is a template, which the caller must render with the name. */
   template: boolean;
-  /** True when it was found by its ID: a template may not be executed so. */
+  /** True if the query was found by ID. A template cannot be executed by ID. */
   byId: boolean;
 }
 

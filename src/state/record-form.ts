@@ -1,5 +1,5 @@
-// The form of the records of a snapshot that somebody hands in to be restored. Its checksums say that it is whole, not who made it, and the
-// entry that restores it is in every server's log: a record that no command could have made would stop them all, again at each start.
+// Checks the records of an uploaded backup. Checksums prove that it is intact, but not that a store wrote it. A restore
+// goes into every server's log, so a malformed record would stop them all, again on each restart.
 
 import { OperationalError } from "../types/error.ts";
 import { type Form, integer, list, oneOf, optional, text } from "../util/shape-check.ts";

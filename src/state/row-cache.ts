@@ -1,17 +1,17 @@
-// Records of a stored table that are read one by one, while nobody has asked for the whole of it: a store that has just woken answers
-// for one node or one service without reading the catalog. A row's weight is the hash of a name by which it is looked for;
-// rows of before there were such weights have 0, and are looked at each time.
+// Reads individual rows of a stored table that is not loaded yet, so that a store that has just woken can answer for
+// one node or service without loading the catalog. A row's weight is the hash of its lookup name. Rows with weight 0
+// are candidates for every name.
 
 import type { StateStorage, StoredTable } from "./stored-tables.ts";
 
-/** After so many it is as well to read the whole table. */
+/** After this many rows, loading the whole table is the better choice. */
 const ROWS_MAX = 1000;
 
-/** The rows of one table. They hold until the first write, which needs the whole. */
+/** The cached rows of one table. Valid until the first write, which loads the whole table. */
 export class RowCache<V extends object> {
   readonly #table: StoredTable;
   readonly #decode: StateStorage["decode"];
-  /** What was read, null where there is nothing: there is one record of each, however it was come by. */
+  /** The rows read so far, with null for a missing key. Every kind of lookup returns the same object for a row. */
   readonly #known = new Map<string, V | null>();
 
   constructor({ tables, decode }: StateStorage, name: string) {
@@ -19,7 +19,7 @@ export class RowCache<V extends object> {
     this.#decode = decode;
   }
 
-  /** True when single look-ups have become too many. */
+  /** True when the caller should load the whole table instead. */
   get isFull(): boolean {
     return this.#known.size >= ROWS_MAX;
   }
@@ -34,18 +34,18 @@ export class RowCache<V extends object> {
     return value ?? undefined;
   }
 
-  /** Those of a range of keys, in order. */
+  /** The rows in a key range, in order. */
   range(from: string | null, to: string | null): V[] {
     return Array.from(this.#table.rows(from, to), ([key, bytes]) => this.#one(key, bytes));
   }
 
-  /** Those of a range that may have the name: the caller looks whether they do. */
+  /** The rows in a key range that may have this lookup name. The caller must filter out false matches. */
   named(from: string | null, to: string | null, foldedName: string): V[] {
     const rows = this.#table.weighing(from, to, nameWeight(foldedName));
     return Array.from(rows, ([key, bytes]) => this.#one(key, bytes));
   }
 
-  /** All of them, by key, and for the last time. */
+  /** Yields all rows in key order, then empties the cache. */
   *takeAll(): Generator<[string, V]> {
     for (const [key, bytes] of this.#table.rows(null, null))
       yield [key, this.#known.get(key) ?? (this.#decode(bytes) as V)];
@@ -61,7 +61,7 @@ export class RowCache<V extends object> {
   }
 }
 
-/** The weight of a row that is looked for by this name, which is folded: a hash of 32 bits (FNV-1a), and never 0. */
+/** The weight for a folded lookup name: its 32-bit FNV-1a hash, never 0. */
 export function nameWeight(foldedName: string): number {
   let hash = 0x811c9dc5;
   for (let at = 0; at < foldedName.length; at++) hash = Math.imul(hash ^ foldedName.charCodeAt(at), 0x01000193);

@@ -1,4 +1,4 @@
-// A consistent view of the store as a sequence of plain records, for the snapshot file, and the way back.
+// Converts a store to a sequence of plain records for the snapshot file, and loads it from one.
 
 import { OperationalError } from "../types/error.ts";
 import { fromNewerVersion, readableLevel } from "../version.ts";
@@ -10,8 +10,8 @@ import type { Tables } from "./tables.ts";
 /** First `header`, then the tables' records in order, then `end`. Plain encodable data. */
 export type SnapshotRecord =
   /**
-   * The level of the group, which says what may follow; the index of the last command; the floor of tombstone.ts; what is known of writes that
-   * may come again.
+   * `version` is the group's level, which determines the records that may follow. `index` is the last applied index.
+   * See tombstone.ts for `floor` and applied-writes.ts for `writes`.
    */
   | { table: "header"; version: number; index: number; floor: number; writes?: readonly SenderRecord[] }
   | { [N in TableName]: { table: N; record: RowOf<N> } }[TableName]
@@ -22,12 +22,12 @@ export type SnapshotRecord =
   /** How many records came before, and the state's hash. */
   | { table: "end"; records: number; hash: string };
 
-/** A view that writes do not move. */
+/** A view of the store that later writes do not affect. */
 export interface StateSnapshot {
   /** The index of the last command in it. */
   readonly index: number;
   readonly hash: string;
-  /** Read lazily: the host takes as many as it likes at a time while the store goes on. Can be called again. */
+  /** Yields the records lazily, while the store keeps applying commands. Can be called more than once. */
   records(): IterableIterator<SnapshotRecord>;
 }
 
@@ -68,7 +68,7 @@ export function takeSnapshot(
   return { index, hash, records };
 }
 
-/** Puts a snapshot's records into empty tables, one at a time, so that the host may do it in slices. */
+/** Loads a snapshot into empty tables one record at a time, so that the host can yield in between. */
 export class SnapshotLoader {
   readonly #tables: Tables;
   readonly #topics: IndexTable;

@@ -1,7 +1,7 @@
-// The hash of the state: the sum of the hashes of all records, so that a change costs the hashes of what was and of what
-// is, whatever the size of the store, and the order of the writes does not matter. Servers compare it at equal indexes.
-// It finds divergence; it is no defence against somebody who makes records to collide.
-// Two lanes of 32 bits with xor, rotate and multiply, and the finaliser of MurmurHash3 (Appleby, public domain).
+// The state hash is the sum of the hashes of all rows. A change hashes only the old and the new row, and the order of
+// writes does not matter. Servers compare it at equal indexes to detect divergence. It does not resist deliberate
+// collisions.
+// It uses two 32-bit lanes with xor, rotate and multiply, and the finaliser of MurmurHash3 (Appleby, public domain).
 
 import { unreachable } from "../util/assert.ts";
 
@@ -9,7 +9,7 @@ const FACTOR_A = 0xcc9e2d51;
 const FACTOR_B = 0x1b873593;
 const float = new DataView(new ArrayBuffer(8));
 
-/** Finishes a lane, so that near inputs give far hashes. */
+/** Mixes a lane, so that similar inputs produce very different hashes. */
 function finish(lane: number): number {
   let h = lane;
   h = Math.imul(h ^ (h >>> 16), 0x85ebca6b);
@@ -20,16 +20,16 @@ function finish(lane: number): number {
 /** Feeds the fields of a row into its hash. */
 export type HashFields<Row> = (row: Row, hasher: Pick<StateHash, "number" | "string" | "bytes" | "value">) => void;
 
-/** The running sum, and the record hash under way. */
+/** The running sum, and the lanes of the row being hashed. */
 export class StateHash {
   #sumA = 0;
   #sumB = 0;
   #a = 0;
   #b = 0;
-  /** The sum as text; null when it has changed since it was asked for. */
+  /** The cached result of `toString`, or null if the sum has changed. */
   #text: string | null = null;
 
-  /** Adds a record of a table. */
+  /** Adds a row to the sum. */
   add<Row>(table: string, key: string, record: Row, fields?: HashFields<Row>): void {
     this.#hash(table, key, record, fields);
     this.#sumA = (this.#sumA + this.#a) | 0;
@@ -37,7 +37,7 @@ export class StateHash {
     this.#text = null;
   }
 
-  /** Takes away a record that was added. */
+  /** Subtracts a row that was added earlier. */
   subtract<Row>(table: string, key: string, record: Row, fields?: HashFields<Row>): void {
     this.#hash(table, key, record, fields);
     this.#sumA = (this.#sumA - this.#a) | 0;
@@ -45,7 +45,7 @@ export class StateHash {
     this.#text = null;
   }
 
-  /** Goes on from a sum as `toString` gave it. */
+  /** Resumes from a sum that `toString` returned. */
   load(sum: string): void {
     this.#sumA = Number.parseInt(sum.slice(0, 8), 16) | 0;
     this.#sumB = Number.parseInt(sum.slice(8), 16) | 0;
@@ -138,7 +138,7 @@ export class StateHash {
     }
   }
 
-  /** A sum over the fields, so that their order does not matter: a codec may give them back in another one. */
+  /** Sums the hashes of the fields, because a codec may change their order. */
   #object(object: Record<string, unknown>): void {
     const outerA = this.#a;
     const outerB = this.#b;

@@ -1,19 +1,19 @@
-// What of a store is in none of its tables: where it stands, and what outlasts a restore.
+// The parts of a store that are not in any table.
 import type { Federation } from "../types/records.ts";
 import type { SenderRecord } from "./applied-writes.ts";
 
-/** Where a store stands, beside its tables. */
+/** What a store on storage needs, besides its rows, to resume after a restart. */
 export interface StateMark {
   index: number;
   floor: number;
   hash: string;
-  /** The writes that agents sent on of late; absent in a mark of before there were any. */
+  /** The recently applied forwarded writes. Absent means none. */
   writes?: readonly SenderRecord[];
-  /** At which the group works; absent: 1. */
+  /** The group's level. Absent means 1. */
   level?: number;
 }
 
-/** What stays when a backup takes the place of a store: who the primary is, which writes were done of late, and the level of the group. */
+/** The state that survives the restore of a backup: the primary, the applied writes and the group's level. */
 export interface Lasting {
   federation: Federation | null;
   writes: readonly SenderRecord[];

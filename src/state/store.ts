@@ -1,5 +1,5 @@
-// The replicated store: commands in, results and changes out, and reads that say what they read. Pure and synchronous;
-// two stores that applied the same commands are equal, and `hash()` says so. See DESIGN.md.
+// The replicated store. It applies commands and answers reads; most reads are inherited from the classes in reads/. It
+// is pure and synchronous, so two stores that applied the same commands have the same `hash()`. See DESIGN.md.
 
 import type { AutopilotConfig, ConfigEntry, NodeCoordinate, PreparedQuery, Session } from "../types/records.ts";
 import { assert } from "../util/assert.ts";
@@ -28,12 +28,12 @@ import { COORDINATES_TOPIC, KV_TOPIC, kvPrefixTopic } from "./topic.ts";
 import { Transaction } from "./transaction.ts";
 import { runTxn } from "./txn.ts";
 
-/** What applying a command gave. */
+/** The outcome of applying a command. */
 export interface Applied<V = CommandValues[Command["type"]]> {
   result: CommandResult<V>;
-  /** What changed, in order; empty when nothing did. */
+  /** The changes, in order. Empty if the command changed nothing. */
   changes: readonly Change[];
-  /** The topics that the changes touch, none twice: for `Watches.notify`. */
+  /** The distinct topics that the changes touch, for `Watches.notify`. */
   topics: readonly string[];
 }
 
@@ -42,20 +42,20 @@ export class StateStore extends FederationReads {
   readonly #writes = new AppliedWrites();
 
   /**
-   * @param storage where the records are kept; in memory when absent.
-   * @param mark what `mark` gave when the store on that storage was last written.
+   * @param storage holds the rows. Without it, they are held in memory.
+   * @param mark the result of `mark()` at the last write to that storage.
    */
   constructor(storage: StateStorage | null = null, mark?: StateMark) {
     super(storage);
     if (mark === undefined) return;
     this.tables.floor.raise(mark.floor);
     this.tables.hash.load(mark.hash);
-    this.tables.level = readableLevel(mark.level ?? 1, "what is stored");
+    this.tables.level = readableLevel(mark.level ?? 1, "the stored state");
     this.#writes.load(mark.writes ?? []);
     this.appliedIndex = mark.index;
   }
 
-  /** What of a store on storage is in no table: to be written with every change. */
+  /** The metadata that must be written to storage with every change. */
   mark(): StateMark {
     const { floor, hash, level } = this.tables;
     const writes = this.#writes.marked();
@@ -63,9 +63,11 @@ export class StateStore extends FederationReads {
   }
 
   /**
-   * Applies the command of log entry `index`, which must be above every one before and above 1 (a log begins with its
-   * configuration, and 1 is the index of what never was). Never throws for a command that `checkCommand` lets through: what cannot be done is refused and changes nothing. Records in the command become part of the store: do not write to them.
-   * A write that was applied before (`once`) changes nothing, and has the result that it had then, or is refused as `outcome-unknown`.
+   * Applies the command of log entry `index`. Indexes must increase and start above 1: entry 1 is the log's
+   * configuration, and index 1 means "never written".
+   * Never throws for a command that passed `checkCommand`. A refused command changes nothing. The store keeps the
+   * objects in the command, so do not modify them afterwards.
+   * A duplicate write (`once`) changes nothing. It returns its original result or is refused as `outcome-unknown`.
    */
   apply<C extends Command>(index: number, command: C): Applied<CommandValues[C["type"]]> {
     type Result = CommandResult<CommandValues[C["type"]]>;
@@ -79,27 +81,27 @@ export class StateStore extends FederationReads {
     return { result: result as Result, changes: tx.changes, topics: this.#settle(tx) };
   }
 
-  /** At which the servers of the group work: `LEVELS` in version.ts. */
+  /** The group's level: see `LEVELS` in version.ts. */
   get level(): number {
     return this.tables.level;
   }
-  /** The index of the last command applied (or told by `skip`), 0 at first. */
+  /** The index of the last entry that was applied or skipped. Initially 0. */
   get lastIndex(): number {
     return this.appliedIndex;
   }
 
-  /** Notes an entry that has no command (a no-op, a configuration), so that `lastIndex` follows the log. */
+  /** Advances `lastIndex` past an entry without a command, such as a no-op or a configuration. */
   skip(index: number): void {
     assert(Number.isSafeInteger(index) && index > this.appliedIndex, `index ${index} is above ${this.appliedIndex}`);
     this.appliedIndex = index;
   }
 
-  /** What a restore does not undo: to be read before it. */
+  /** The state that must survive a restore. Pass it to `restored` on the new store. */
   lasting(): Lasting {
     return { federation: this.tables.federation.record, writes: this.#writes.records(), level: this.level };
   }
 
-  /** Notes that entry `index` put this store, maybe ahead of that index already, in the place of another. */
+  /** Records that entry `index` replaced the previous store with this one, whose own index may be higher. */
   restored(index: number, { federation, writes, level }: Lasting): void {
     this.tables.level = level;
     if (index > this.appliedIndex) this.skip(index);
@@ -109,7 +111,7 @@ export class StateStore extends FederationReads {
     this.#settle(tx);
   }
 
-  /** Makes the changes final: tombstones and the indexes of topics. Gives the topics. */
+  /** Finalises the changes by updating tombstones and topic indexes. Returns the touched topics. */
   #settle(tx: Transaction): string[] {
     const { changes, index } = tx;
     if (changes.length === 0) return [];
@@ -124,13 +126,13 @@ export class StateStore extends FederationReads {
     return topics;
   }
 
-  /** Runs a transaction of reads and checks only, outside the log. The value is as the txn command's. */
+  /** Runs a read-only transaction outside the log. Returns the same result as the `txn` command. */
   txnRead(operations: readonly TxnOperation[]): TxnOutcome {
     const tx = new Transaction(this.tables, this.appliedIndex);
     const outcome = runTxn(tx, operations);
     const writes = tx.changes.length > 0;
     if (writes) tx.rollback();
-    assert(!writes, "a transaction that is only read does not write");
+    assert(!writes, "a read-only transaction does not write");
     return outcome;
   }
 
@@ -143,7 +145,7 @@ export class StateStore extends FederationReads {
   session(id: string): Read<Session | null> {
     return this.read(this.tables.sessions.get(id) ?? null, sessionTopic(id));
   }
-  /** By ID. */
+  /** The sessions of a node, sorted by ID. */
   nodeSessions(node: string): Read<readonly Session[]> {
     return this.read(this.tables.sessions.onNode(node), nodeSessionsTopic(node));
   }
@@ -154,14 +156,14 @@ export class StateStore extends FederationReads {
   queries(): Read<readonly PreparedQuery[]> {
     return this.read(this.tables.queries.all(), QUERIES_TOPIC);
   }
-  /** By ID, else by exact name. */
+  /** Finds a query by ID, then by exact name. */
   query(idOrName: string): Read<PreparedQuery | null> {
     const { queries } = this.tables;
     const byId = queries.get(idOrName);
     if (byId !== undefined) return this.read(byId, queryTopic(idOrName));
     return this.read(queries.named(idOrName) ?? null, QUERIES_TOPIC);
   }
-  /** By ID, else by exact name, else the template with the longest prefix of the name. */
+  /** Finds a query by ID, then by exact name, then by the longest matching template prefix. */
   queryResolve(idOrName: string): Read<ResolvedQuery | null> {
     const { queries } = this.tables;
     const byId = queries.get(idOrName);
@@ -175,11 +177,11 @@ export class StateStore extends FederationReads {
   configEntry(kind: string, name: string): Read<ConfigEntry | null> {
     return this.read(this.tables.config.get(kind, name) ?? null, configEntryTopic(kind, name));
   }
-  /** Of one kind, or of all kinds when `kind` is null; by kind, then by name. */
+  /** The entries of one kind, or of all kinds if `kind` is null. Sorted by kind and name. */
   configEntries(kind: string | null): Read<readonly ConfigEntry[]> {
     return this.read(this.tables.config.ofKind(kind), kind === null ? CONFIG_TOPIC : configKindTopic(kind));
   }
-  /** Of one node, or of all; by node, then by segment. */
+  /** The coordinates of one node or of all nodes, sorted by node and segment. */
   coordinates(node?: string): Read<readonly NodeCoordinate[]> {
     if (node !== undefined) return this.read(this.tables.coordinates.ofNode(node), coordinateTopic(node));
     return this.read(this.tables.coordinates.all(), COORDINATES_TOPIC);
@@ -203,7 +205,7 @@ export class StateStore extends FederationReads {
     );
   }
 
-  /** How many tombstones wait to be reaped and the highest index among them: the leader asks before it proposes a reap. */
+  /** The number of queued tombstones and their highest index. The leader checks this before it proposes a reap. */
   tombstones(): { count: number; maxIndex: number } {
     const { queue } = this.tables.kv;
     return {
@@ -217,19 +219,19 @@ export class StateStore extends FederationReads {
     return this.tables.hash.toString();
   }
 
-  /** A consistent view in constant time; writes go on beside it. */
+  /** Takes a consistent snapshot in constant time. Later writes do not affect it. */
   snapshot(): StateSnapshot {
     return takeSnapshot(this.tables, this.topics, this.#writes.records(), this.appliedIndex);
   }
 
-  /** The store that a snapshot's records say, equal to the one they were taken from. @throws OperationalError on damage. */
+  /** Rebuilds a store from a snapshot's records. @throws OperationalError if the snapshot is damaged. */
   static restore(records: Iterable<SnapshotRecord>): StateStore {
     const restorer = new StateRestorer();
     for (const record of records) restorer.add(record);
     return restorer.finish();
   }
 
-  /** The half of a restore that `StateRestorer` drives: fills this new store. */
+  /** Starts loading a snapshot into this empty store. Used by `StateRestorer`. */
   load(): { add(record: SnapshotRecord): void; finish(): void } {
     assert(this.appliedIndex === 0, "only a new store is loaded");
     const loader = new SnapshotLoader(this.tables, this.topics, this.#writes);
@@ -242,12 +244,12 @@ export class StateStore extends FederationReads {
   }
 }
 
-/** Builds a store from a snapshot's records one at a time, so that the host may take breaks. */
+/** Builds a store from a snapshot one record at a time, so that the host can yield in between. */
 export class StateRestorer {
   readonly #store: StateStore;
   readonly #load: { add(record: SnapshotRecord): void; finish(): void };
 
-  /** @param storage where the store is to be: its tables are empty. */
+  /** @param storage receives the rows. Its tables must be empty. */
   constructor(storage: StateStorage | null = null) {
     this.#store = new StateStore(storage);
     this.#load = this.#store.load();
@@ -265,7 +267,7 @@ export class StateRestorer {
   }
 }
 
-/** Counts of all that is stored. */
+/** Counts the rows for the usage report. */
 function usageOf(tables: Tables): Usage {
   const { services } = tables;
   return {

@@ -1,16 +1,16 @@
-// The two indexes beside the stored maps, kept in tables of their own: which names a group has, and what waits to be reaped.
+// The storage-backed versions of the group index and the reap queue. Each has its own stored table.
 import { join, prefixEnd, under } from "./key.ts";
 import type { Groups } from "./group-index.ts";
 import type { Queue } from "./tombstone.ts";
 import type { StateStorage, StoredTable } from "./stored-tables.ts";
 
 const NOTHING = new Uint8Array(0);
-/** Digits of an index in a key: as many as 2^53 has. */
+/** Indexes in keys are padded to the number of digits in 2^53. */
 const INDEX_DIGITS = 16;
-/** Rows that are read at a time. */
+/** The number of rows read at a time. */
 const PAGE_ROWS = 1024;
 
-/** Groups of names that stand for themselves: a group's values are its keys. */
+/** A group index whose values are the keys themselves. */
 export class StoredGroups implements Groups<string> {
   readonly #table: StoredTable;
 
@@ -36,7 +36,7 @@ export class StoredGroups implements Groups<string> {
   }
 }
 
-/** What is gone, by the index of its going. */
+/** A queue of deleted names, ordered by the index of their deletion. */
 export class StoredQueue implements Queue {
   readonly #table: StoredTable;
 
@@ -58,7 +58,7 @@ export class StoredQueue implements Queue {
     }
   }
 
-  /** The first keys up to `index`: nothing may be deleted while rows are read, and there may be hundreds of thousands. */
+  /** The first page of keys up to `index`. Rows cannot be deleted during a scan, and the queue may be very long. */
   #page(index: number): string[] {
     return Array.from(this.#table.rows(null, keyOf(index + 1), false, PAGE_ROWS), ([key]) => key);
   }

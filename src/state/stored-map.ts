@@ -1,21 +1,21 @@
-// The ordered map over a stored table: each record is read when it is asked for, and what was read lately is kept in memory.
+// An ordered map backed by a stored table. Rows are read on demand, and recently used ones are cached.
 import { TwoGenerationCache } from "../util/two-generation-cache.ts";
 import type { OrderedMap, OrderedMapSnapshot } from "./ordered-map.ts";
 import type { StateStorage, StoredTable } from "./stored-tables.ts";
 
-/** Records that are kept in memory once they were read, if they are not large. */
-const KEPT_MAX = 4096;
-const KEPT_BYTES_MAX = 4096;
-/** Rows that a scan reads at a time: whoever takes its entries may wait between them. */
+/** The size of the cache in rows, and the size of the largest row that is cached. */
+const CACHED_MAX = 4096;
+const CACHED_BYTES_MAX = 4096;
+/** A scan reads this many rows at a time, so that its caller can await between entries. */
 const PAGE_ROWS = 32;
 
-/** A map of records that stand in a table. */
+/** An ordered map whose rows are in a stored table. */
 export class StoredMap<V> implements OrderedMap<V> {
   readonly #table: StoredTable;
   readonly #storage: StateStorage;
   readonly #weigh: ((value: V) => number) | undefined;
-  readonly #kept = new TwoGenerationCache<string, { value: V }>(KEPT_MAX);
-  /** Views that are still read. */
+  readonly #cache = new TwoGenerationCache<string, { value: V }>(CACHED_MAX);
+  /** The snapshots that may still be in use. */
   readonly #views = new Set<WeakRef<StoredView<V>>>();
 
   constructor(storage: StateStorage, name: string, weigh?: (value: V) => number) {
@@ -29,14 +29,14 @@ export class StoredMap<V> implements OrderedMap<V> {
   }
 
   get(key: string): V | undefined {
-    const kept = this.#kept.get(key);
-    if (kept !== undefined) return kept.value;
+    const cached = this.#cache.get(key);
+    if (cached !== undefined) return cached.value;
     const bytes = this.#table.get(key);
     return bytes === undefined ? undefined : this.#read(key, bytes);
   }
 
   has(key: string): boolean {
-    return this.#kept.get(key) !== undefined || this.#table.has(key);
+    return this.#cache.get(key) !== undefined || this.#table.has(key);
   }
 
   first(from: string | null = null): [string, V] | undefined {
@@ -62,7 +62,7 @@ export class StoredMap<V> implements OrderedMap<V> {
     }
   }
 
-  /** Some entries from `from` on. */
+  /** One page of entries, starting at or after `from`. */
   page(from: string | null, to: string | null, isAfter: boolean): [string, V][] {
     return Array.from(this.#table.rows(from, to, isAfter, PAGE_ROWS), ([key, bytes]) => [key, this.#read(key, bytes)]);
   }
@@ -85,7 +85,7 @@ export class StoredMap<V> implements OrderedMap<V> {
 
   set(key: string, value: V): V | undefined {
     const before = this.get(key);
-    this.#changes(key, before);
+    this.#saveInViews(key, before);
     const bytes = this.#storage.encode(value);
     this.#table.set(key, bytes, this.#weigh === undefined ? 0 : this.#weigh(value));
     this.#keep(key, value, bytes.length);
@@ -95,9 +95,9 @@ export class StoredMap<V> implements OrderedMap<V> {
   delete(key: string): V | undefined {
     const before = this.get(key);
     if (before === undefined) return undefined;
-    this.#changes(key, before);
+    this.#saveInViews(key, before);
     this.#table.delete(key);
-    this.#kept.delete(key);
+    this.#cache.delete(key);
     return before;
   }
 
@@ -107,8 +107,8 @@ export class StoredMap<V> implements OrderedMap<V> {
     return view;
   }
 
-  /** Tells the views what a key had before. */
-  #changes(key: string, before: V | undefined): void {
+  /** Saves a key's old value in every open snapshot. */
+  #saveInViews(key: string, before: V | undefined): void {
     for (const held of this.#views) {
       const view = held.deref();
       if (view === undefined) this.#views.delete(held);
@@ -117,20 +117,20 @@ export class StoredMap<V> implements OrderedMap<V> {
   }
 
   #read(key: string, bytes: Uint8Array): V {
-    const kept = this.#kept.get(key);
-    if (kept !== undefined) return kept.value;
+    const cached = this.#cache.get(key);
+    if (cached !== undefined) return cached.value;
     const value = this.#storage.decode(bytes) as V;
     this.#keep(key, value, bytes.length);
     return value;
   }
 
   #keep(key: string, value: V, bytes: number): void {
-    if (bytes <= KEPT_BYTES_MAX) this.#kept.set(key, { value });
-    else this.#kept.delete(key);
+    if (bytes <= CACHED_BYTES_MAX) this.#cache.set(key, { value });
+    else this.#cache.delete(key);
   }
 }
 
-/** A map as it was: what changed since is remembered here, the rest is read from the map. */
+/** A snapshot of a stored map. It holds the old values of changed keys and reads all others from the map. */
 class StoredView<V> implements OrderedMapSnapshot<V> {
   readonly #map: StoredMap<V>;
   readonly #before = new Map<string, V | undefined>();
@@ -194,10 +194,10 @@ class StoredView<V> implements OrderedMapSnapshot<V> {
   }
 
   visitAbove(): void {
-    throw new Error("a view of a stored map is only scanned");
+    throw new Error("a snapshot of a stored map does not support weights");
   }
 
   maxWeight(): number {
-    throw new Error("a view of a stored map is only scanned");
+    throw new Error("a snapshot of a stored map does not support weights");
   }
 }

@@ -1,5 +1,5 @@
-// Where a store keeps its records when it is not memory: tables of rows on stable storage, written and read at once. The
-// host gives them (platform.ts) and says how records become bytes; see DESIGN.md, "On storage".
+// The synchronous interface to tables on stable storage. The platform provides the tables (platform.ts), and the host
+// provides the encoding of rows. See "On storage" in DESIGN.md.
 
 import { TABLES } from "./schema.ts";
 
@@ -12,39 +12,39 @@ export interface StoredTable {
   set(key: string, value: Uint8Array, weight: number): void;
   delete(key: string): void;
   /**
-   * Rows of a half-open range in order; null is no bound. The table must not be changed meanwhile, and nobody may wait.
-   * @param afterFrom the range begins after `from` rather than with it.
-   * @param limit gives no more rows than this.
+   * The rows in a half-open range, in order. Null means unbounded. Do not write or await while iterating.
+   * @param afterFrom excludes `from` itself.
+   * @param limit the maximum number of rows.
    */
   rows(from: string | null, to: string | null, afterFrom?: boolean, limit?: number): Iterable<[string, Uint8Array]>;
-  /** The keys alone. */
+  /** Like `rows`, but returns only the keys. */
   keys(from: string | null, to: string | null): Iterable<string>;
-  /** The greatest key. */
+  /** The row with the greatest key. */
   last(): [string, Uint8Array] | undefined;
-  /** The rows of the range whose weight is above `weight`, in order; the same holds as of `rows`. */
+  /** Like `rows`, but only those with a weight above `weight`. */
   heavier(from: string | null, to: string | null, weight: number): Iterable<[string, Uint8Array]>;
-  /** The rows of the range whose weight is this one, or 0, in order; the same holds as of `rows`. */
+  /** Like `rows`, but only those whose weight is `weight` or 0. */
   weighing(from: string | null, to: string | null, weight: number): Iterable<[string, Uint8Array]>;
   /** The greatest weight in the range, 0 when it is empty. */
   maxWeight(from: string | null, to: string | null): number;
   clear(): void;
 }
 
-/** Tables by name: made when they are first asked for. */
+/** Stored tables by name, created on first use. */
 export interface TableStorage {
   table(name: string): StoredTable;
-  /** Does all of it or, when it throws, nothing. */
+  /** Runs `run` atomically. If it throws, nothing is written. */
   transaction<T>(run: () => T): T;
 }
 
-/** The tables of a store. */
+/** The names of all stored tables that a store uses. */
 export const STATE_TABLES: readonly string[] = [
   ...TABLES.flatMap((table) => table.ownStorage ?? [table.name]),
   "topics",
   "topic-queue",
 ];
 
-/** What a store on storage is made with. */
+/** The storage of a store, with the encoding of its rows. */
 export interface StateStorage {
   readonly tables: TableStorage;
   encode(value: unknown): Uint8Array;

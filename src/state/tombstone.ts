@@ -1,16 +1,16 @@
-// What is gone leaves a tombstone, the index of its end, so that the index of a missing thing neither goes back nor moves
-// with the rest of the table. When the leader reaps them (Consul: after 15 minutes), the greatest index reaped becomes
-// the floor, below which no index is given: then too none goes back.
+// A deletion leaves a tombstone with its index, so the index of a missing row neither decreases nor follows the rest of
+// its table. When the leader reaps tombstones (after 15 minutes in Consul), the highest reaped index becomes the floor.
+// Missing rows then report the floor, so their index still never decreases.
 
-/** Who went at which index, in the order of going, for the reaping. What came back meanwhile is skipped. */
+/** Deleted names in order of deletion, waiting to be reaped. The caller skips names that were recreated. */
 export interface Queue {
-  /** Indexes must not fall. */
+  /** Indexes must not decrease. */
   push(name: string, index: number): void;
-  /** Takes out all up to `index`, oldest first, or up to the one for which `each` gives false. */
+  /** Removes the entries up to `index`, oldest first. Stops after an entry for which `each` returns false. */
   take(index: number, each: (name: string, index: number) => boolean | void): void;
-  /** How many are waiting; some may have come back. */
+  /** The number of entries, including names that were recreated. */
   readonly size: number;
-  /** The index of the newest, 0 when there is none. */
+  /** The index of the newest entry, or 0 if the queue is empty. */
   readonly lastIndex: number;
 }
 
@@ -47,7 +47,7 @@ export class ReapQueue implements Queue {
   }
 }
 
-/** The lowest index that may be given for something that has no index of its own. */
+/** The index reported for anything that has neither a row nor a tombstone. */
 export class Floor {
   #index = 0;
   get index(): number {

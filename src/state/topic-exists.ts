@@ -1,4 +1,4 @@
-// Tests whether the subject of a topic still exists. If it does not, the topic's index is a tombstone and may be reaped.
+// Tests whether the subject of a topic still exists. If not, the topic's index is a tombstone and may be reaped.
 
 import { TABLES } from "./schema.ts";
 import type { Tables } from "./tables.ts";

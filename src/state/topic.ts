@@ -1,13 +1,14 @@
-// Topics: what a query read, said as strings, so that it can be woken by exactly the changes of what it read. Each topic
-// has an index, the index of the last change that touched it (index-table.ts; for keys and prefixes kv.ts).
-// Finer than Consul, whose fallback for what is missing is the whole table's index: here nothing wakes without need.
+// A topic is a string that names the data a query read, so that only changes to that data wake the query. Each topic
+// has the index of the last change that touched it (index-table.ts; tables/kv.ts for keys and prefixes). This is finer
+// than Consul, which uses the whole table's index for a missing row.
+// This file has the topics that tables share with each other or with other code. The rest are in their table's file.
 
 import type { NodeService } from "../types/records.ts";
 import { fold } from "./key.ts";
 
-/** Prefix of the topics of one key. */
+/** The topic of a key starts with this. */
 export const KV_TOPIC = "kv:";
-/** Prefix of the topics of one KV prefix. `topicsOf` never gives one: whoever waits is matched by the changed key. */
+/** The topic of a KV prefix starts with this. `topicsOf` never returns one: waiters are matched by the changed key. */
 export const KV_PREFIX_TOPIC = "kv-prefix:";
 
 /** One KV key. */
@@ -25,16 +26,16 @@ export const COORDINATES_TOPIC = "coordinates";
 export function nodeTopic(node: string): string {
   return "node:" + fold(node);
 }
-/** All that /v1/catalog/service, /v1/health/service and /v1/health/checks show of one service. */
+/** One service, as /v1/catalog/service, /v1/health/service and /v1/health/checks show it. */
 export function serviceTopic(service: string): string {
   return "service:" + fold(service);
 }
-/** The same of the instances that connect to one service: its proxies, or itself when it is native. */
+/** Like `serviceTopic`, for a service's Connect proxies and Connect-native instances. */
 export function connectTopic(service: string): string {
   return "connect:" + fold(service);
 }
 
-/** The service that an instance lets others connect to: its own when native, the proxied one of a proxy; else null. */
+/** The service that an instance accepts Connect traffic for: a proxy's destination, its own if native, or null. */
 export function connectTarget(service: NodeService): string | null {
   if (service.Kind === "connect-proxy") {
     const destination = service.Proxy["DestinationServiceName"];
@@ -43,7 +44,7 @@ export function connectTarget(service: NodeService): string | null {
   return service.Connect["Native"] === true ? service.Service : null;
 }
 
-/** The topics whose answers one instance is in. */
+/** The topics whose answers include this instance. */
 export function instanceTopics(service: NodeService): string[] {
   const target = connectTarget(service);
   return target === null ? [serviceTopic(service.Service)] : [serviceTopic(service.Service), connectTopic(target)];

@@ -1,4 +1,4 @@
-// One command under way: every write goes through it, so that the changes are complete and can be taken back whole.
+// The command being applied. Every write goes through it, so its list of changes is complete and can be rolled back.
 
 import type { Change } from "./change.ts";
 import { sameData } from "./equal.ts";
@@ -11,7 +11,7 @@ export class Transaction {
   readonly index: number;
   readonly tables: Tables;
   readonly changes: Change[] = [];
-  /** IDs of sessions whose node or check is gone or critical: ended by `endSessions`, not at once, so that nothing recurses. */
+  /** The IDs of the sessions that `endSessions` will invalidate. Queuing them avoids recursion. */
   readonly doomed: string[] = [];
 
   constructor(tables: Tables, index: number) {
@@ -19,13 +19,13 @@ export class Transaction {
     this.index = index;
   }
 
-  /** Writes one record. */
+  /** Writes one row. */
   write(change: Change): void {
     this.tables.write(change);
     this.changes.push(change);
   }
 
-  /** Writes a service and, when the names or the union of their tags move with it, the derived `service-names`. */
+  /** Writes a service instance, and updates `service-names` if the names or their tags changed. */
   writeService(key: string, before: NodeService | null, after: NodeService | null): void {
     this.write({ table: "services", key, before, after });
     if (before !== null) this.#deriveName(before.Service);
@@ -42,7 +42,7 @@ export class Transaction {
     this.write({ table: "service-names", key, before, after });
   }
 
-  /** Takes every write back. */
+  /** Undoes every write. */
   rollback(): void {
     for (let i = this.changes.length - 1; i >= 0; i--) this.tables.unwrite(this.changes[i]!);
     this.changes.length = 0;

@@ -1,4 +1,4 @@
-// The base of `StateStore`. Each file in this folder adds the reads of one noun by extending the previous class, so that
+// The base of `StateStore`. Each file in this folder adds the reads of one noun by extending the previous class, so
 // callers see one flat interface: BaseReads, KVReads, CatalogReads, FederationReads, then StateStore.
 
 import { IndexTable } from "../index-table.ts";

@@ -17,7 +17,7 @@ export class CatalogReads extends KVReads {
   nodes(): Read<readonly Node[]> {
     return this.read(this.tables.nodes.all(), NODES_TOPIC);
   }
-  /** By name, else by ID or by a prefix of it of at least two characters that only one node has. */
+  /** Finds a node by name, then by ID or by a unique ID prefix of at least two characters. */
   node(nameOrId: string): Read<Node | null> {
     const { node, topics } = findNode(this.tables, nameOrId);
     return this.read(node, ...topics);
@@ -41,13 +41,13 @@ export class CatalogReads extends KVReads {
     const value = serviceInstances(this.tables, this.tables.services.allByName());
     return this.read(value, INSTANCES_TOPIC, NODES_TOPIC);
   }
-  /** By node, then by service ID. */
+  /** The instances of a service, sorted by node and service ID. */
   serviceNodes(name: string, options: ServiceOptions = {}): Read<readonly ServiceInstance[]> {
     const found = options.connect === true ? this.tables.services.targeting(name) : this.tables.servicesNamed(name);
     const value = serviceInstances(this.tables, found, options.tags);
     return this.read(value, options.connect === true ? connectTopic(name) : serviceTopic(name));
   }
-  /** The same instances in the same order, with their checks. */
+  /** Like `serviceNodes`, with the checks of each instance. */
   healthService(name: string, options: ServiceOptions = {}): Read<readonly InstanceHealth[]> {
     const { value, index, topics } = this.serviceNodes(name, options);
     return { value: instanceHealth(this.tables, value), index, topics };
@@ -63,15 +63,15 @@ export class CatalogReads extends KVReads {
 
   // Checks.
 
-  /** All checks on a node, its services' too, by check ID. */
+  /** All checks on a node, including service checks, sorted by check ID. */
   nodeChecks(node: string): Read<readonly HealthCheck[]> {
     return this.read(this.tables.checksOn(node).slice(), nodeChecksTopic(node));
   }
-  /** The checks of a service's instances, by node and check ID; not their nodes' own. */
+  /** The checks of a service's instances, sorted by node and check ID. Excludes node checks. */
   serviceChecks(name: string): Read<readonly HealthCheck[]> {
     return this.read(this.tables.checks.ofService(name).slice(), serviceTopic(name));
   }
-  /** By node and check ID; `state` is a status, or "any". */
+  /** The checks with a status, or all checks for "any". Sorted by node and check ID. */
   checksInState(state: string): Read<readonly HealthCheck[]> {
     if (state !== "any") return this.read(this.tables.checks.inStatus(state), checkStateTopic(state));
     return this.read(this.tables.checks.all(), CHECKS_TOPIC);
@@ -81,19 +81,19 @@ export class CatalogReads extends KVReads {
   }
 }
 
-/** The node that a name, an ID or the beginning of an ID means, and what that depends on. */
+/** Finds a node by name, ID or ID prefix. Also returns the topics that the answer depends on. */
 function findNode(tables: Tables, nameOrId: string): { node: Node | null; topics: string[] } {
   const named = tables.nodes.get(nameOrId);
   if (named !== undefined || !mayBeIdPrefix(nameOrId)) {
     return { node: named ?? null, topics: [nodeTopic(nameOrId)] };
   }
-  // Another node may take the name, or an ID that begins alike: it depends on all of them.
+  // Any node could later take this name or an ID with this prefix, so the answer depends on all nodes.
   const byId = tables.nodes.byIdPrefix(nameOrId);
   if (byId === undefined) return { node: null, topics: [NODES_TOPIC] };
   return { node: byId, topics: [NODES_TOPIC, nodeTopic(byId.Node)] };
 }
 
-/** Services joined with their nodes; with `tags` only those that have all of them. */
+/** Joins services with their nodes, keeping only the services that have all of `tags`. */
 function serviceInstances(
   tables: Tables,
   services: readonly NodeService[],

@@ -10,25 +10,25 @@ import { CatalogReads } from "./catalog.ts";
 
 /** The federation reads of `StateStore`. */
 export class FederationReads extends CatalogReads {
-  /** What this datacenter is among others, null while nobody has said so. */
+  /** This datacenter's federation state, or null if it was never set. */
   federation(): Read<Federation | null> {
     return this.read(this.tables.federation.record, FEDERATION_TOPIC);
   }
-  /** True while some keys carry stamps. */
+  /** True if there is a two-way rule, so that writes may need stamps. */
   get stamping(): boolean {
     return this.tables.federation.twoWay.length > 0;
   }
-  /** How far a rule's replication has come. */
+  /** The replication progress of a rule. */
   link(key: string): Read<ReplicationLink | null> {
     return this.read(this.tables.links.records.get(key) ?? null, LINKS_TOPIC);
   }
-  /** True when what is here under a key has taken this version into account, or is it. */
+  /** True if the local version of the key is this version or has seen it. */
   hasVersion(key: string, version: KVVersion): boolean {
     const local = versionOf(this.tables, key);
     const { Ms, Origin, Seen } = version;
     return local !== null && hasSeen(local, { Ms, Origin, Seen: Seen ?? {} });
   }
-  /** The rule by which what is under a key, or under a prefix, is a copy of another datacenter's; null when it is not. */
+  /** The one-way rule that copies into this key or prefix, or null if there is none. */
   copyOf(key: string, isPrefix: boolean = false): KVRule | null {
     const { copies } = this.tables.federation;
     if (copies.length === 0) return null;
@@ -36,7 +36,7 @@ export class FederationReads extends CatalogReads {
       key.startsWith(ToPrefix) || (isPrefix && ToPrefix.startsWith(key));
     return copies.find(covers) ?? null;
   }
-  /** The deletions whose stamps are kept, and the earliest time among them. */
+  /** The number of stamps of deleted keys, and the time of the oldest. */
   keptDeletions(): { count: number; earliestMs: number } {
     let [count, earliestMs] = [0, Number.POSITIVE_INFINITY];
     this.tables.stamps.records.visitAbove(null, null, 0, ({ Ms }) => {

@@ -16,7 +16,7 @@ export class KVReads extends BaseReads {
   kvList(prefix: string): Read<readonly KVEntry[]> {
     return this.tables.kv.list(prefix);
   }
-  /** Keys under `prefix`, cut after the first `separator` past the prefix and then listed once; "" cuts nothing. */
+  /** The distinct keys under `prefix`, truncated after the next `separator`. An empty separator returns whole keys. */
   kvKeys(prefix: string, separator: string): Read<readonly string[]> {
     return this.tables.kv.keys(prefix, separator);
   }
@@ -27,7 +27,7 @@ export class KVReads extends BaseReads {
     const value = changesSince(this.tables, args, this.appliedIndex);
     return { value, index: this.tables.kv.prefixIndex(prefix), topics: [kvPrefixTopic(prefix)] };
   }
-  /** What changed of a key, or under a prefix, since an index; and what there is. */
+  /** The changes to a key or prefix after an index, or its current entries for index 0. */
   kvSince(args: SinceArgs): Read<KVSince> {
     const { kv } = this.tables;
     const { key, recurse } = args;
@@ -36,17 +36,17 @@ export class KVReads extends BaseReads {
       ? { value, index: kv.prefixIndex(key), topics: [kvPrefixTopic(key)] }
       : { value, index: kv.keyIndex(key), topics: [kvTopic(key)] };
   }
-  /** The keys under a prefix after another one. */
+  /** The next page of keys under a prefix. */
   kvRange(args: RangeArgs): Read<Feed> {
     const { prefix } = args;
     const value = rangeAfter(this.tables, args, this.appliedIndex);
     return { value, index: this.tables.kv.prefixIndex(prefix), topics: [kvPrefixTopic(prefix)] };
   }
-  /** Calls `visit` for the keys under a prefix from one on, until it returns false. */
+  /** Calls `visit` for each key under a prefix, starting at `from`, until it returns false. */
   visitKeys(prefix: string, from: string, visit: (key: string) => boolean): void {
     this.tables.kv.entries.visitKeys(from, prefixEnd(prefix), visit);
   }
-  /** The index of the last change under the prefix that is not forgotten, 0 when there is none. */
+  /** The index of the last change under the prefix, ignoring reaped deletions. 0 if there is none. */
   kvTouched(prefix: string): number {
     return this.tables.kv.touched(prefix);
   }
