@@ -151,9 +151,10 @@ test("tables: all survive a restore onto storage and a restart, and STATE_TABLES
 });
 
 test("tables: at level 1 the stored rows, snapshot and mark are those of version 0.1.0", async () => {
-  const [own, released] = [StateStore, (await loadRelease()).StateStore].map((Store) => {
-    const storage = newStorage();
-    const store = new Store(storage);
+  const versions = [{ StateStore, encode, decode }, await loadRelease()];
+  const [own, released] = versions.map(({ StateStore, encode, decode }) => {
+    const storage = { ...newStorage(), encode, decode };
+    const store = new StateStore(storage);
     for (const [at, command] of LEVEL_1.entries()) store.apply(at + 2, command);
     return { snapshot: encode(recordsOf(store)), mark: encode(store.mark()), rows: storage.dump() };
   });
