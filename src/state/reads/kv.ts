@@ -10,22 +10,25 @@ import { BaseReads } from "./base.ts";
 
 /** The KV reads of `StateStore`. */
 export class KVReads extends BaseReads {
+  /** Saves the getter call on the most frequent reads. */
+  readonly #kv = this.tables.kv;
+
   kvGet(key: string): Read<KVEntry | null> {
-    return this.tables.kv.get(key);
+    return this.#kv.get(key);
   }
   kvList(prefix: string): Read<readonly KVEntry[]> {
-    return this.tables.kv.list(prefix);
+    return this.#kv.list(prefix);
   }
   /** The distinct keys under `prefix`, truncated after the next `separator`. An empty separator returns whole keys. */
   kvKeys(prefix: string, separator: string): Read<readonly string[]> {
-    return this.tables.kv.keys(prefix, separator);
+    return this.#kv.keys(prefix, separator);
   }
 
   /** What changed under a prefix since an index, in order. */
   kvChanges(args: ChangesArgs): Read<Feed> {
     const { prefix } = args;
     const value = changesSince(this.tables, args, this.appliedIndex);
-    return { value, index: this.tables.kv.prefixIndex(prefix), topics: [kvPrefixTopic(prefix)] };
+    return { value, index: this.#kv.prefixIndex(prefix), topics: [kvPrefixTopic(prefix)] };
   }
   /** The changes to a key or prefix after an index, or its current entries for index 0. */
   kvSince(args: SinceArgs): Read<KVSince> {
@@ -40,14 +43,14 @@ export class KVReads extends BaseReads {
   kvRange(args: RangeArgs): Read<Feed> {
     const { prefix } = args;
     const value = rangeAfter(this.tables, args, this.appliedIndex);
-    return { value, index: this.tables.kv.prefixIndex(prefix), topics: [kvPrefixTopic(prefix)] };
+    return { value, index: this.#kv.prefixIndex(prefix), topics: [kvPrefixTopic(prefix)] };
   }
   /** Calls `visit` for each key under a prefix, starting at `from`, until it returns false. */
   visitKeys(prefix: string, from: string, visit: (key: string) => boolean): void {
-    this.tables.kv.entries.visitKeys(from, prefixEnd(prefix), visit);
+    this.#kv.entries.visitKeys(from, prefixEnd(prefix), visit);
   }
   /** The index of the last change under the prefix, ignoring reaped deletions. 0 if there is none. */
   kvTouched(prefix: string): number {
-    return this.tables.kv.touched(prefix);
+    return this.#kv.touched(prefix);
   }
 }
