@@ -19,6 +19,7 @@ const ORDER: readonly string[] = [
   "server",
   "rpc",
   "host",
+  "pki",
   "platform",
   "codec",
   "replicator",
@@ -39,6 +40,12 @@ const ORDER: readonly string[] = [
 /** The only packages that src uses, and where. */
 const PACKAGES: Record<string, readonly string[]> = {
   "@noble/hashes": ORDER,
+  "@peculiar/asn1-csr": ["pki"],
+  "@peculiar/asn1-ecc": ["pki"],
+  "@peculiar/asn1-pkcs8": ["pki"],
+  "@peculiar/asn1-rsa": ["pki"],
+  "@peculiar/asn1-schema": ["pki"],
+  "@peculiar/asn1-x509": ["pki"],
   hono: ["http"],
   re2js: ["http", "endpoint", "acl", "filter"],
 };

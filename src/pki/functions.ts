@@ -1,0 +1,19 @@
+// Collects the functions that `loadPki` returns, so that a bundler puts them in one chunk.
+import { createAuthority, openAuthority } from "./authority.ts";
+import { isSignedBy, readCertificate, readCertificates } from "./certificate.ts";
+import { generateKey, publicKeyOf } from "./key.ts";
+import { createRequest, readRequest } from "./request.ts";
+import type { Pki } from "./types.ts";
+
+/** The implementation of `Pki`. */
+export const pki: Pki = {
+  generateKey,
+  publicKeyOf,
+  createAuthority,
+  openAuthority,
+  createRequest,
+  readRequest,
+  readCertificate,
+  readCertificates,
+  isSignedBy,
+};
