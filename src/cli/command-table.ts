@@ -29,6 +29,7 @@ import { reload } from "./commands/reload.ts";
 import { rtt } from "./commands/rtt.ts";
 import { services } from "./commands/services.ts";
 import { snapshots } from "./commands/snapshot.ts";
+import { tls } from "./commands/tls.ts";
 import { unsupported } from "./commands/unsupported.ts";
 import { validate } from "./commands/validate.ts";
 import { version } from "./commands/version.ts";
@@ -77,6 +78,7 @@ export const commandTable: readonly Command[] = [
   rtt,
   ...services,
   ...snapshots,
+  ...tls,
   validate,
   version,
   watch,

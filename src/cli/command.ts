@@ -78,6 +78,15 @@ export class Invocation {
     }
   }
 
+  /** Replaces a file atomically. `mode` is the Unix permission bits. @throws CliError */
+  async writeFile(path: string, content: Uint8Array, mode: number): Promise<void> {
+    try {
+      await this.io.writeFile(path, content, mode);
+    } catch (error) {
+      throw new CliError(`Failed to write file: ${(error as Error).message}`, { cause: error });
+    }
+  }
+
   /** Reads an operand: "-" is standard input, "@path" is a file, anything else is literal. @throws CliError */
   async readOperand(operand: string): Promise<Uint8Array> {
     if (operand === "-") return this.io.stdin();

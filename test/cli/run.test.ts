@@ -12,7 +12,7 @@ test("no command prints the list of commands and exits with 127", async () => {
   assert.deepEqual([code, out], [127, ""]);
   assert.match(err, /^Usage: proconsul /);
   assert.match(err, /\n {4}kv {9,}Reads and writes the key-value store\n/);
-  assert.doesNotMatch(err, /acl|kv get/);
+  assert.doesNotMatch(err, /peering|kv get/);
 });
 
 test("what is no command is told in one line that says what to type, with Consul's exit codes", async () => {
@@ -173,7 +173,7 @@ test("an option behind the arguments is refused, with the right order", async ()
 });
 
 test("commands that this build does not have say so", async () => {
-  for (const line of ["acl token list", "tls ca create", "login -method=x", "debug", "operator usage instances"]) {
+  for (const line of ["peering list", "connect proxy -service=x", "debug", "operator usage instances"]) {
     const { code, out, err } = await run(line);
     assert.deepEqual([code, out], [1, ""], line);
     assert.match(err, /^"[a-z ]+" is unsupported: this build does not have /);

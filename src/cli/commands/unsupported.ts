@@ -17,7 +17,6 @@ const names: readonly [name: string, what: string][] = [
   ["services export", "cluster peering"],
   ["services exported-services", "cluster peering"],
   ["services imported-services", "cluster peering"],
-  ["tls", "certificates"],
   ["troubleshoot", "diagnosis of the mesh"],
 ];
 
