@@ -29,6 +29,7 @@ function identities({ ServiceIdentities = [], NodeIdentities = [], TemplatedPoli
     NodeIdentities.map((each) => [each.NodeName, each.Datacenter]),
     TemplatedPolicies.map((each) => [
       each.TemplateID ?? "",
+      each.TemplateName,
       each.TemplateVariables?.name ?? "",
       each.Datacenters ?? [],
     ]),
