@@ -1,0 +1,112 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { ANONYMOUS_ACCESSOR_ID } from "../../src/acl/builtin.ts";
+import { explain } from "../../src/acl/explain.ts";
+import { permissionDenied } from "../../src/acl/refusal.ts";
+import { type Need, toRead, toWrite } from "../../src/acl/rights.ts";
+import { RuleCache } from "../../src/acl/rule-cache.ts";
+import { agentRecoveryRules, ALLOW_ALL, DENY_ALL, type RuleSettings } from "../../src/acl/rule-set.ts";
+import { ruleSources, type TokenRecords } from "../../src/acl/rule-sources.ts";
+
+const DENY: RuleSettings = { defaultPolicy: "deny", enableKeyListPolicy: false };
+const LIST: Need = { resource: "key", name: "a", access: "list" };
+const READ_A = 'key "a" { policy = "read" }';
+const DENY_A = 'key "a" { policy = "deny" }';
+
+test("rule set: CVE-2019-12291: a rule below a prefix protects its key from a tree delete", () => {
+  const rules = new RuleCache().compile(['key_prefix "" { policy = "write" } key "a/b" { policy = "deny" }'], DENY);
+  assert.equal(rules.meets({ ...toWrite("key", "a"), scope: "prefix" }), false);
+  assert.equal(rules.meets({ ...toWrite("key", "a/c"), scope: "prefix" }), true);
+});
+
+test("rule set: without enable_key_list_policy the need to list is met, but `allows` stays literal", () => {
+  const cache = new RuleCache();
+  assert.equal(cache.compile([], DENY).meets(LIST), true);
+  assert.equal(cache.compile([], DENY).allows("key", "a", "list"), false);
+  assert.equal(cache.compile([], { ...DENY, enableKeyListPolicy: true }).meets(LIST), false);
+});
+
+test("rule set: the fixed ones", () => {
+  const needs = [
+    toWrite("agent", 'N"1'),
+    toRead("node", "x"),
+    toRead("agent", "x"),
+    toWrite("node", 'N"1'),
+    LIST,
+    toRead("acl"),
+  ];
+  assert.deepEqual(
+    needs.filter((need) => agentRecoveryRules('N"1').meets(need)),
+    needs.slice(0, 2),
+  );
+  assert.deepEqual(
+    needs.filter((need) => ALLOW_ALL.meets(need)),
+    needs.slice(0, -1),
+  );
+  assert.ok(!needs.some((need) => DENY_ALL.meets(need)));
+});
+
+test("rule cache: equal rules share a rule set, which is evicted in time and keeps its fingerprint", () => {
+  const cache = new RuleCache(8);
+  const first = cache.compile([READ_A, DENY_A], DENY);
+  assert.equal(cache.compile([DENY_A, READ_A], DENY), first);
+  assert.equal(cache.compile(['{"key": {"a": {"policy": "deny"}}}'], DENY), first);
+  assert.notEqual(cache.compile([READ_A], DENY).fingerprint, first.fingerprint);
+  for (let n = 0; n < 9; n += 1) cache.compile([`key "${n}" { policy = "read" }`], DENY);
+  const again = cache.compile([READ_A, DENY_A], DENY);
+  assert.notEqual(again, first);
+  assert.equal(again.fingerprint, first.fingerprint);
+  assert.throws(() => cache.compile([READ_A, "key {"], DENY), { code: "refused" });
+});
+
+const reads = { ID: "1", Name: "reads", Rules: READ_A };
+const denies = { ID: "2", Name: "denies", Rules: DENY_A, Datacenters: ["dc1"] };
+const ops = { ID: "3", Name: "ops", Policies: [denies], NodeIdentities: [{ NodeName: "n1", Datacenter: "dc2" }] };
+const RECORDS: TokenRecords = {
+  token: {
+    Policies: [reads, { ID: "4", Name: "deleted" }],
+    Roles: [ops],
+    ServiceIdentities: [{ ServiceName: "web", Datacenters: ["dc1"] }],
+    TemplatedPolicies: [{ TemplateName: "builtin/dns", Datacenters: ["dc2"] }],
+  },
+  roles: [ops, { ID: "5", Name: "unlinked", Policies: [reads] }],
+  policies: [reads, denies, { ID: "6", Name: "unlinked", Rules: 'acl = "write"' }],
+};
+
+test("rule sources: only what is linked and applies to the datacenter counts", () => {
+  const names = (datacenter: string): string[] => ruleSources(RECORDS, datacenter).map(({ origin }) => origin.name);
+  assert.deepEqual(names("dc1"), ["reads", "web", "denies"]);
+  assert.deepEqual(names("dc2"), ["reads", "builtin/dns", "n1"]);
+});
+
+test("explain: names the rule and its origin, or the setting", () => {
+  const cases: [Need, boolean, string][] = [
+    [toRead("key", "a"), false, `${DENY_A} in policy "denies" of role "ops"`],
+    [
+      { ...toRead("acl"), or: toRead("intention", "web") },
+      true,
+      'service "web" { policy = "write" } in service identity "web"',
+    ],
+    [toRead("mesh"), false, 'no rule decides, and default_policy is "deny"'],
+    [toRead("acl"), false, "no rule decides, and default_policy does not apply to acl"],
+    [LIST, true, "enable_key_list_policy is off, so listing keys needs no rule"],
+  ];
+  for (const [need, ...wanted] of cases) {
+    const { isAllowed, reason } = explain(need, RECORDS, "dc1", DENY);
+    assert.deepEqual([isAllowed, reason], wanted);
+  }
+  const { overridden } = explain(toRead("key", "a"), RECORDS, "dc1", DENY);
+  assert.deepEqual(overridden, [{ kind: "policy", name: "reads", rule: READ_A }]);
+});
+
+test("refusal: has Consul's texts", () => {
+  assert.equal(
+    permissionDenied("id", toWrite("key", "a/")).message,
+    `Permission denied: token with AccessorID 'id' lacks permission 'key:write' on "a/"`,
+  );
+  assert.equal(
+    permissionDenied(ANONYMOUS_ACCESSOR_ID, toRead("acl")).message,
+    "Permission denied: anonymous token lacks permission 'acl:read'. " +
+      "The anonymous token is used implicitly when a request does not specify a token.",
+  );
+});
