@@ -183,6 +183,8 @@ export interface Http2Place {
  * runtimes, refuses a GET with a body, blocks certain ports and has no TLS options.
  */
 export interface HttpProbe {
+  /** True if requests can have a `caCert`. */
+  readonly takesCaCert?: boolean;
   /** Resolves once the headers arrive, with the body unread. Rejects with a readable message. */
   request(request: HttpProbeRequest): Promise<HttpProbeAnswer>;
 }
@@ -192,6 +194,8 @@ export interface HttpProbeRequest extends CheckTls {
   headers: [string, string][];
   body: string;
   followRedirects: boolean;
+  /** The CA certificates to trust instead of the system's, in PEM. Set it only if the probe has `takesCaCert`. */
+  caCert?: string;
   /** Aborts the request, including the reading of the reply. */
   signal: AbortSignal;
 }

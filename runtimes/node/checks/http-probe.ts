@@ -12,6 +12,7 @@ import { type Environment, proxyFor } from "./proxy-environment.ts";
 
 /** Creates an HTTP probe that uses the proxies named in `environment`. */
 export const httpProbeBy = (environment: Environment): HttpProbe => ({
+  takesCaCert: true,
   request: (asked) => followRedirects(asked, (next) => answered(next, environment)),
 });
 
@@ -40,7 +41,8 @@ async function send(asked: HttpProbeRequest, environment: Environment): Promise<
     lookup: checkLookup,
     signal: asked.signal,
   };
-  const tls = isSecure ? checkTlsOptions(asked, url.hostname) : {};
+  const trusted = asked.caCert === undefined ? {} : { ca: asked.caCert };
+  const tls = isSecure ? { ...checkTlsOptions(asked, url.hostname), ...trusted } : {};
   const proxy = proxyFor(url, environment);
   if (proxy === null) return answerTo((isSecure ? httpsRequest : httpRequest)(url, { ...options, ...tls }), asked.body);
   const sent = isSecure ? await requestByTunnel(proxy, url, tls, options) : requestByProxy(proxy, url, options);
