@@ -17,6 +17,7 @@ const ORDER: readonly string[] = [
   "http",
   "agent",
   "server",
+  "login",
   "rpc",
   "host",
   "pki",
@@ -47,6 +48,7 @@ const PACKAGES: Record<string, readonly string[]> = {
   "@peculiar/asn1-schema": ["pki"],
   "@peculiar/asn1-x509": ["pki"],
   hono: ["http"],
+  jose: ["login"],
   re2js: ["http", "endpoint", "acl", "filter"],
 };
 /** What each runtime's folder has, by the same names. */

@@ -1,0 +1,81 @@
+// Requests JSON from an identity provider or from Kubernetes, within a time limit and a size limit.
+import type { Remote } from "../acl/auth-method.ts";
+import { inTime, unlessAborted } from "../host/unless-aborted.ts";
+import type { HttpProbeAnswer } from "../platform.ts";
+import { concat, text } from "../util/bytes.ts";
+import { reasonOf } from "../util/reason-of.ts";
+import { type LoginHost, refused } from "./verifier.ts";
+
+const TIMEOUT_MS = 5000;
+const BODY_BYTES_MAX = 1024 * 1024;
+
+/** A GET, or a POST if it has a body. */
+export interface JsonRequest extends Remote {
+  readonly bearer?: string;
+  readonly body?: object;
+}
+
+/** Refuses a CA certificate that this runtime would have to ignore. @throws OperationalError `refused` */
+export function requireCaSupport({ platform }: LoginHost, { caCert }: Remote): void {
+  if (caCert === "" || platform.http?.takesCaCert === true) return;
+  throw refused(
+    "this runtime cannot use the auth method's CA certificate. " +
+      "Run the servers on Node, Bun or Deno, or use a jwt method with static keys or a publicly trusted URL",
+  );
+}
+
+/**
+ * Returns the parsed body of a successful reply.
+ * @param purpose completes "cannot ..." in the error.
+ * @throws OperationalError `refused`
+ */
+export async function requestJson(host: LoginHost, purpose: string, request: JsonRequest): Promise<unknown> {
+  requireCaSupport(host, request);
+  try {
+    host.signal?.throwIfAborted();
+    return await inTime(host.timers, TIMEOUT_MS, host.signal ?? new AbortController().signal, async (signal) =>
+      readJson(await unlessAborted(send(host, request, signal), signal), signal),
+    );
+  } catch (error) {
+    // A SyntaxError quotes the reply.
+    throw refused(`cannot ${purpose}: ${error instanceof SyntaxError ? "the reply is not JSON" : reasonOf(error)}`);
+  }
+}
+
+type Reply = Pick<HttpProbeAnswer, "status" | "body">;
+
+function send({ platform }: LoginHost, request: JsonRequest, signal: AbortSignal): Promise<Reply> {
+  const { url, caCert, bearer } = request;
+  const body = request.body === undefined ? "" : JSON.stringify(request.body);
+  const method = body === "" ? "GET" : "POST";
+  const headers: [string, string][] = [
+    ["Accept", "application/json"],
+    ["User-Agent", "Proconsul"],
+  ];
+  if (body !== "") headers.push(["Content-Type", "application/json"]);
+  if (bearer !== undefined) headers.push(["Authorization", `Bearer ${bearer}`]);
+  // A redirect could send a JWT to another host, or fetch keys without TLS.
+  if (platform.http === undefined) {
+    return platform.fetch(new Request(url, { method, headers, body: body || null, redirect: "manual", signal }));
+  }
+  const tls = { tlsServerName: "", tlsSkipVerify: false, ...(caCert !== "" && { caCert }) };
+  return platform.http.request({ url, method, headers, body, followRedirects: false, signal, ...tls });
+}
+
+async function readJson({ status, body }: Reply, signal: AbortSignal): Promise<unknown> {
+  const reader = body?.getReader();
+  try {
+    if (status >= 300 && status < 400) throw new Error("the reply is a redirect: configure the final URL instead");
+    if (status < 200 || status >= 400 || reader === undefined) throw new Error(`the reply has status ${status}`);
+    const chunks: Uint8Array[] = [];
+    for (let length = 0; length <= BODY_BYTES_MAX;) {
+      const { done, value } = await unlessAborted(reader.read(), signal);
+      if (done) return JSON.parse(text(concat(chunks)));
+      chunks.push(value);
+      length += value.length;
+    }
+    throw new Error(`the reply is larger than ${BODY_BYTES_MAX} bytes`);
+  } finally {
+    void reader?.cancel().catch(() => {});
+  }
+}
