@@ -56,11 +56,7 @@ const RUNTIME_FILES = ["dns.ts", "http.ts", "index.ts", "main.ts", "peers.ts"];
 const RUNTIMES = ["node", "bun", "deno"];
 const LINES_MAX = 500;
 /** Files that are longer all the same, and how long they may be: these figures only go down. */
-const LONG_FILES: Record<string, number> = {
-  "src/codec/value.ts": 588,
-  "src/server/server.ts": 532,
-  "src/agent/agent.ts": 503,
-};
+const LONG_FILES: Record<string, number> = { "src/codec/value.ts": 588 };
 /** Exports without a doc comment, by folder: these figures only go down. */
 const UNDOCUMENTED_MAX: Record<string, number> = {
   "runtimes/node": 11,

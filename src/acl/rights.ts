@@ -62,3 +62,6 @@ export const toRead = (resource: Resource, name = ""): Need => ({ resource, name
 
 /** The need to write a resource. */
 export const toWrite = (resource: Resource, name = ""): Need => ({ resource, name, access: "write" });
+
+/** The need to list the keys under a prefix. It is always met unless `enable_key_list_policy` is set. */
+export const toList = (prefix: string): Need => ({ resource: "key", name: prefix, access: "list" });

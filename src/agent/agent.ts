@@ -1,60 +1,49 @@
-// An agent without its HTTP face: configuration, platform and timers, the pool of agents, the server if it is one, and the
-// one door of requests. `src/index.ts` puts the API on top and gives the whole to a runtime.
+// An agent without its HTTP API. It builds its parts, connects them, and starts and stops them in order. The work is
+// done in the folders beside this file: see DESIGN.md.
 import type { AgentMember } from "../client/types.ts";
 import type { AgentConfig } from "../config/config-types.ts";
 import { diffReloadable, restartWarning } from "../config/reload.ts";
 import { Timers } from "../host/timers.ts";
-import type { MemberEventKind, MemberView } from "../gossip/types.ts";
 import type { Platform } from "../platform.ts";
 import type { Configuration } from "../raft/types.ts";
-import type { QueryOptions, Topology, Upstream } from "../rpc/authority.ts";
-import { FORWARD_PATH, PING_PATH } from "../rpc/call.ts";
-import { GatewayDoor } from "../rpc/gateway-door.ts";
-import { type Peer, PeerClient, PeerDoor, type PeerIdentity } from "../rpc/peer-door.ts";
-import { RequestIds, RequestOutcomes } from "../rpc/request-ids.ts";
+import type { QueryOptions } from "../rpc/answer.ts";
+import type { Topology } from "../rpc/authority.ts";
+import type { DatacenterRouter } from "../rpc/datacenter-router.ts";
+import { Gate } from "../rpc/gate.ts";
+import type { GatewayDoor } from "../rpc/gateway-door.ts";
+import { READ_NOW } from "../rpc/request.ts";
 import { Route } from "../rpc/route.ts";
-import { ServerList } from "../rpc/server-list.ts";
-import { OperationalError } from "../types/error.ts";
-import type { Coordinate, UserMap } from "../types/records.ts";
-import { discardStaleBackups } from "../server/snapshots/backup.ts";
 import { type Member, poolNodes } from "../server/leader/reconcile.ts";
 import type { Server } from "../server/server.ts";
+import { discardStaleBackups } from "../server/snapshots/backup.ts";
+import { OperationalError } from "../types/error.ts";
+import type { Coordinate, UserMap } from "../types/records.ts";
 import { assert } from "../util/assert.ts";
 import { Random, seedOf } from "../util/random.ts";
-import { type AgentInstruments, agentInstruments } from "./telemetry/agent-metrics.ts";
-import { agentGauges } from "./telemetry/agent-gauges.ts";
-import { BACKUP_PATHS, type Backups, makeBackups } from "./serving/backups.ts";
-import { ClientCluster } from "./pool/client-cluster-id.ts";
-import { CoordinateSync } from "./pool/coordinate-sync.ts";
-import { Encryption } from "./keys/encryption.ts";
-import { DnsTiming } from "./dns/dns-timing.ts";
-import { Metrics } from "./telemetry/metrics.ts";
-import { ConfiguredWatches } from "./watch/watches.ts";
-import { DATACENTER_CALL_PATHS, DatacenterCalls } from "./serving/datacenter-calls.ts";
-import { encodeEvent, Events } from "./events.ts";
-import { DnsService } from "../dns/service.ts";
-import { dnsConfig, dnsQueryOptions } from "./dns/dns-settings.ts";
-import { dnsSource } from "./dns/dns-source.ts";
-import { gatewayPeers } from "./wan/gateway-tokens.ts";
-import { Keyring, KEYRING_PATHS } from "./keys/keyring.ts";
+import { ClientRole } from "./client-role.ts";
+import { AgentDns } from "./dns/agent-dns.ts";
+import { Events, USER_EVENT } from "./events.ts";
+import type { Encryption } from "./keys/encryption.ts";
 import { KEYRING_EVENT } from "./keys/keyring-pool.ts";
-import { LanPools } from "./pool/choose-lan-pool.ts";
+import { Keyring } from "./keys/keyring.ts";
 import { LocalAgent } from "./local/local-agent.ts";
-import { serversOf, serverWithId } from "./pool/known-servers.ts";
-import { type Logger, Logs } from "./telemetry/logs.ts";
-import { catalogMember, serverTags, shownMember } from "./pool/member-tags.ts";
+import { PeerNetwork } from "./peer-network.ts";
+import { LanPools } from "./pool/choose-lan-pool.ts";
+import { CoordinateSync } from "./pool/coordinate-sync.ts";
 import type { PoolEvent } from "./pool/gossip-pool.ts";
-import type { PoolConstructors } from "./pool/pool-constructors.ts";
 import { forceLeave, joinThrough } from "./pool/join-and-force-leave.ts";
-import {
-  LAST_ANSWERS_MS,
-  RESTORE_PATH,
-  serverAddress,
-  ServerRole,
-  type ServerRoleOptions,
-} from "./serving/server-role.ts";
-import { describeAgent, statistics } from "./telemetry/self.ts";
+import { serversOf, serverWithId } from "./pool/known-servers.ts";
+import { catalogMember, serverTags, shownMember } from "./pool/member-tags.ts";
+import type { PoolConstructors } from "./pool/pool-constructors.ts";
+import { LAST_ANSWERS_MS, ServerRole } from "./serving/server-role.ts";
+import { agentGauges } from "./telemetry/agent-gauges.ts";
+import { agentInstruments, type AgentInstruments } from "./telemetry/agent-metrics.ts";
+import { type Logger, Logs } from "./telemetry/logs.ts";
+import { Metrics } from "./telemetry/metrics.ts";
+import { statistics } from "./telemetry/self.ts";
+import { AgentTokens } from "./tokens.ts";
 import { ORIGIN, Wan } from "./wan/wan.ts";
+import { ConfiguredWatches } from "./watch/watches.ts";
 
 /** What an agent is made with. */
 export interface AgentOptions {
@@ -66,11 +55,6 @@ export interface AgentOptions {
   stopped(exitCode: number): void;
 }
 
-const RESTORE_TIMEOUT_MS = 10 * 60_000;
-/** The pool's name for all events of users: their own is in what it carries. */
-const EVENT_NAME = "consul:event";
-const PING_TIMEOUT_MS = 1000;
-
 /** One agent. */
 export class Agent implements Topology {
   readonly config: AgentConfig;
@@ -79,211 +63,132 @@ export class Agent implements Topology {
   readonly logs: Logs;
   readonly log: Logger;
   readonly metrics: Metrics;
-  readonly route: Route;
-  readonly backups: Backups;
-  readonly calls: DatacenterCalls;
-  readonly keyring: Keyring;
-  /** How datacenters come in that know this one by one address alone. */
-  readonly gateway: GatewayDoor;
-  /** The options of a query that sets none. */
-  readonly defaultQuery: QueryOptions;
-  readonly local: LocalAgent;
   readonly random: Random;
+  readonly tokens: AgentTokens;
+  readonly gate: Gate;
+  readonly route: Route;
+  readonly keyring: Keyring;
+  readonly local: LocalAgent;
   readonly events: Events = new Events();
-  /** All calls between agents go through it, both ways. */
-  readonly encryption: Encryption;
-  readonly #serverPart: ServerRole | null;
-  /** The servers that a client knows. */
-  readonly #servers: ServerList | null;
-  /** Null for a server. */
-  readonly #cluster: ClientCluster | null;
   readonly lan: LanPools;
-  /** What a server has of other datacenters. */
-  readonly #wan: Wan | null;
-  readonly #door: PeerDoor;
-  readonly #stopped: (exitCode: number) => void;
-  readonly #dns: DnsService;
-  /** The configuration as it was read last: of what a reload may change it is what counts. */
-  #reloaded: AgentConfig;
-  /** How DNS reads. */
-  #dnsQuery: QueryOptions;
-  readonly #dnsTiming: DnsTiming;
+  /** Null on a client agent. */
+  readonly wan: Wan | null;
+  /** The read options of a query that sets none. */
+  readonly defaultQuery: QueryOptions;
+  readonly #role: ServerRole | ClientRole;
+  readonly #network: PeerNetwork;
+  readonly #dns: AgentDns;
   readonly #instruments: AgentInstruments;
   readonly #watches: ConfiguredWatches;
   readonly #coordinate: CoordinateSync;
-  readonly sleeps = (datacenter: string): boolean => this.#wan?.sleeps(datacenter) ?? this.lan.gossip === null;
+  readonly #stopped: (exitCode: number) => void;
+  readonly sleeps = (datacenter: string): boolean => this.wan?.sleeps(datacenter) ?? this.lan.gossip === null;
 
   constructor({ config, platform, bootstrap, stopped }: AgentOptions, ways: PoolConstructors | null) {
+    const { telemetry, nodeName, timings, defaultQueryTimeMs: waitMs } = config;
     this.config = config;
-    this.#reloaded = config;
     this.platform = platform;
     this.#stopped = stopped;
     this.timers = new Timers(platform);
     this.logs = new Logs(platform);
     this.log = this.logs.logger("agent");
     this.random = new Random(seedOf(platform.random(4)));
-    const { telemetry, nodeId: id, datacenter } = config;
-    this.metrics = new Metrics({ platform, timers: this.timers, telemetry, hostname: platform.host?.hostname ?? "" });
+    this.tokens = new AgentTokens(config.acl.tokens);
+    const { timers, logs, log: logger, random, tokens } = this;
+    this.metrics = new Metrics({ platform, timers, telemetry, hostname: platform.host?.hostname ?? "" });
     this.#instruments = agentInstruments(this.metrics);
-    this.defaultQuery = { consistency: "default", index: 0, waitMs: config.defaultQueryTimeMs };
-    const address = config.server ? serverAddress(config) : "";
-    const identity: PeerIdentity = { id, datacenter, address };
-    this.encryption = new Encryption({
-      config,
-      platform,
-      logger: this.log,
-      handle: (path, bytes, from, isSealed) => {
-        const answer = this.keyring.answer(path, bytes, isSealed);
-        if (answer !== null) return answer;
-        if (path === this.lan.gossip?.path) return this.lan.gossip.handle(from, bytes);
-        if (path === this.#wan?.path) return this.#wan.handle(from, bytes);
-        return this.#door.handle(path, bytes, from);
-      },
-    });
-    const peers = gatewayPeers({
-      others: this.encryption.peers,
-      platform,
-      timers: this.timers,
-      config,
-      remoteDatacenters: () => this.#reloaded.remoteDatacenters,
-    });
-    const client = new PeerClient(identity, peers, new RequestIds((length) => platform.random(length)));
-    const outcomes = new RequestOutcomes(() => platform.now());
-    this.#door = new PeerDoor(
-      identity,
-      (error) => this.log.error("a call of another agent failed: this is a bug", { error }),
-      (from, why) => this.encryption.refusals.note(from, why),
-    );
-    this.lan = this.#makePools(client, ways);
-    this.#wan = config.server ? this.#makeWan(client, ways) : null;
-    const router = this.#wan?.router ?? null;
-    this.#serverPart = router === null ? null : this.#makeServerPart({ client, outcomes, router, bootstrap });
-    const servers = (this.#servers = config.server ? null : this.#makeServerList(client));
-    this.#cluster = servers && new ClientCluster(this, () => servers.peers.length > 0);
-    const upstream = (this.#serverPart?.upstream ?? this.#servers) as Upstream;
-    this.route = new Route({
-      server: this.#serverPart?.server ?? null,
-      upstream,
+    this.defaultQuery = { ...READ_NOW, waitMs };
+    this.gate = new Gate(null);
+    this.#network = new PeerNetwork({ config, platform, timers, logger, answerGossip: this.#answerGossip.bind(this) });
+    this.lan = this.#makePools(ways);
+    this.wan = config.server ? this.#makeWan(ways) : null;
+    this.#role = this.wan === null ? this.#makeClientRole() : this.#makeServerRole(this.wan.router, bootstrap);
+    this.route = this.#makeRoute();
+    if (config.server) this.#network.serveRequests(this);
+    const { route, encryption } = this;
+    const pools = { lan: this.lan.pool, wan: this.wan?.pool ?? null };
+    this.keyring = new Keyring({ config, platform, timers, random, route, encryption, ...pools });
+    this.#dns = new AgentDns(this);
+    this.metrics.gauges(agentGauges(this));
+    const syncing = { timers, random, route, tokens, clusterSize: () => this.lan.pool.members.length };
+    this.local = new LocalAgent({ ...syncing, config, platform, logs, failed: (error) => this.#failed(error) });
+    this.#coordinate = new CoordinateSync({ ...syncing, logger, nodeName, timings, coordinate: () => this.coordinate });
+    this.#watches = new ConfiguredWatches({ platform, timers, logger, source: { route, tokens, waitMs } });
+  }
+
+  #makeRoute(): Route {
+    const { config, platform, timers, gate } = this;
+    return new Route({
+      server: this.#serverRole?.server ?? null,
+      upstream: this.#role.upstream,
       topology: this,
-      router,
-      client,
-      timers: this.timers,
+      router: this.wan?.router ?? null,
+      client: this.#network.client,
+      gate,
+      agent: this,
+      timers,
       now: () => platform.now(),
       holdMs: config.performance.rpcHoldTimeoutMs,
     });
-    this.#dnsQuery = dnsQueryOptions(config);
-    const { server = null } = this.#serverPart ?? {};
-    const { rpcHoldTimeoutMs: holdMs } = config.performance;
-    const failed = (error: unknown): void => this.log.error("failed to delete a staged backup", { error });
-    this.backups = makeBackups(
-      server && router && { server, client, router, platform, timers: this.timers, holdMs, failed, door: this.#door },
-      client,
-      upstream,
-    );
-    this.keyring = new Keyring({ ...this, lan: this.lan.pool, wan: this.#wan?.pool ?? null, router });
-    this.calls = new DatacenterCalls({
-      datacenter,
-      route: this.route,
-      wan: this.#wan,
-      server: this.#serverPart?.server ?? null,
-      fire: (event) => this.lan.pool.fire(EVENT_NAME, encodeEvent(event), false),
-      restore: (snapshot) => this.#restore(snapshot),
-    });
-    if (config.server) {
-      this.#door.serve(FORWARD_PATH, (_from, body) => this.route.answerForwarded(outcomes, body));
-      this.calls.serve(this.#door);
-      this.keyring.serve(this.#door);
-    }
-    this.gateway = new GatewayDoor({
-      door: this.#door,
-      token: config.gatewayToken,
-      paths: [...DATACENTER_CALL_PATHS, ...BACKUP_PATHS, ...KEYRING_PATHS],
-      refusals: this.encryption.refusals,
-    });
-    this.#dns = new DnsService({
-      config: dnsConfig(config),
-      domain: config.domain,
-      altDomain: config.altDomain,
-      datacenter: config.datacenter,
-      source: dnsSource(this.route, platform, this.timers, config.nodeName, () => this.#dnsQuery),
-      random: this.random,
-      wall: () => platform.wall(),
-    });
-    this.#dnsTiming = new DnsTiming(this.metrics, () => platform.now());
-    this.metrics.gauges(agentGauges(this));
-    this.local = new LocalAgent({
-      config,
-      platform,
-      timers: this.timers,
-      random: this.random,
-      route: this.route,
-      logs: this.logs,
-      clusterSize: () => this.lan.pool.members.length,
-      failed: (error) => this.#failed(error),
-    });
-    this.#coordinate = new CoordinateSync({
-      ...this,
-      logger: this.log,
-      nodeName: config.nodeName,
-      coordinate: () => this.coordinate,
-      timings: config.timings,
-      clusterSize: () => this.lan.pool.members.length,
-    });
-    this.#watches = new ConfiguredWatches({
-      platform,
-      timers: this.timers,
-      logger: this.log,
-      source: { route: this.route, events: this.events, local: this.local.state, waitMs: config.defaultQueryTimeMs },
-    });
   }
 
-  #makePools(client: PeerClient, ways: PoolConstructors | null): LanPools {
+  #makeClientRole(): ClientRole {
+    const { config, platform, timers, random, log, lan } = this;
+    const serverFound = (): void => this.local.serverUp();
+    return new ClientRole({ config, platform, timers, random, log, lan, client: this.#network.client, serverFound });
+  }
+
+  #makePools(ways: PoolConstructors | null): LanPools {
     return new LanPools({
       agent: this,
       ways,
-      client,
+      client: this.#network.client,
       listener: {
-        member: (event, member) => this.#memberChanged(event, member),
+        member: (event, member) => {
+          this.#role.memberChanged(event, member);
+          if (serverTags(member) !== null) this.wan?.lanChanged();
+        },
         userEvent: (event) => this.#userEvent(event),
         nameLost: () => this.#stopped(1),
         joinExhausted: () => this.#stopped(1),
         failed: (error) => this.#failed(error),
       },
-      attached: () => {
-        this.#servers?.update(this.lan.servers);
-        this.local.serverUp();
-      },
+      attached: () => this.#clientRole?.attached(),
       nodes: () => (this.server.leading ? poolNodes(this.datacenter, this.server.state) : null),
     });
   }
 
-  #makeWan(client: PeerClient, ways: PoolConstructors | null): Wan {
+  #makeWan(ways: PoolConstructors | null): Wan {
     const { config, platform, timers, random, logs, metrics } = this;
     return new Wan({
       ways,
       config,
       platform,
       peers: this.encryption.peers,
-      client,
+      client: this.#network.client,
       timers,
       random,
       logs,
       meter: metrics,
       lanMembers: () => this.lan.pool.members,
-      changed: () => this.#serverPart?.server.federation.look(true),
+      changed: () => this.#serverRole?.server.federation.look(true),
       stop: () => this.#stopped(1),
       failed: (error) => this.#failed(error),
     });
   }
 
-  #makeServerPart(given: Pick<ServerRoleOptions, "client" | "outcomes" | "router" | "bootstrap">): ServerRole {
+  #makeServerRole(router: DatacenterRouter, bootstrap: Configuration | undefined): ServerRole {
     const { config, platform, timers, metrics, logs } = this;
     return new ServerRole({
       config,
       platform,
       timers,
-      ...given,
-      door: this.#door,
+      router,
+      bootstrap,
+      client: this.#network.client,
+      door: this.#network.door,
+      gate: this.gate,
+      tokens: this.tokens,
       metrics,
       logs,
       reconciled: this.#instruments.reconcile,
@@ -294,21 +199,37 @@ export class Agent implements Topology {
       servers: () => serversOf(this.lan.pool.members, this.datacenter).filter(({ id }) => id !== this.config.nodeId),
       seek: (addresses) => this.lan.seek(addresses),
       // The pools end together with the agent.
-      tagsChanged: (tags) => void Promise.all([this.lan.pool.setTags(tags), this.#wan?.setTags(tags)]).catch(() => {}),
+      tagsChanged: (tags) => void Promise.all([this.lan.pool.setTags(tags), this.wan?.setTags(tags)]).catch(() => {}),
       leaderFound: () => this.local.serverUp(),
       failed: (error) => this.#failed(error),
     });
   }
 
-  #makeServerList(client: PeerClient): ServerList {
-    const ping = (peer: Peer): Promise<unknown> => client.call(peer, PING_PATH, new Uint8Array(0), PING_TIMEOUT_MS);
-    return new ServerList({ timers: this.timers, random: this.random, ping });
+  /** @throws AssertionError on a client agent. Check `config.server` first. */
+  get serverRole(): ServerRole {
+    assert(this.#role instanceof ServerRole, "a client agent has no server");
+    return this.#role;
   }
 
-  /** The server's part of a server agent. @throws AssertionError on a client, which has none: ask `config.server`. */
+  /** @throws AssertionError on a client agent. */
   get server(): Server {
-    assert(this.#serverPart !== null, "a client agent has no server");
-    return this.#serverPart.server;
+    return this.serverRole.server;
+  }
+
+  get #serverRole(): ServerRole | null {
+    return this.#role instanceof ServerRole ? this.#role : null;
+  }
+
+  get #clientRole(): ClientRole | null {
+    return this.#role instanceof ClientRole ? this.#role : null;
+  }
+
+  get encryption(): Encryption {
+    return this.#network.encryption;
+  }
+
+  get gateway(): GatewayDoor {
+    return this.#network.gateway;
   }
 
   get datacenter(): string {
@@ -316,7 +237,7 @@ export class Agent implements Topology {
   }
 
   datacenters(): string[] {
-    return [...this.calls.names];
+    return this.wan?.router.datacenters() ?? [this.datacenter];
   }
 
   /** Reads what is stored and takes part. @throws OperationalError that says what is wrong with it and what to do. */
@@ -324,11 +245,9 @@ export class Agent implements Topology {
     await discardStaleBackups(this.platform.blobs);
     await this.encryption.start();
     // A leader asks the pool at once who is there: this agent must be.
-    await this.#serverPart?.loadTags();
-    await this.lan.pool.start(this.#serverPart?.tags ?? (await this.#cluster?.start()));
-    await this.#serverPart?.start();
-    await this.#wan?.start(this.#serverPart?.tags);
-    this.#servers?.start();
+    await this.lan.pool.start(await this.#role.loadTags());
+    await this.#role.start();
+    await this.wan?.start(this.#serverRole?.tags);
     await this.local.start();
     this.events.start(this.config.nodeName, this.local.state.services);
     this.metrics.start();
@@ -338,7 +257,7 @@ export class Agent implements Topology {
 
   /** Answers one DNS message. */
   dns(packet: Uint8Array, transport: "udp" | "tcp", from: string): Uint8Array | null | Promise<Uint8Array | null> {
-    return this.#dnsTiming.handle(this.#dns, packet, transport, from);
+    return this.#dns.handle(packet, transport, from);
   }
 
   /** Answers a call of another agent, from an IP address. Errors are answers too: it never rejects. */
@@ -359,19 +278,18 @@ export class Agent implements Topology {
     this.local.reload(config);
     const warning = restartWarning(diffReloadable(this.config, config));
     if (warning !== null) this.log.warn(warning);
-    this.#reloaded = config;
-    this.gateway.setToken(config.gatewayToken);
-    this.#wan?.setRemoteDatacenters(config.remoteDatacenters);
-    this.#serverPart?.server.federation.setKVReplication(config.kvReplication);
-    this.#dns.configure(dnsConfig(config));
-    this.#dnsQuery = dnsQueryOptions(config);
+    this.tokens.reload(config.acl.tokens);
+    this.#network.reload(config);
+    this.wan?.setRemoteDatacenters(config.remoteDatacenters);
+    this.#serverRole?.server.federation.setKVReplication(config.kvReplication);
+    this.#dns.reload(config);
     this.metrics.reload(config.telemetry);
     this.#watches.set(config.watches);
   }
 
   /** Has another server lead, if this one does, so that nobody need wait for an election when it ends. */
   async handOver(): Promise<void> {
-    await this.#serverPart?.handOver();
+    await this.#serverRole?.handOver();
   }
 
   /** Leaves the datacenter: hands leadership over, tells the pool, and answers until others have heard. */
@@ -379,7 +297,7 @@ export class Agent implements Topology {
     this.log.info("leaving the datacenter");
     await this.local.leave();
     await this.handOver();
-    await Promise.all([this.lan.pool.leave(), this.#wan?.leave()]);
+    await Promise.all([this.lan.pool.leave(), this.wan?.leave()]);
   }
 
   /** Leaves, and tells the runtime to end, a moment later: who asked for it is answered when others know. */
@@ -390,17 +308,17 @@ export class Agent implements Topology {
 
   /** Joins the pool of the agent at an address. @throws OperationalError that says why there was no joining. */
   join(address: string, wan: boolean): Promise<void> {
-    return joinThrough(address, wan ? this.#wan : this.lan.pool);
+    return joinThrough(address, wan ? this.wan : this.lan.pool);
   }
 
   /** Takes a failed member for left, in both pools or in the WAN pool alone. @throws OperationalError when there is none. */
   forceLeave(node: string, prune: boolean, wan: boolean): Promise<void> {
-    return forceLeave(node, prune, wan ? null : this.lan.pool, this.#wan, this.datacenter);
+    return forceLeave(node, prune, wan ? null : this.lan.pool, this.wan, this.datacenter);
   }
 
   /** The members of the LAN pool; or of the WAN pool, which are the servers of all datacenters: a client knows none. */
   members(wan: boolean): AgentMember[] {
-    return wan ? (this.#wan?.members ?? []) : this.lan.pool.members.map(shownMember);
+    return wan ? (this.wan?.members ?? []) : this.lan.pool.members.map(shownMember);
   }
 
   /** This agent's place in the network. */
@@ -408,24 +326,18 @@ export class Agent implements Topology {
     return (this.lan.pool.coordinate as Coordinate | null) ?? ORIGIN;
   }
 
-  /** The body of /v1/agent/self. */
-  describe(): unknown {
-    const primary = this.#serverPart?.server.federation.primary.Datacenter ?? this.config.primaryDatacenter;
-    return describeAgent(this.config, primary, this.coordinate, shownMember(this.lan.pool.self), this.statistics());
-  }
-
   statistics(): UserMap<UserMap> {
     const { checks, services } = this.local.state;
     const memory = this.platform.host?.memory() ?? { rss: 0, heapUsed: 0 };
-    return statistics(this.config, this.#serverPart?.server ?? null, {
+    return statistics(this.config, this.#serverRole?.server ?? null, {
       now: this.platform.now(),
       services: services.size,
       checks: checks.size,
       ttls: [...checks.values()].filter(({ spec }) => spec?.kind === "ttl").length,
       pool: this.lan.pool.statistics(this.encryption.enabled),
-      knownServers: this.#servers?.peers.length ?? 0,
-      wanPool: this.#wan?.statistics(this.encryption.enabled) ?? null,
-      datacenters: this.calls.names.length,
+      knownServers: this.#clientRole?.upstream.peers.length ?? 0,
+      wanPool: this.wan?.statistics(this.encryption.enabled) ?? null,
+      datacenters: this.datacenters().length,
       heapUsed: memory.heapUsed,
       rss: memory.rss,
     });
@@ -439,7 +351,7 @@ export class Agent implements Topology {
       const lateMs = Math.max(0, this.platform.now() - due);
       this.#instruments.loopDelay.add(lateMs);
       this.lan.pool.loopDelay(lateMs);
-      this.#wan?.loopDelay(lateMs);
+      this.wan?.loopDelay(lateMs);
     }
     this.timers.wake();
   }
@@ -449,12 +361,11 @@ export class Agent implements Topology {
     this.metrics.stop();
     this.#watches.stop();
     this.#coordinate.stop();
-    this.#servers?.stop();
-    this.#cluster?.stop();
+    this.#clientRole?.stop();
     this.route.stop();
-    await Promise.all([this.lan.pool.stop(), this.#wan?.stop()]);
+    await Promise.all([this.lan.pool.stop(), this.wan?.stop()]);
     await this.local.stop();
-    this.#serverPart?.stop();
+    this.#serverRole?.stop();
     await this.platform.log.close();
   }
 
@@ -467,33 +378,17 @@ export class Agent implements Topology {
     return this.lan.pool.members.map(catalogMember);
   }
 
-  /** The pool says something new of a member. */
-  #memberChanged(event: MemberEventKind, changed: MemberView): void {
-    // One that failed and was forgotten has left for good; the name of one that had left may be somebody else's by now.
-    if (event !== "reap") this.#serverPart?.memberChanged(catalogMember(changed));
-    else if (changed.status === "failed")
-      this.#serverPart?.memberChanged({ ...catalogMember(changed), status: "left" });
-    const isServer = serverTags(changed) !== null;
-    if (isServer) this.#wan?.lanChanged();
-    const servers = this.#servers;
-    // Most members are clients like this one: the list is made anew only for who is a server, or was.
-    if (servers === null || (!isServer && !servers.has(changed.tags.id))) return;
-    const before = servers.peers.length;
-    servers.update(this.lan.servers);
-    this.#cluster?.serversChanged();
-    if (before === 0 && servers.peers.length > 0) this.local.serverUp();
-    if (before > 0 && servers.peers.length === 0) this.#cluster?.lost();
+  #answerGossip(path: string, bytes: Uint8Array, from: string, isSealed: boolean): Promise<Uint8Array> | null {
+    const answer = this.keyring.answer(path, bytes, isSealed);
+    if (answer !== null) return answer;
+    if (path === this.lan.gossip?.path) return this.lan.gossip.handle(from, bytes);
+    return path === this.wan?.path ? this.wan.handle(from, bytes) : null;
   }
 
   #userEvent({ name, time, payload }: PoolEvent): void {
     if (name === KEYRING_EVENT) this.keyring.heard(payload);
-    if (name === EVENT_NAME && !this.events.receive(payload, time))
+    if (name === USER_EVENT && !this.events.receive(payload, time))
       this.log.warn("an event cannot be read: an agent of another version sent it");
-  }
-
-  #restore(snapshot: Uint8Array): Promise<Uint8Array> {
-    const part = this.#serverPart as ServerRole;
-    return this.route.toLeader(RESTORE_PATH, snapshot, RESTORE_TIMEOUT_MS, () => part.restoreHere(snapshot));
   }
 
   #failed(error: unknown): void {

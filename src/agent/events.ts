@@ -23,6 +23,8 @@ interface EventTarget {
 
 const KEPT = 256;
 const EVENT_VERSION = 1;
+/** The gossip name of all user events. Their own name is in the payload. */
+export const USER_EVENT = "consul:event";
 
 /** The events that one agent has seen. */
 export class Events {

@@ -7,14 +7,17 @@ import { OperationalError } from "../types/error.ts";
 import type { Node, NodeService } from "../types/records.ts";
 import { isUuid } from "../util/bytes.ts";
 import { userMap } from "../util/user-map.ts";
-import { type CommandEndpoint, keyOf, type Prepared, type QueryEndpoint } from "./endpoint.ts";
-import { hasMeta, type Narrowing, narrowed, narrowingKey } from "./narrowing.ts";
-import { serviceNodeShape, nodeServiceShape } from "./shape.ts";
+import { deregisterNeeds, registerNeeds } from "./catalog-needs.ts";
+import { anyToken, type CommandEndpoint, keyOf, type Prepared, type QueryEndpoint } from "./endpoint.ts";
+import { hasMeta, narrowed, type Narrowing, narrowingKey } from "./narrowing.ts";
+import { nodeServiceShape, serviceNodeShape } from "./shape.ts";
+import { keep, seesNode, seesService, visibleByNode, visibleInstances, withFields } from "./visible.ts";
 
 /** Registers a node with a service and checks. */
 export const catalogRegister: CommandEndpoint<CatalogRegister, true> = {
   kind: "command",
   name: "catalog.register",
+  needs: registerNeeds,
   prepare(context, request): Prepared<true> {
     const { node, service, checks, skipNodeUpdate } = request;
     checkNode(node.Node, node.ID);
@@ -60,6 +63,7 @@ const refused = (message: string): OperationalError => new OperationalError("ref
 export const catalogDeregister: CommandEndpoint<CatalogDeregister, true> = {
   kind: "command",
   name: "catalog.deregister",
+  needs: deregisterNeeds,
   prepare(_context, { node, serviceId, checkId }): Prepared<true> {
     if (node === "") throw refused("Must provide node");
     return {
@@ -75,6 +79,8 @@ export const catalogDeregister: CommandEndpoint<CatalogDeregister, true> = {
 export const catalogNodes: QueryEndpoint<Narrowing, readonly Node[]> = {
   kind: "query",
   name: "catalog.nodes",
+  needs: anyToken,
+  visible: visibleByNode,
   run(state, narrowing) {
     const read = state.nodes();
     return { ...read, value: narrowed(state, read.value, narrowing, nodeFields, (node) => node) };
@@ -86,6 +92,11 @@ export const catalogNodes: QueryEndpoint<Narrowing, readonly Node[]> = {
 export const catalogServices: QueryEndpoint<Narrowing, ReadonlyMap<string, readonly string[]>> = {
   kind: "query",
   name: "catalog.services",
+  needs: anyToken,
+  visible: (services, rights) => {
+    const shown = new Map([...services].filter(([name]) => seesService(rights, name)));
+    return shown.size === services.size ? services : shown;
+  },
   run(state, { nodeMeta, filter }): Read<ReadonlyMap<string, readonly string[]>> {
     if (nodeMeta.length === 0 && filter === "") return state.services();
     const { value, index, topics } = state.serviceInstances();
@@ -121,6 +132,8 @@ export const serviceKey = (name: string, args: ServiceArgs, ...more: readonly (s
 export const catalogServiceNodes: QueryEndpoint<ServiceArgs, readonly ServiceInstance[]> = {
   kind: "query",
   name: "catalog.service",
+  needs: anyToken,
+  visible: visibleInstances,
   run(state, args) {
     const read = state.serviceNodes(args.service, { tags: args.tags, connect: args.connect });
     return {
@@ -135,6 +148,8 @@ export const catalogServiceNodes: QueryEndpoint<ServiceArgs, readonly ServiceIns
 export const catalogNode: QueryEndpoint<string, Node | null> = {
   kind: "query",
   name: "catalog.node-record",
+  needs: anyToken,
+  visible: (node, rights) => (node !== null && seesNode(rights, node.Node) ? node : null),
   run: (state, node) => state.node(node),
   key: (node) => `catalog.node-record:${node}`,
 };
@@ -143,6 +158,8 @@ export const catalogNode: QueryEndpoint<string, Node | null> = {
 export const catalogNodeByAddress: QueryEndpoint<string, Node | null> = {
   kind: "query",
   name: "catalog.node-by-address",
+  needs: anyToken,
+  visible: (node, rights) => (node !== null && seesNode(rights, node.Node) ? node : null),
   run: (state, address) => state.nodeByAddress(address),
   key: (address) => `catalog.node-by-address:${address}`,
 };
@@ -151,6 +168,9 @@ export const catalogNodeByAddress: QueryEndpoint<string, Node | null> = {
 export const catalogServiceByAddress: QueryEndpoint<string, NodeService | null> = {
   kind: "query",
   name: "catalog.service-by-address",
+  needs: anyToken,
+  visible: (service, rights) =>
+    service !== null && seesNode(rights, service.Node) && seesService(rights, service.Service) ? service : null,
   run: (state, address) => state.serviceByAddress(address),
   key: (address) => `catalog.service-by-address:${address}`,
 };
@@ -164,6 +184,11 @@ export interface NodeServicesArgs {
 export const catalogNodeServices: QueryEndpoint<NodeServicesArgs, NodeServices | null> = {
   kind: "query",
   name: "catalog.node",
+  needs: anyToken,
+  visible: (found, rights) =>
+    found !== null && seesNode(rights, found.Node.Node)
+      ? withFields(found, { Services: keep(found.Services, ({ Service }) => seesService(rights, Service)) })
+      : null,
   run(state, { node, filter }) {
     const read = state.nodeServices(node);
     if (read.value === null || filter === "") return read;

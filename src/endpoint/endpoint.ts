@@ -1,66 +1,83 @@
-// What a request means, apart from how it came: an endpoint is either a query, which reads the store, or a command, which
-// becomes one entry of the log. Both are named, so that a request can be sent to another agent as (name, arguments).
+// The meaning of a request, however it arrived. A query reads the store, a command becomes one entry of the log, and an
+// action works on an agent. Each has a name, so that it can be forwarded, and declares the permissions that it needs.
+import type { Need, Rights } from "../acl/rights.ts";
 import type { Command, CommandResult } from "../state/command.ts";
 import type { Read } from "../state/read.ts";
 import type { StateStore } from "../state/store.ts";
 import type { Session } from "../types/records.ts";
-import type { Failover } from "./failover.ts";
 import type { FederationView } from "./federation.ts";
 import type { ServerGroup } from "./server-group.ts";
 
-/** Reads the replicated store. Pure: the same store and arguments give the same answer. */
-export interface QueryEndpoint<A, R> {
-  readonly kind: "query";
+/** What every endpoint declares. `rpc/gate.ts` enforces it. `S` is what the endpoint works on: a store or an agent. */
+export interface Guarded<A, R, S> {
   /** Area and verb, such as `kv.get`. */
   readonly name: string;
-  /** Runs on one consistent view. @throws OperationalError for arguments that cannot be answered. */
+  /** The permissions that the asker must have, all of them. See also `noToken` and `anyToken`. */
+  needs(args: A, subject: S): readonly Need[];
+  /** The part of a result that the asker may see. Returns `value` itself if nothing is hidden. */
+  visible?(value: R, rights: Rights, args: A, subject: S): R;
+  /** The result for an asker that lacks a permission. By default the request fails with `permission-denied`. */
+  denied?(rights: Rights, args: A, subject: S): R;
+}
+
+const NO_NEEDS: readonly Need[] = [];
+
+/** The `needs` of a public endpoint. The token is not looked up, so even an unknown one is answered. */
+export const noToken = (): readonly Need[] => NO_NEEDS;
+
+/** The `needs` of an endpoint that accepts every valid token, usually because it filters its result. */
+export const anyToken = (): readonly Need[] => NO_NEEDS;
+
+/** The `visible` of a query whose `needs` cover its whole result. */
+export const everything = <R>(value: R): R => value;
+
+/** Reads the replicated store. It is pure: the same store and arguments give the same answer. */
+export interface QueryEndpoint<A, R> extends Guarded<A, R, StateStore> {
+  readonly kind: "query";
+  visible(value: R, rights: Rights, args: A, state: StateStore): R;
+  /** Runs on one consistent view. @throws OperationalError for invalid arguments. */
   run(state: StateStore, args: A): Read<R>;
-  /**
-   * Names what is asked, so that equal questions share one answer; null when this one is not worth keeping. Unequal
-   * questions must have unequal keys.
-   */
+  /** The cache key: requests with equal keys share one answer. Null if the answer should not be cached. */
   key(args: A): string | null;
 }
 
 /** Changes the replicated store through the log. Runs on the leader. */
-export interface CommandEndpoint<A, R> {
+export interface CommandEndpoint<A, R> extends Guarded<A, R, StateStore> {
   readonly kind: "command";
-  readonly name: string;
-  /** Only the primary datacenter carries it out, whose writes are for all: `A` has the fields of `ForPrimary`. */
+  /** Only the primary datacenter runs it. `A` then has the fields of `ForPrimary`. */
   readonly isForPrimary?: true;
   /**
-   * Checks the arguments against the leader's store and makes the command: whatever depends on the clock or on chance is
-   * decided here, once, before the log. May also answer without the log.
-   * @throws OperationalError when the request is refused.
+   * Checks the arguments against the leader's store and builds the command, or answers without the log. Anything that
+   * depends on time or randomness is decided here, so that all servers apply the same thing.
+   * @throws OperationalError if the request is refused.
    */
   prepare(context: PrepareContext, args: A): Prepared<R>;
 }
 
+/** A command to propose with the function that reads its result, or an answer that needs no log entry. */
 export type Prepared<R> =
   | { readonly command: Command; readonly reply: (result: CommandResult) => R }
   | { readonly answer: R | Promise<R> };
 
-/** What the leader lends to `prepare`. */
+/** What the leader provides to `prepare`. */
 export interface PrepareContext {
   readonly state: StateStore;
-  /** The leader's clock, epoch milliseconds. */
+  /** The leader's clock, in epoch milliseconds. */
   readonly wallMs: number;
-  /** A fresh random UUID. */
+  /** A new random UUID. */
   newId(): string;
-  /** True while a lost lock on `key` may not be taken again (Consul's lock delay, by the leader's clock). */
+  /** True while a lost lock on `key` may not be taken again (Consul's lock delay). */
   lockDelayed(key: string): boolean;
-  /** Starts a session's TTL anew, by the leader's clock. */
+  /** Restarts a session's TTL. */
   renewSession(session: Session): void;
   readonly datacenter: string;
   /** The servers that share the log. */
   readonly group: ServerGroup;
-  /** The way to other datacenters, for prepared queries. */
-  readonly failover: Failover;
-  /** This datacenter's place among the others. */
+  /** The primary datacenter and the status of replication. */
   readonly federation: FederationView;
-  /** Limits that the operator sets. */
+  /** The `session_ttl_min` setting. */
   readonly sessionTtlMinMs: number;
 }
 
-/** For keys made of several parts: no part can run into the next. */
+/** Joins the parts of a cache key, so that different parts never give the same key. */
 export const keyOf = (...parts: readonly (string | number | boolean | undefined)[]): string => JSON.stringify(parts);

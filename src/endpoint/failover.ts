@@ -1,4 +1,4 @@
-// The interface through which a prepared query with no local results reaches other datacenters. Servers provide it.
+// The arguments and the result of a prepared query's failover to other datacenters.
 import type { InstanceHealth } from "../state/read.ts";
 import type { PreparedQuery } from "../types/records.ts";
 
@@ -18,6 +18,3 @@ export interface FailoverResult {
   readonly failovers: number;
   readonly nodes: readonly InstanceHealth[];
 }
-
-/** Queries other datacenters. Never rejects: an unreachable datacenter counts as having no instances. */
-export type Failover = (args: FailoverArgs) => Promise<FailoverResult>;

@@ -1,9 +1,10 @@
 // Federation endpoints: the stored `primary_datacenter` record, replication status, and moving the primary (which
 // Consul does not support). See
 // https://developer.hashicorp.com/consul/docs/reference/agent/configuration-file/general#primary_datacenter
+import { toRead, toWrite } from "../acl/rights.ts";
 import { OperationalError } from "../types/error.ts";
 import type { Federation, Primary } from "../types/records.ts";
-import type { CommandEndpoint, Prepared, QueryEndpoint } from "./endpoint.ts";
+import { anyToken, type CommandEndpoint, everything, noToken, type Prepared, type QueryEndpoint } from "./endpoint.ts";
 
 const refused = (message: string): OperationalError => new OperationalError("refused", message);
 
@@ -67,6 +68,8 @@ export interface FederationView {
 export const federationGet: QueryEndpoint<null, Federation | null> = {
   kind: "query",
   name: "federation.get",
+  needs: noToken,
+  visible: everything,
   run: (state) => state.federation(),
   key: () => "federation.get",
 };
@@ -75,6 +78,7 @@ export const federationGet: QueryEndpoint<null, Federation | null> = {
 export const federationStatus: CommandEndpoint<null, FederationStatus> = {
   kind: "command",
   name: "federation.status",
+  needs: () => [toRead("operator")],
   prepare: ({ federation }) => ({ answer: federation.wanted() }),
 };
 
@@ -82,6 +86,7 @@ export const federationStatus: CommandEndpoint<null, FederationStatus> = {
 export const federationIdentify: CommandEndpoint<null, string> = {
   kind: "command",
   name: "federation.identify",
+  needs: anyToken,
   prepare(context): Prepared<string> {
     const { state, datacenter } = context;
     const known = state.federation().value?.StoreID ?? "";
@@ -104,6 +109,7 @@ export interface MoveArgs {
 export const primaryStepDown: CommandEndpoint<MoveArgs, Primary> = {
   kind: "command",
   name: "federation.step-down",
+  needs: () => [toWrite("operator")],
   prepare({ federation, datacenter }, { to, epoch }): Prepared<Primary> {
     const { primary } = federation;
     if (primary.Datacenter !== datacenter) throw refused(`${datacenter} is not the primary: ${primary.Datacenter} is`);
@@ -120,6 +126,7 @@ export interface SeizeArgs extends MoveArgs {
 export const primarySeize: CommandEndpoint<SeizeArgs, Primary> = {
   kind: "command",
   name: "federation.seize",
+  needs: () => [toWrite("operator")],
   prepare({ federation, datacenter }, { to, epoch, above }): Prepared<Primary> {
     const { primary } = federation;
     if (to !== datacenter) throw refused(`${datacenter} cannot make ${to} the primary by force`);

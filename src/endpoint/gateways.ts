@@ -1,11 +1,13 @@
 // Maps gateways to their services, based on the gateways' configuration entries:
 // https://developer.hashicorp.com/consul/api-docs/catalog#list-services-for-gateway.
+import { toRead } from "../acl/rights.ts";
 import type { InstanceHealth, Read } from "../state/read.ts";
 import type { StateStore } from "../state/store.ts";
 import { keyOf, type QueryEndpoint } from "./endpoint.ts";
 import { healthService, type HealthServiceArgs } from "./health.ts";
 import { byDistance } from "./narrowing.ts";
 import { joined } from "./ui-summary.ts";
+import { keep, seesService, visibleInstances } from "./visible.ts";
 
 /** A service that a gateway's configuration entry lists, by name or through `*`. */
 export interface GatewayLink {
@@ -30,6 +32,8 @@ interface NamedService {
   KeyFile?: string;
   SNI?: string;
 }
+type ShownLink = { Service: { Name: string } } & Record<string, unknown>;
+
 interface Listener {
   Port: number;
   Protocol: string;
@@ -69,9 +73,11 @@ function typicalServices(state: StateStore): Read<string[]> {
 }
 
 /** A gateway's services in the API's format, sorted by name and port. */
-export const catalogGatewayServices: QueryEndpoint<string, readonly object[]> = {
+export const catalogGatewayServices: QueryEndpoint<string, readonly ShownLink[]> = {
   kind: "query",
   name: "catalog.gateway-services",
+  needs: (gateway) => [toRead("service", gateway)],
+  visible: (links, rights) => keep(links, ({ Service }) => seesService(rights, Service.Name)),
   run(state, gateway) {
     const links = gatewayLinks(state);
     const own = links.value.filter((each) => each.gateway === gateway);
@@ -81,7 +87,7 @@ export const catalogGatewayServices: QueryEndpoint<string, readonly object[]> = 
   key: (gateway) => keyOf("catalog.gateway-services", gateway),
 };
 
-const linkShape = ({ gateway, service, kind, port, protocol, hosts, tls, isFromWildcard }: GatewayLink): object => ({
+const linkShape = ({ gateway, service, kind, port, protocol, hosts, tls, isFromWildcard }: GatewayLink): ShownLink => ({
   Gateway: { Name: gateway },
   Service: { Name: service },
   GatewayKind: kind,
@@ -96,6 +102,8 @@ const linkShape = ({ gateway, service, kind, port, protocol, hosts, tls, isFromW
 export const healthIngress: QueryEndpoint<HealthServiceArgs, readonly InstanceHealth[]> = {
   kind: "query",
   name: "health.ingress",
+  needs: ({ service }) => [toRead("service", service)],
+  visible: visibleInstances,
   run(state, args) {
     const links = gatewayLinks(state);
     const gateways = new Set(

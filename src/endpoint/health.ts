@@ -1,12 +1,14 @@
 // Health: https://developer.hashicorp.com/consul/api-docs/health.
+import { toRead } from "../acl/rights.ts";
 import { checkFields, checkServiceNodeFields } from "../filter/fields.ts";
 import type { InstanceHealth, Read } from "../state/read.ts";
 import type { StateStore } from "../state/store.ts";
 import type { HealthCheck, Node } from "../types/records.ts";
 import { type ServiceArgs, serviceKey } from "./catalog.ts";
-import { keyOf, type QueryEndpoint } from "./endpoint.ts";
-import { type Narrowing, narrowed, narrowingKey } from "./narrowing.ts";
+import { anyToken, keyOf, type QueryEndpoint } from "./endpoint.ts";
+import { narrowed, type Narrowing, narrowingKey } from "./narrowing.ts";
 import { nodeServiceShape } from "./shape.ts";
+import { visibleChecks, visibleInstances } from "./visible.ts";
 
 export interface HealthServiceArgs extends ServiceArgs {
   /** Return only instances whose checks all pass. */
@@ -17,6 +19,8 @@ export interface HealthServiceArgs extends ServiceArgs {
 export const healthService: QueryEndpoint<HealthServiceArgs, readonly InstanceHealth[]> = {
   kind: "query",
   name: "health.service",
+  needs: ({ service, connect }) => (connect ? [toRead("service", service)] : []),
+  visible: visibleInstances,
   run(state, args) {
     const read = state.healthService(args.service, { tags: args.tags, connect: args.connect });
     const rows = args.passing ? read.value.filter(isPassing) : read.value;
@@ -66,6 +70,8 @@ function narrowedChecks(
 export const healthNode: QueryEndpoint<ChecksArgs, readonly HealthCheck[]> = {
   kind: "query",
   name: "health.node",
+  needs: anyToken,
+  visible: visibleChecks,
   run: (state, args) => narrowedChecks(state, state.nodeChecks(args.of), args),
   key: (args) => checksKey("health.node", args),
 };
@@ -74,6 +80,8 @@ export const healthNode: QueryEndpoint<ChecksArgs, readonly HealthCheck[]> = {
 export const healthChecks: QueryEndpoint<ChecksArgs, readonly HealthCheck[]> = {
   kind: "query",
   name: "health.checks",
+  needs: anyToken,
+  visible: visibleChecks,
   run: (state, args) => narrowedChecks(state, state.serviceChecks(args.of), args),
   key: (args) => checksKey("health.checks", args),
 };
@@ -82,6 +90,8 @@ export const healthChecks: QueryEndpoint<ChecksArgs, readonly HealthCheck[]> = {
 export const healthState: QueryEndpoint<ChecksArgs, readonly HealthCheck[]> = {
   kind: "query",
   name: "health.state",
+  needs: anyToken,
+  visible: visibleChecks,
   run: (state, args) => narrowedChecks(state, state.checksInState(args.of), args),
   key: (args) => checksKey("health.state", args),
 };

@@ -1,13 +1,17 @@
 // Endpoints for following the key-value store. Replication pages through a prefix, then reads the changes since an
 // index. A watch follows one key or a prefix. Only the watch is exposed over HTTP, as the events of /v1/watch/kv.
+import { type Need, toList, toRead } from "../acl/rights.ts";
 import type { ChangesArgs, Feed, RangeArgs } from "../state/kv-feed.ts";
 import type { KVSince, SinceArgs } from "../state/kv-since.ts";
-import type { QueryEndpoint } from "./endpoint.ts";
+import { everything, type QueryEndpoint } from "./endpoint.ts";
+import { keep, seesKey, withFields } from "./visible.ts";
 
 /** The changes under a prefix, including deletions. Can block like any other read. */
 export const kvChanges: QueryEndpoint<ChangesArgs, Feed> = {
   kind: "query",
   name: "kv.changes",
+  needs: wholePrefix,
+  visible: everything,
   run: (state, args) => state.kvChanges(args),
   // Not cached: each reader is at a different position.
   key: () => null,
@@ -17,6 +21,8 @@ export const kvChanges: QueryEndpoint<ChangesArgs, Feed> = {
 export const kvRange: QueryEndpoint<RangeArgs, Feed> = {
   kind: "query",
   name: "kv.range",
+  needs: wholePrefix,
+  visible: everything,
   run: (state, args) => state.kvRange(args),
   key: () => null,
 };
@@ -25,7 +31,14 @@ export const kvRange: QueryEndpoint<RangeArgs, Feed> = {
 export const kvSince: QueryEndpoint<SinceArgs, KVSince> = {
   kind: "query",
   name: "kv.since",
+  needs: ({ key, recurse }) => [recurse ? toList(key) : toRead("key", key)],
+  visible: (since, rights) => withFields(since, { Changes: keep(since.Changes, ({ Key }) => seesKey(rights, Key)) }),
   run: (state, args) => state.kvSince(args),
   // Not cached: the answer includes the store's overall progress, which would go stale.
   key: () => null,
 };
+
+/** Replication must see every key. It would take a hidden key for a deleted one. */
+function wholePrefix({ prefix }: { prefix: string }): Need[] {
+  return [{ ...toRead("key", prefix), scope: "prefix" }];
+}

@@ -1,10 +1,12 @@
 // The key-value store: https://developer.hashicorp.com/consul/api-docs/kv.
+import { toList, toRead, toWrite } from "../acl/rights.ts";
 import type { Command, CommandResult, LockSeen } from "../state/command.ts";
 import { fold } from "../state/key.ts";
 import type { StateStore } from "../state/store.ts";
-import type { KVEntry, Uint64 } from "../types/records.ts";
 import { OperationalError } from "../types/error.ts";
-import { type CommandEndpoint, keyOf, type Prepared, type QueryEndpoint } from "./endpoint.ts";
+import type { KVEntry, Uint64 } from "../types/records.ts";
+import { type CommandEndpoint, everything, keyOf, type Prepared, type QueryEndpoint } from "./endpoint.ts";
+import { keep, seesKey } from "./visible.ts";
 
 export interface KvKeysArgs {
   prefix: string;
@@ -16,6 +18,8 @@ export interface KvKeysArgs {
 export const kvGet: QueryEndpoint<string, KVEntry | null> = {
   kind: "query",
   name: "kv.get",
+  needs: (key) => [toRead("key", key)],
+  visible: everything,
   run: (state, key) => state.kvGet(key),
   key: (key) => `kv.get:${key}`,
 };
@@ -24,6 +28,8 @@ export const kvGet: QueryEndpoint<string, KVEntry | null> = {
 export const kvList: QueryEndpoint<string, readonly KVEntry[]> = {
   kind: "query",
   name: "kv.list",
+  needs: (prefix) => [toList(prefix)],
+  visible: (entries, rights) => keep(entries, ({ Key }) => seesKey(rights, Key)),
   run: (state, prefix) => state.kvList(prefix),
   key: (prefix) => `kv.list:${prefix}`,
 };
@@ -32,6 +38,8 @@ export const kvList: QueryEndpoint<string, readonly KVEntry[]> = {
 export const kvKeys: QueryEndpoint<KvKeysArgs, readonly string[]> = {
   kind: "query",
   name: "kv.keys",
+  needs: ({ prefix }) => [toList(prefix)],
+  visible: (keys, rights) => keep(keys, (key) => seesKey(rights, key)),
   run: (state, { prefix, separator }) => state.kvKeys(prefix, separator),
   key: ({ prefix, separator }) => keyOf("kv.keys", separator, prefix),
 };
@@ -52,6 +60,7 @@ export interface KvPutArgs {
 export const kvPut: CommandEndpoint<KvPutArgs, boolean> = {
   kind: "command",
   name: "kv.put",
+  needs: ({ key }) => [toWrite("key", key)],
   prepare(context, { key, value, flags, cas, acquire, release }): Prepared<boolean> {
     refuseCopy(context.state, key, false);
     if (acquire !== undefined) {
@@ -89,6 +98,7 @@ const DELETED_AT_ONCE = 16_384;
 export const kvDelete: CommandEndpoint<KvDeleteArgs, boolean> = {
   kind: "command",
   name: "kv.delete",
+  needs: ({ key, recurse }) => [recurse ? { ...toWrite("key", key), scope: "prefix" } : toWrite("key", key)],
   prepare({ state }, { key, recurse, cas }): Prepared<boolean> {
     refuseCopy(state, key, recurse);
     const command: Command = recurse

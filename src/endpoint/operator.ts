@@ -1,13 +1,14 @@
 // Operator endpoints: https://developer.hashicorp.com/consul/api-docs/operator. The Raft configuration and server
 // health are not in the store. They are read through command endpoints, because those run on the leader.
-import type { Usage } from "../state/read.ts";
+import { toRead, toWrite } from "../acl/rights.ts";
 import type { Unindexed } from "../state/command.ts";
+import type { Usage } from "../state/read.ts";
 import { OperationalError } from "../types/error.ts";
 import type { AutopilotConfig, Uint64, UserMap } from "../types/records.ts";
 import { formatDuration, nsPerMs } from "../util/duration.ts";
 import { quote } from "../util/quote.ts";
 import { toUserMap } from "../util/user-map.ts";
-import type { CommandEndpoint, Prepared, QueryEndpoint } from "./endpoint.ts";
+import { type CommandEndpoint, everything, type Prepared, type QueryEndpoint } from "./endpoint.ts";
 import type { GroupHealth, ServerHealth } from "./server-group.ts";
 
 const refused = (message: string): OperationalError => new OperationalError("refused", message);
@@ -29,10 +30,18 @@ export interface RaftServer {
   LastIndex: number;
 }
 
-/** The group's servers, in the order of the configuration. `Index` is always 0, as in Consul. */
-export const raftConfiguration: CommandEndpoint<null, { Servers: RaftServer[]; Index: number }> = {
+/**
+ * The servers of the group, in the order of its configuration. `Index` is always 0, as in Consul.
+ * With "addresses" it needs no permission, and shows only what /v1/status shows.
+ */
+export const raftConfiguration: CommandEndpoint<"addresses" | null, { Servers: RaftServer[]; Index: number }> = {
   kind: "command",
   name: "operator.raft-configuration",
+  needs: (part) => (part === "addresses" ? [] : [toRead("operator")]),
+  visible: ({ Servers, Index }, _rights, part) => ({
+    Servers: part === "addresses" ? Servers.map((server) => ({ ...server, ID: "", Node: "", LastIndex: 0 })) : Servers,
+    Index,
+  }),
   prepare({ group }) {
     const known = new Map(group.health.servers.map((server) => [server.id, server]));
     const Servers = group.servers.map(({ id, address, voter }) => ({
@@ -52,6 +61,7 @@ export const raftConfiguration: CommandEndpoint<null, { Servers: RaftServer[]; I
 export const raftRemovePeer: CommandEndpoint<RaftPeer, true> = {
   kind: "command",
   name: "operator.raft-remove-peer",
+  needs: () => [toWrite("operator")],
   prepare({ group }, { id, address }): Prepared<true> {
     const server = group.servers.find((known) => (id === null ? known.address === address : known.id === id));
     if (server === undefined) {
@@ -66,6 +76,7 @@ export const raftRemovePeer: CommandEndpoint<RaftPeer, true> = {
 export const raftTransferLeader: CommandEndpoint<string | null, true> = {
   kind: "command",
   name: "operator.raft-transfer-leader",
+  needs: () => [toWrite("operator")],
   prepare({ group }, id): Prepared<true> {
     const others = group.servers.filter(
       ({ id: other, voter, witness }) => voter && witness !== true && other !== group.leader,
@@ -86,6 +97,8 @@ export type AutopilotSettings = Unindexed<AutopilotConfig>;
 export const autopilotConfiguration: QueryEndpoint<null, AutopilotConfig | null> = {
   kind: "query",
   name: "operator.autopilot-configuration",
+  needs: () => [toRead("operator")],
+  visible: everything,
   run: (state) => state.autopilotConfig(),
   key: () => "operator.autopilot-configuration",
 };
@@ -94,6 +107,7 @@ export const autopilotConfiguration: QueryEndpoint<null, AutopilotConfig | null>
 export const autopilotSet: CommandEndpoint<{ config: AutopilotSettings; cas: Uint64 | null }, boolean> = {
   kind: "command",
   name: "operator.autopilot-set",
+  needs: () => [toWrite("operator")],
   prepare(_context, { config, cas }): Prepared<boolean> {
     return {
       command: { type: "autopilot.set", config, cas },
@@ -123,6 +137,7 @@ export const autopilotShape = (config: AutopilotConfig): Record<string, unknown>
 export const autopilotHealth: CommandEndpoint<null, GroupHealth> = {
   kind: "command",
   name: "operator.autopilot-health",
+  needs: () => [toRead("operator")],
   prepare: ({ group }) => ({ answer: group.health }),
 };
 
@@ -193,6 +208,8 @@ const second = (epochMs: number): string =>
 export const operatorUsage: QueryEndpoint<null, Usage> = {
   kind: "query",
   name: "operator.usage",
+  needs: () => [toRead("operator")],
+  visible: everything,
   run: (state) => state.usage(),
   key: () => "operator.usage",
 };

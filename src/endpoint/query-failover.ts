@@ -4,21 +4,17 @@
 // `agent/serving/prepared-queries.ts`.
 import type { InstanceHealth } from "../state/read.ts";
 import type { PreparedQuery } from "../types/records.ts";
-import type { CommandEndpoint, Prepared, QueryEndpoint } from "./endpoint.ts";
-import type { FailoverArgs, FailoverResult } from "./failover.ts";
+import { anyToken, type QueryEndpoint } from "./endpoint.ts";
+import type { FailoverArgs } from "./failover.ts";
 import { instancesFor } from "./query.ts";
-
-/** Runs a query in its failover datacenters. */
-export const queryFailover: CommandEndpoint<FailoverArgs, FailoverResult> = {
-  kind: "command",
-  name: "query.failover",
-  prepare: ({ failover }, args): Prepared<FailoverResult> => ({ answer: failover(args) }),
-};
+import { visibleInstances } from "./visible.ts";
 
 /** The local instances that match another datacenter's query. They are neither shuffled nor sorted by distance. */
 export const queryExecuteElsewhere: QueryEndpoint<Omit<FailoverArgs, "stale">, readonly InstanceHealth[]> = {
   kind: "query",
   name: "query.execute-elsewhere",
+  needs: anyToken,
+  visible: visibleInstances,
   run: (state, { query, connect }) => instancesFor(state, query, connect),
   key: () => null,
 };

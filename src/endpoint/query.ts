@@ -6,10 +6,12 @@ import { OperationalError } from "../types/error.ts";
 import type { PreparedQuery } from "../types/records.ts";
 import { isUuid } from "../util/bytes.ts";
 import { parseDuration } from "../util/duration.ts";
-import type { CommandEndpoint, Prepared, QueryEndpoint } from "./endpoint.ts";
+import { anyToken, type CommandEndpoint, type Prepared, type QueryEndpoint } from "./endpoint.ts";
 import type { FailoverResult } from "./failover.ts";
 import { byDistance, hasMeta } from "./narrowing.ts";
+import { isListed, queryNeeds, redacted, storedNeeds } from "./query-needs.ts";
 import { checkTemplate, renderTemplate } from "./query-template.ts";
+import { redactEach, visibleInstances, withFields } from "./visible.ts";
 
 export type QueryDraft = Omit<PreparedQuery, "CreateIndex" | "ModifyIndex">;
 
@@ -19,6 +21,7 @@ const refused = (message: string): OperationalError => new OperationalError("ref
 export const queryCreate: CommandEndpoint<QueryDraft, string> = {
   kind: "command",
   name: "query.create",
+  needs: (draft) => queryNeeds(draft, "write"),
   prepare(context, draft): Prepared<string> {
     if (draft.ID !== "") throw refused("ID must be empty when creating a new prepared query");
     checkQuery(draft);
@@ -30,6 +33,7 @@ export const queryCreate: CommandEndpoint<QueryDraft, string> = {
 export const queryUpdate: CommandEndpoint<QueryDraft, string> = {
   kind: "command",
   name: "query.update",
+  needs: (draft, state) => [...queryNeeds(draft, "write"), ...storedNeeds(state, draft.ID, "write")],
   prepare(context, draft): Prepared<string> {
     requireQuery(context.state, draft.ID);
     checkQuery(draft);
@@ -50,6 +54,7 @@ function setting(query: QueryDraft): Prepared<string> {
 export const queryDelete: CommandEndpoint<string, true> = {
   kind: "command",
   name: "query.delete",
+  needs: (id, state) => storedNeeds(state, id, "write"),
   prepare(context, id): Prepared<true> {
     requireQuery(context.state, id);
     return { command: { type: "query.delete", id }, reply: () => true };
@@ -89,6 +94,9 @@ function checkQuery(query: QueryDraft): void {
 export const queryList: QueryEndpoint<null, readonly PreparedQuery[]> = {
   kind: "query",
   name: "query.list",
+  needs: anyToken,
+  visible: (queries, rights) =>
+    redactEach(queries, (query) => (isListed(query, rights) ? redacted(query, rights) : null)),
   run: (state) => state.queries(),
   key: () => "query.list",
 };
@@ -97,6 +105,8 @@ export const queryList: QueryEndpoint<null, readonly PreparedQuery[]> = {
 export const queryGet: QueryEndpoint<string, readonly PreparedQuery[]> = {
   kind: "query",
   name: "query.get",
+  needs: (id, state) => storedNeeds(state, id, "read"),
+  visible: (queries, rights) => redactEach(queries, (query) => redacted(query, rights)),
   run(state, id) {
     if (!isUuid(id))
       throw refused(`failed prepared query lookup: index error: UUID must be 36 characters: ${JSON.stringify(id)}`);
@@ -111,6 +121,8 @@ export const queryGet: QueryEndpoint<string, readonly PreparedQuery[]> = {
 export const queryExplain: QueryEndpoint<string, PreparedQuery> = {
   kind: "query",
   name: "query.explain",
+  needs: (idOrName, state) => queryNeeds(state.queryResolve(idOrName).value?.query ?? null, "read"),
+  visible: redacted,
   run(state, idOrName) {
     const read = state.queryResolve(idOrName);
     if (read.value === null) throw new OperationalError("not-found", "Query not found");
@@ -142,6 +154,9 @@ export interface ExecuteArgs {
 export const queryExecute: QueryEndpoint<ExecuteArgs, QueryExecution> = {
   kind: "query",
   name: "query.execute",
+  needs: anyToken,
+  visible: (result, rights) =>
+    withFields(result, { query: redacted(result.query, rights), nodes: visibleInstances(result.nodes, rights) }),
   run(state, { idOrName, near, agent, connect }) {
     const resolved = queryExplain.run(state, idOrName);
     const query = resolved.value;

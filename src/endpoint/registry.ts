@@ -1,10 +1,9 @@
-// All endpoints by name, so that a request can be sent to another agent as (name, arguments). Values that are more than
-// plain data say here how they become it.
+// All queries and commands by name, so that requests can be forwarded, and how their results become plain data.
 import type { Usage } from "../state/read.ts";
+import type { CommandEndpoint, QueryEndpoint } from "./endpoint.ts";
 import * as catalog from "./catalog.ts";
 import * as configEntry from "./config-entry.ts";
 import * as coordinate from "./coordinate.ts";
-import type { CommandEndpoint, QueryEndpoint } from "./endpoint.ts";
 import * as federation from "./federation.ts";
 import * as gateways from "./gateways.ts";
 import * as health from "./health.ts";
@@ -18,8 +17,8 @@ import * as txn from "./txn.ts";
 import * as ui from "./ui.ts";
 import * as uiMesh from "./ui-mesh.ts";
 
-/** An endpoint of whatever arguments and value. */
-export type AnyEndpoint = QueryEndpoint<never, unknown> | CommandEndpoint<never, unknown>;
+/** Any query or command. */
+type StoreEndpoint = QueryEndpoint<unknown, unknown> | CommandEndpoint<unknown, unknown>;
 
 /** How an endpoint's value becomes plain data and comes back from it. */
 export interface ValueForm {
@@ -27,7 +26,7 @@ export interface ValueForm {
   unpack(packed: unknown): unknown;
 }
 
-const isEndpoint = (value: unknown): value is AnyEndpoint =>
+const isEndpoint = (value: unknown): value is StoreEndpoint =>
   typeof value === "object" && value !== null && "kind" in value && "name" in value;
 
 const areas: readonly object[] = [
@@ -48,8 +47,8 @@ const areas: readonly object[] = [
   uiMesh,
 ];
 
-/** Every endpoint, by its name. */
-export const endpoints: ReadonlyMap<string, AnyEndpoint> = new Map(
+/** Every query and command, by name. */
+export const storeEndpoints: ReadonlyMap<string, StoreEndpoint> = new Map(
   areas
     .flatMap((area) => Object.values(area) as unknown[])
     .filter(isEndpoint)

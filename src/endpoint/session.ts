@@ -1,8 +1,11 @@
 // Sessions: https://developer.hashicorp.com/consul/api-docs/session.
-import type { Session } from "../types/records.ts";
+import { type Need, type Rights, toWrite } from "../acl/rights.ts";
+import type { StateStore } from "../state/store.ts";
 import { OperationalError } from "../types/error.ts";
+import type { Session } from "../types/records.ts";
 import { parseDuration } from "../util/duration.ts";
-import type { CommandEndpoint, Prepared, QueryEndpoint } from "./endpoint.ts";
+import { anyToken, type CommandEndpoint, type Prepared, type QueryEndpoint } from "./endpoint.ts";
+import { keep } from "./visible.ts";
 
 const LOCK_DELAY_MAX_NS = 60e9;
 const TTL_MAX_NS = 24 * 3600e9;
@@ -15,6 +18,7 @@ export type SessionDraft = Omit<Session, "ID" | "CreateIndex" | "ModifyIndex" | 
 export const sessionCreate: CommandEndpoint<SessionDraft, string> = {
   kind: "command",
   name: "session.create",
+  needs: (draft) => [toWrite("session", draft.Node)],
   prepare(context, draft): Prepared<string> {
     const { Behavior, TTL } = draft;
     if (draft.Node === "") throw new OperationalError("refused", "Must provide Node");
@@ -54,6 +58,7 @@ function checkTtl(ttl: string, minNs: number): void {
 export const sessionDestroy: CommandEndpoint<string, true> = {
   kind: "command",
   name: "session.destroy",
+  needs: sessionNeeds,
   prepare(_context, id): Prepared<true> {
     return { command: { type: "session.destroy", id }, reply: () => true };
   },
@@ -63,6 +68,7 @@ export const sessionDestroy: CommandEndpoint<string, true> = {
 export const sessionRenew: CommandEndpoint<string, Session | null> = {
   kind: "command",
   name: "session.renew",
+  needs: sessionNeeds,
   prepare(context, id): Prepared<Session | null> {
     const session = context.state.session(id).value;
     if (session !== null) context.renewSession(session);
@@ -73,6 +79,8 @@ export const sessionRenew: CommandEndpoint<string, Session | null> = {
 export const sessionInfo: QueryEndpoint<string, readonly Session[]> = {
   kind: "query",
   name: "session.info",
+  needs: anyToken,
+  visible: visibleSessions,
   run(state, id) {
     const { value, index, topics } = state.session(id);
     return { value: value === null ? [] : [value], index, topics };
@@ -83,6 +91,8 @@ export const sessionInfo: QueryEndpoint<string, readonly Session[]> = {
 export const sessionsOfNode: QueryEndpoint<string, readonly Session[]> = {
   kind: "query",
   name: "session.node",
+  needs: anyToken,
+  visible: visibleSessions,
   run: (state, node) => state.nodeSessions(node),
   key: (node) => `session.node:${node}`,
 };
@@ -90,6 +100,18 @@ export const sessionsOfNode: QueryEndpoint<string, readonly Session[]> = {
 export const sessionList: QueryEndpoint<null, readonly Session[]> = {
   kind: "query",
   name: "session.list",
+  needs: anyToken,
+  visible: visibleSessions,
   run: (state) => state.sessions(),
   key: () => "session.list",
 };
+
+/** Session rules apply to the session's node. An unknown session needs nothing, because nothing happens to it. */
+function sessionNeeds(id: string, state: StateStore): Need[] {
+  const session = state.session(id).value;
+  return session === null ? [] : [toWrite("session", session.Node)];
+}
+
+function visibleSessions(sessions: readonly Session[], rights: Rights): readonly Session[] {
+  return keep(sessions, (session) => rights.allows("session", session.Node, "read"));
+}

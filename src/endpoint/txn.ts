@@ -5,6 +5,7 @@ import { checkNode, checkService } from "./catalog.ts";
 import type { CommandEndpoint, PrepareContext, Prepared, QueryEndpoint } from "./endpoint.ts";
 import { copyProblem, lockSeen } from "./kv.ts";
 import { nodeServiceShape } from "./shape.ts";
+import { txnGuard } from "./txn-needs.ts";
 
 const KV_READS: ReadonlySet<string> = new Set([
   "get",
@@ -54,6 +55,7 @@ function faultOf(operation: TxnOperation): string | null {
 export const txnApply: CommandEndpoint<TxnOperation[], TxnOutcome> = {
   kind: "command",
   name: "txn.apply",
+  ...txnGuard,
   prepare(context, operations): Prepared<TxnOutcome> {
     const faults = txnFaults(operations);
     for (const [at, operation] of operations.entries()) {
@@ -95,6 +97,7 @@ const withDatacenter = (operation: TxnOperation, datacenter: string): TxnOperati
 export const txnRead: QueryEndpoint<TxnOperation[], TxnOutcome> = {
   kind: "query",
   name: "txn.read",
+  ...txnGuard,
   run(state, operations) {
     // Do not trust the forwarding agent: a write made here would not be replicated.
     if (!txnIsRead(operations))

@@ -1,11 +1,13 @@
 // Web UI endpoints for gateways, intentions and topology. Proconsul runs no mesh, so the answers come from the catalog
 // and the configuration entries.
+import { toRead } from "../acl/rights.ts";
 import type { Read } from "../state/read.ts";
 import type { StateStore } from "../state/store.ts";
 import type { NodeService, UserMap } from "../types/records.ts";
 import { keyOf, type QueryEndpoint } from "./endpoint.ts";
 import { type GatewayLink, gatewayLinks } from "./gateways.ts";
 import { allInstances, joined, proxied, type ServiceSummary, Summaries } from "./ui-summary.ts";
+import { keep, seesService, withFields } from "./visible.ts";
 
 export interface GatewayServices {
   links: readonly GatewayLink[];
@@ -16,6 +18,12 @@ export interface GatewayServices {
 export const uiGatewayServices: QueryEndpoint<string, GatewayServices> = {
   kind: "query",
   name: "ui.gateway-services",
+  needs: (gateway) => [toRead("service", gateway)],
+  visible: (found, rights) =>
+    withFields(found, {
+      links: keep(found.links, ({ service }) => seesService(rights, service)),
+      services: keep(found.services, ({ Name }) => seesService(rights, Name)),
+    }),
   run(state, gateway) {
     const links = gatewayLinks(state);
     const own = links.value.filter((each) => each.gateway === gateway);
@@ -78,6 +86,9 @@ function intentions(state: StateStore): Read<IntentionRow[]> {
 export const uiGatewayIntentions: QueryEndpoint<string, readonly IntentionRow[]> = {
   kind: "query",
   name: "ui.gateway-intentions",
+  needs: (gateway) => [toRead("service", gateway)],
+  visible: (rows, rights) =>
+    keep(rows, (row) => [row.SourceName, row.DestinationName].some((name) => rights.allows("intention", name, "read"))),
   run(state, gateway) {
     const [links, all] = [gatewayLinks(state), intentions(state)];
     const services = new Set(links.value.filter((each) => each.gateway === gateway).map(({ service }) => service));
@@ -103,8 +114,8 @@ export interface TopologyService extends ServiceSummary {
 export interface ServiceTopology {
   Protocol: string;
   TransparentProxy: boolean;
-  Upstreams: TopologyService[];
-  Downstreams: TopologyService[];
+  Upstreams: readonly TopologyService[];
+  Downstreams: readonly TopologyService[];
   FilteredByACLs: boolean;
 }
 
@@ -112,6 +123,12 @@ export interface ServiceTopology {
 export const uiServiceTopology: QueryEndpoint<string, ServiceTopology> = {
   kind: "query",
   name: "ui.service-topology",
+  needs: (service) => [toRead("service", service)],
+  visible: (topology, rights) =>
+    withFields(topology, {
+      Upstreams: keep(topology.Upstreams, ({ Name }) => seesService(rights, Name)),
+      Downstreams: keep(topology.Downstreams, ({ Name }) => seesService(rights, Name)),
+    }),
   run(state, service) {
     const [instances, rules] = [allInstances(state), intentions(state)];
     const defaults = state.configEntry("service-defaults", service);

@@ -126,7 +126,7 @@ export class Summaries {
 const distinct = (list: readonly string[]): string[] => [...new Set(list)];
 
 /** The destination service of a proxy instance, or "" if it is not a proxy. */
-export function proxied({ Kind, Proxy: proxy }: NodeService): string {
+export function proxied({ Kind, Proxy: proxy }: Pick<NodeService, "Kind" | "Proxy">): string {
   const target = proxy["DestinationServiceName"];
   return Kind === "connect-proxy" && typeof target === "string" ? target : "";
 }

@@ -1,13 +1,15 @@
 // The endpoints behind /v1/internal/ui, each of which serves one view. They follow the undocumented API of Consul's web
 // UI: https://developer.hashicorp.com/consul/docs/fundamentals/interface/ui.
+import { type Rights, toRead } from "../acl/rights.ts";
 import { checkServiceNodeFields, nodeInfoFields } from "../filter/fields.ts";
 import { compileFilter } from "../filter/filter.ts";
 import type { HealthCheck, Node, NodeService } from "../types/records.ts";
-import { keyOf, type QueryEndpoint } from "./endpoint.ts";
+import { anyToken, everything, keyOf, type QueryEndpoint } from "./endpoint.ts";
+import { gatewayLinks } from "./gateways.ts";
 import { healthShape } from "./health.ts";
 import { nodeServiceShape } from "./shape.ts";
-import { gatewayLinks } from "./gateways.ts";
 import { allInstances, joined, type ServiceSummary, Summaries } from "./ui-summary.ts";
+import { keep, redactEach, seesNode, seesService, visibleChecks, withFields } from "./visible.ts";
 
 /** A node with its services and checks. */
 export interface NodeInfo {
@@ -27,6 +29,12 @@ export const nodeInfoShape = ({ Node: node, Services, Checks }: NodeInfo): Recor
   Checks,
 });
 
+function visibleInfo(info: NodeInfo | null, rights: Rights): NodeInfo | null {
+  if (info === null || !seesNode(rights, info.Node.Node)) return null;
+  const Services = keep(info.Services, ({ Service }) => seesService(rights, Service));
+  return withFields(info, { Services, Checks: visibleChecks(info.Checks, rights) });
+}
+
 function byNode<T extends { Node: string }>(records: readonly T[]): Map<string, T[]> {
   const groups = new Map<string, T[]>();
   for (const record of records) {
@@ -41,6 +49,8 @@ function byNode<T extends { Node: string }>(records: readonly T[]): Map<string, 
 export const uiNodes: QueryEndpoint<string, readonly NodeInfo[]> = {
   kind: "query",
   name: "ui.nodes",
+  needs: anyToken,
+  visible: (nodes, rights) => redactEach(nodes, (info) => visibleInfo(info, rights)),
   run(state, filter) {
     const [nodes, instances, checks] = [state.nodes(), state.serviceInstances(), state.checksInState("any")];
     const services = byNode(instances.value.map(({ Service }) => Service));
@@ -63,6 +73,8 @@ export const uiNodes: QueryEndpoint<string, readonly NodeInfo[]> = {
 export const uiNode: QueryEndpoint<string, NodeInfo | null> = {
   kind: "query",
   name: "ui.node",
+  needs: anyToken,
+  visible: visibleInfo,
   run(state, name) {
     const found = state.nodeServices(name);
     if (found.value === null) return joined(null, found);
@@ -83,6 +95,8 @@ export interface ListedService extends ServiceSummary {
 export const uiServices: QueryEndpoint<string, readonly ListedService[]> = {
   kind: "query",
   name: "ui.services",
+  needs: anyToken,
+  visible: (services, rights) => keep(services, ({ Name }) => seesService(rights, Name)),
   run(state, filter) {
     const instances = allInstances(state);
     const matches = filter === "" ? () => true : compileFilter(filter, checkServiceNodeFields);
@@ -125,6 +139,8 @@ export interface CatalogOverview {
 export const uiCatalogOverview: QueryEndpoint<null, CatalogOverview> = {
   kind: "query",
   name: "ui.catalog-overview",
+  needs: () => [toRead("operator")],
+  visible: everything,
   run(state) {
     const [nodes, checks, instances] = [state.nodes(), state.checksInState("any"), allInstances(state)];
     const checksOf = byNode(checks.value);

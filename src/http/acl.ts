@@ -3,7 +3,7 @@
 import { OperationalError } from "../types/error.ts";
 import type { Context } from "./context.ts";
 import type { Reply } from "./reply.ts";
-import type { Method, Permission, RouteRow } from "./route-table.ts";
+import type { Method, RouteRow } from "./route-table.ts";
 
 /** Each row has a path under /v1, its methods and, if the path ends in `/*`, the name of its argument. */
 const ROUTES: readonly (readonly [string, readonly Method[], string?])[] = [
@@ -41,7 +41,6 @@ export const aclRoutes: readonly RouteRow[] = ROUTES.flatMap(([path, methods, ta
     path: `/v1/${path}`,
     ...(tail === undefined ? {} : { tail }),
     params: [],
-    permission: (method === "GET" ? "acl:read" : "acl:write") satisfies Permission,
     summary: "Access control lists (not supported)",
     handle: disabled,
   })),

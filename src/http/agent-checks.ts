@@ -1,5 +1,5 @@
 // /v1/agent/check…: https://developer.hashicorp.com/consul/api-docs/agent/check. The agent's own checks.
-import { agentChecks } from "../agent/local/local-view.ts";
+import { localCheckDeregister, localCheckList, localCheckRegister, localCheckUpdate } from "../agent/actions/checks.ts";
 import { isCheckStatus } from "../check/status.ts";
 import { decodeCheckDefinition } from "../config/definitions/service-definition.ts";
 import { checkFields } from "../filter/fields.ts";
@@ -9,7 +9,7 @@ import { raw, string } from "../util/decode.ts";
 import { record } from "./body.ts";
 import type { Context } from "./context.ts";
 import { filteredMap } from "./filtered-map.ts";
-import { emptyReply, type Reply } from "./reply.ts";
+import type { Reply } from "./reply.ts";
 import type { RouteRow } from "./route-table.ts";
 
 /** Builds the pass, warn and fail routes, which differ only in the status they set. */
@@ -18,7 +18,6 @@ const push = (verb: string, status: CheckStatus): RouteRow => ({
   path: `/v1/agent/check/${verb}/*`,
   tail: "check",
   params: ["note"],
-  permission: ["node:write", "service:write"],
   summary: `Renews a TTL check as ${status}`,
   handle: (c) => renew(c, status, c.query.get("note") ?? ""),
 });
@@ -28,15 +27,13 @@ export const agentCheckRoutes: readonly RouteRow[] = [
     method: "GET",
     path: "/v1/agent/checks",
     params: ["filter"],
-    permission: ["node:read", "service:read"],
     summary: "Lists the agent's checks, by ID",
-    handle: (c) => c.reply(filteredMap(c, agentChecks(c.agent.local.state), checkFields)),
+    handle: (c) => filteredMap(c, localCheckList, checkFields, ({ CheckID }) => CheckID),
   },
   {
     method: "PUT",
     path: "/v1/agent/check/register",
     params: [],
-    permission: ["node:write", "service:write"],
     summary: "Registers a check with the agent",
     handle: register,
   },
@@ -45,9 +42,8 @@ export const agentCheckRoutes: readonly RouteRow[] = [
     path: "/v1/agent/check/deregister/*",
     tail: "check",
     params: [],
-    permission: ["node:write", "service:write"],
     summary: "Removes a check from the agent",
-    handle: deregister,
+    handle: (c) => c.replyOf(localCheckDeregister, c.tail),
   },
   push("pass", "passing"),
   push("warn", "warning"),
@@ -57,30 +53,19 @@ export const agentCheckRoutes: readonly RouteRow[] = [
     path: "/v1/agent/check/update/*",
     tail: "check",
     params: [],
-    permission: ["node:write", "service:write"],
     summary: "Renews a TTL check with a status and an output",
     handle: update,
   },
 ];
 
 async function register(c: Context): Promise<Reply> {
-  const { local } = c.agent;
   const body = await c.json(raw, "Request decode failed", c.agent.config.limits.httpRequestBytesMax);
   const definition = decodeCheckDefinition(body, { source: "http" });
-  await local.registerCheck(definition);
-  return emptyReply();
+  return c.replyOf(localCheckRegister, definition);
 }
 
-async function deregister(c: Context): Promise<Reply> {
-  const { local } = c.agent;
-  local.state.removeCheck(c.tail);
-  await local.settled();
-  return emptyReply();
-}
-
-function renew(c: Context, status: CheckStatus, output: string): Reply {
-  c.agent.local.checks.updateTtl(c.tail, status, output);
-  return emptyReply();
+function renew(c: Context, status: CheckStatus, output: string): Reply | Promise<Reply> {
+  return c.replyOf(localCheckUpdate, { id: c.tail, status, output });
 }
 
 const updateBody = record({ Status: string, Output: string });

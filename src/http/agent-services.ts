@@ -1,38 +1,39 @@
 // /v1/agent/service…: https://developer.hashicorp.com/consul/api-docs/agent/service. The agent's own services.
 import {
-  agentServices,
-  hashedAgentService,
-  healthStatusCode,
-  serviceHealth,
-  serviceHealthByName,
-  worstHealth,
-} from "../agent/local/local-view.ts";
+  localHealthById,
+  localHealthByName,
+  localMaintenance,
+  localServiceDeregister,
+  localServiceGet,
+  localServiceList,
+  localServiceRegister,
+} from "../agent/actions/services.ts";
+import { healthStatusCode, worstHealth } from "../agent/local/local-view.ts";
 import { decodeServiceDefinition } from "../config/definitions/service-definition.ts";
 import { nodeServiceFields } from "../filter/fields.ts";
-import { OperationalError } from "../types/error.ts";
+import { READ_NOW } from "../rpc/request.ts";
 import { raw } from "../util/decode.ts";
 import { stringifyJson } from "../util/json.ts";
 import type { Context } from "./context.ts";
 import { filteredMap } from "./filtered-map.ts";
 import { requireEnable } from "./query-values.ts";
-import { emptyReply, headerValue, jsonReply, reply, type Reply } from "./reply.ts";
+import { headerValue, jsonReply, reply, type Reply } from "./reply.ts";
 import type { RouteRow } from "./route-table.ts";
+import { localWaitOf } from "./wait-and-consistency.ts";
 
 export const agentServiceRoutes: readonly RouteRow[] = [
   {
     method: "GET",
     path: "/v1/agent/services",
     params: ["filter"],
-    permission: "service:read",
     summary: "Lists the agent's services, by ID",
-    handle: (c) => c.reply(filteredMap(c, agentServices(c.agent.local.state, c.agent.datacenter), nodeServiceFields)),
+    handle: (c) => filteredMap(c, localServiceList, nodeServiceFields, ({ ID }) => ID),
   },
   {
     method: "GET",
     path: "/v1/agent/service/*",
     tail: "service",
     params: ["hash", "wait"],
-    permission: "service:read",
     summary: "Reads one of the agent's services; with ?hash, blocks until it changes",
     handle: read,
   },
@@ -40,7 +41,6 @@ export const agentServiceRoutes: readonly RouteRow[] = [
     method: "PUT",
     path: "/v1/agent/service/register",
     params: ["replace-existing-checks"],
-    permission: "service:write",
     summary: "Registers a service and its checks with the agent",
     handle: register,
   },
@@ -49,16 +49,14 @@ export const agentServiceRoutes: readonly RouteRow[] = [
     path: "/v1/agent/service/deregister/*",
     tail: "service",
     params: [],
-    permission: "service:write",
     summary: "Removes a service from the agent",
-    handle: deregister,
+    handle: (c) => c.replyOf(localServiceDeregister, c.tail),
   },
   {
     method: "PUT",
     path: "/v1/agent/service/maintenance/*",
     tail: "service",
     params: ["enable", "reason"],
-    permission: "service:write",
     summary: "Enables or disables maintenance mode for a service",
     handle: maintenance,
   },
@@ -67,7 +65,6 @@ export const agentServiceRoutes: readonly RouteRow[] = [
     path: "/v1/agent/health/service/name/*",
     tail: "name",
     params: ["format"],
-    permission: "service:read",
     summary: "Reports the health of a service's local instances in the body and the status code",
     handle: healthByName,
   },
@@ -76,72 +73,29 @@ export const agentServiceRoutes: readonly RouteRow[] = [
     path: "/v1/agent/health/service/id/*",
     tail: "service",
     params: ["format"],
-    permission: "service:read",
     summary: "Reports the health of a local service in the body and the status code",
     handle: healthById,
   },
 ];
 
 async function register(c: Context): Promise<Reply> {
-  const { local } = c.agent;
   const body = await c.json(raw, "Request decode failed", c.agent.config.limits.httpRequestBytesMax);
   const definition = decodeServiceDefinition(body, { source: "http" });
   // Only these two values enable it, as in Consul.
   const replace = ["", "true"].includes(c.query.get("replace-existing-checks") ?? "false");
-  await local.registerService(definition, replace);
-  return emptyReply();
+  return c.replyOf(localServiceRegister, { definition, replaceChecks: replace });
 }
 
-async function deregister(c: Context): Promise<Reply> {
-  const { local } = c.agent;
-  local.state.removeService(c.tail);
-  await local.settled();
-  return emptyReply();
-}
-
-async function maintenance(c: Context): Promise<Reply> {
-  const { local } = c.agent;
+function maintenance(c: Context): Reply | Promise<Reply> {
   const id = c.requireTail("Missing service ID");
-  if (requireEnable(c)) await local.enableMaintenance(id, c.query.get("reason") ?? "");
-  else {
-    local.state.disableServiceMaintenance(id);
-    await local.settled();
-  }
-  return emptyReply();
+  return c.replyOf(localMaintenance, { id, enable: requireEnable(c), reason: c.query.get("reason") ?? "" });
 }
 
 /** Reads a service. If `?hash=` matches its content hash, waits for a change (Consul's hash-based blocking). */
-function read(c: Context): Reply | Promise<Reply> {
-  const { local, timers, datacenter } = c.agent;
-  const answer = (): Reply => {
-    const record = local.state.services.get(c.tail);
-    if (record === undefined) throw new OperationalError("not-found", `unknown service ID: ${c.tail}`);
-    const shown = hashedAgentService(record.service, datacenter);
-    return jsonReply(stringifyJson(shown, c.pretty), ["X-Consul-Contenthash", shown.ContentHash]);
-  };
+async function read(c: Context): Promise<Reply> {
   const hash = c.query.get("hash") ?? "";
-  const record = local.state.services.get(c.tail);
-  if (hash === "" || record === undefined || hashedAgentService(record.service, datacenter).ContentHash !== hash)
-    return answer();
-  const { waitMs } = c.eventWait("");
-  return new Promise((resolve, reject) => {
-    const done = (): void => {
-      off();
-      forget();
-      timers.cancel(timer);
-      try {
-        resolve(answer());
-      } catch (error) {
-        reject(error);
-      }
-    };
-    const off = local.state.watchService(c.tail, () => {
-      const now = local.state.services.get(c.tail);
-      if (now === undefined || hashedAgentService(now.service, datacenter).ContentHash !== hash) done();
-    });
-    const timer = timers.after(waitMs, done);
-    const forget = c.request.onGone(done);
-  });
+  const service = await c.act(localServiceGet, { id: c.tail, hash }, hash === "" ? READ_NOW : localWaitOf(c));
+  return c.reply(service, 200, ["X-Consul-Contenthash", service.ContentHash]);
 }
 
 /** Replies with text if requested, or else JSON. `X-Consul-Reason` explains the status code. */
@@ -153,17 +107,17 @@ function health(c: Context, status: number, word: string, value: unknown): Reply
   return jsonReply(stringifyJson(value, c.pretty), reason, status);
 }
 
-function healthById(c: Context): Reply {
+async function healthById(c: Context): Promise<Reply> {
   const id = c.requireTail("Missing serviceID");
-  const found = serviceHealth(c.agent.local.state, id, c.agent.datacenter);
+  const found = await c.act(localHealthById, id);
   if (found === null)
     return missing(c, `ServiceId ${id} not found`, { AggregatedStatus: "critical", Checks: null, Service: null });
   return health(c, healthStatusCode(found.AggregatedStatus), found.AggregatedStatus, found);
 }
 
-function healthByName(c: Context): Reply {
+async function healthByName(c: Context): Promise<Reply> {
   const name = c.requireTail("Missing service Name");
-  const found = serviceHealthByName(c.agent.local.state, name, c.agent.datacenter);
+  const found = await c.act(localHealthByName, name);
   if (found.length === 0) return missing(c, `ServiceName ${name} Not Found`, []);
   const worst = worstHealth(found);
   return health(c, healthStatusCode(worst), worst, found);

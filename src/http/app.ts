@@ -1,11 +1,10 @@
 // The HTTP API: a Hono app built from the route table. `handle` maps a plain request to a plain reply, and is
 // synchronous unless it has to wait. `fetch` does the same for a web `Request`.
 import { Hono } from "hono";
+import type { Agent } from "../agent/agent.ts";
 import type { AgentConfig } from "../config/agent-config.ts";
 import { OperationalError } from "../types/error.ts";
-import { TwoGenerationCache } from "../util/two-generation-cache.ts";
 import type { Sample } from "../util/instrument.ts";
-import type { Agent } from "../agent/agent.ts";
 import { Context } from "./context.ts";
 import { Cors } from "./cors.ts";
 import { errorReply } from "./errors.ts";
@@ -13,9 +12,10 @@ import { Guard } from "./guard.ts";
 import { acceptsGzip, gzipped, isLarge } from "./gzip.ts";
 import { QueryString } from "./query-string.ts";
 import { RateLimit } from "./rate-limit.ts";
+import { type KeptReply, ReplyCache } from "./reply-cache.ts";
 import {
-  AgedReply,
   agedReply,
+  AgedReply,
   headerValue,
   reply,
   type Reply,
@@ -26,32 +26,13 @@ import {
 } from "./reply.ts";
 import type { HttpRequest } from "./request.ts";
 import type { Method, RouteRow } from "./route-table.ts";
-import type { Consistency, SharedRead } from "../rpc/authority.ts";
 import { canonicalTarget, collapsedTarget, redacted, Retargeted } from "./target.ts";
 import { WebRequest } from "./web-request.ts";
-
-/** A cached reply to a GET. It can be reused until its data changes. */
-interface KeptReply {
-  readonly reply: Reply;
-  readonly shared: SharedRead<unknown>;
-  /** The read's consistency mode, which must be satisfied again before each reuse. */
-  readonly consistency: Consistency;
-  readonly times: Sample;
-  /** Large enough to compress for clients that accept gzip. */
-  readonly large: boolean;
-}
-const KEPT_REPLIES_MAX = 8192;
-/** A reply takes one cache slot, plus one per this many bytes. */
-const KEPT_REPLY_BYTES = 16 * 1024;
-const weigh = ({ reply: { body } }: KeptReply): number =>
-  1 + (typeof body === "string" || body instanceof Uint8Array ? body.length : 0) / KEPT_REPLY_BYTES;
-/** Replies to longer targets are not cached. */
-const KEPT_TARGET_LENGTH_MAX = 512;
 
 export class HttpApp {
   readonly #agent: Agent;
   readonly #hono: Hono;
-  readonly #kept = new TwoGenerationCache<string, KeptReply>(KEPT_REPLIES_MAX, undefined, weigh);
+  readonly #cache: ReplyCache;
   readonly #guard: Guard;
   #limit: RateLimit | null;
   /** `http_config.response_headers`, added to every reply. */
@@ -61,6 +42,7 @@ export class HttpApp {
 
   constructor(agent: Agent, rows: readonly RouteRow[]) {
     this.#agent = agent;
+    this.#cache = new ReplyCache(agent);
     this.#guard = new Guard(agent.config);
     this.#limit = this.#limitOf(agent.config);
     const { responseHeaders } = agent.config.httpConfig;
@@ -90,8 +72,8 @@ export class HttpApp {
   /** Handles a request, synchronously if the reply is ready. Never throws or rejects. */
   handle(request: HttpRequest): Reply | Promise<Reply> {
     if (request.method === "GET") {
-      const kept = this.#kept.get(request.target);
-      if (kept !== undefined && kept.shared.fresh && !ENTERPRISE.some(([, header]) => request.header(header))) {
+      const kept = this.#cache.find(request);
+      if (kept !== null && !ENTERPRISE.some(([, header]) => request.header(header))) {
         const isCurrent = this.#agent.route.isCurrent(kept.consistency);
         if (isCurrent === true) return this.#again(kept, request);
         if (isCurrent !== false)
@@ -216,13 +198,7 @@ export class HttpApp {
     const { kept, request } = context;
     const dressed = this.#dress(answer);
     const large = isLarge(dressed);
-    if (
-      kept !== null &&
-      request.method === "GET" &&
-      request.target.length <= KEPT_TARGET_LENGTH_MAX &&
-      !/[?&]index=/.test(request.target)
-    )
-      this.#kept.set(request.target, { reply: dressed, ...kept, times, large });
+    if (kept !== null) this.#cache.add(context, { reply: dressed, ...kept, times, large });
     return large && acceptsGzip(request) ? gzipped(dressed) : dressed;
   }
 

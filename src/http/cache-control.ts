@@ -1,5 +1,5 @@
 // The request and reply headers for `?cached`: https://developer.hashicorp.com/consul/api-docs/features/caching.
-import { ANY_AGE, type Answer, type CacheUse } from "../rpc/authority.ts";
+import { type Answer, ANY_AGE, type CacheUse } from "../rpc/answer.ts";
 import { OperationalError } from "../types/error.ts";
 import type { Reply } from "./reply.ts";
 

@@ -15,9 +15,10 @@ import { stringifyJson } from "../util/json.ts";
 import { userMap } from "../util/user-map.ts";
 import { deregisterBody, judgedCheckOf, judgedServiceOf, registerBody } from "./catalog-body.ts";
 import type { Context } from "./context.ts";
+import { knownDatacenters } from "./datacenters.ts";
 import { asIs, jsonEncoding } from "./json-encoding.ts";
 import { narrowingOf, serviceArgs } from "./narrowing.ts";
-import { TRUE, type Reply } from "./reply.ts";
+import { type Reply, TRUE } from "./reply.ts";
 import { LIST_PARAMS, type RouteRow } from "./route-table.ts";
 import { instancesSeenFrom, nodeServicesSeenFrom, nodesSeenFrom, withWanAddresses } from "./wan-addresses.ts";
 
@@ -26,7 +27,6 @@ export const catalogRoutes: readonly RouteRow[] = [
     method: "PUT",
     path: "/v1/catalog/register",
     params: [],
-    permission: ["node:write", "service:write"],
     summary: "Registers a node, optionally with a service and checks",
     handle: register,
   },
@@ -34,7 +34,6 @@ export const catalogRoutes: readonly RouteRow[] = [
     method: "PUT",
     path: "/v1/catalog/deregister",
     params: [],
-    permission: ["node:write", "service:write"],
     summary: "Removes a node, a service or a check",
     handle: deregister,
   },
@@ -42,15 +41,13 @@ export const catalogRoutes: readonly RouteRow[] = [
     method: "GET",
     path: "/v1/catalog/datacenters",
     params: ["cached"],
-    permission: "none",
     summary: "Lists the known datacenters, nearest first",
-    handle: (c) => c.readSimple("datacenters", () => c.agent.calls.datacenters()),
+    handle: (c) => c.readSimple("datacenters", async () => (await knownDatacenters(c)).names),
   },
   {
     method: "GET",
     path: "/v1/catalog/nodes",
     params: LIST_PARAMS,
-    permission: "node:read",
     summary: "Lists nodes",
     handle: (c) => c.read(catalogNodes, narrowingOf(c), withWanAddresses(c, asIs(c.pretty), nodesSeenFrom), CATALOG),
   },
@@ -58,7 +55,6 @@ export const catalogRoutes: readonly RouteRow[] = [
     method: "GET",
     path: "/v1/catalog/services",
     params: LIST_PARAMS,
-    permission: "service:read",
     summary: "Lists service names with their tags",
     handle: (c) => c.read(catalogServices, narrowingOf(c), services(c.pretty), CATALOG),
   },
@@ -67,7 +63,6 @@ export const catalogRoutes: readonly RouteRow[] = [
     path: "/v1/catalog/service/*",
     tail: "service",
     params: ["tag", "peer", "merge-central-config", ...LIST_PARAMS],
-    permission: ["node:read", "service:read"],
     summary: "Lists the instances of a service",
     handle: (c) => serviceNodes(c, false),
   },
@@ -76,7 +71,6 @@ export const catalogRoutes: readonly RouteRow[] = [
     path: "/v1/catalog/connect/*",
     tail: "service",
     params: ["tag", "peer", "merge-central-config", ...LIST_PARAMS],
-    permission: ["node:read", "service:read"],
     summary: "Lists the mesh-capable instances of a service",
     handle: (c) => serviceNodes(c, true),
   },
@@ -85,7 +79,6 @@ export const catalogRoutes: readonly RouteRow[] = [
     path: "/v1/catalog/node/*",
     tail: "node",
     params: LIST_PARAMS,
-    permission: ["node:read", "service:read"],
     summary: "Reads a node and its services, by service ID",
     handle: (c) =>
       c.read(
@@ -100,7 +93,6 @@ export const catalogRoutes: readonly RouteRow[] = [
     path: "/v1/catalog/gateway-services/*",
     tail: "gateway",
     params: [],
-    permission: "service:read",
     summary: "Lists the services behind a gateway",
     handle: (c) => c.read(catalogGatewayServices, c.requireTail("Missing gateway name"), asIs(c.pretty)),
   },
@@ -109,7 +101,6 @@ export const catalogRoutes: readonly RouteRow[] = [
     path: "/v1/catalog/node-services/*",
     tail: "node",
     params: ["merge-central-config", ...LIST_PARAMS],
-    permission: ["node:read", "service:read"],
     summary: "Reads a node and the list of its services",
     handle: (c) =>
       c.read(

@@ -10,8 +10,8 @@ import {
 } from "../endpoint/config-entry.ts";
 import { OperationalError } from "../types/error.ts";
 import type { ConfigEntry, Uint64 } from "../types/records.ts";
-import { quote } from "../util/quote.ts";
 import { stringifyJson } from "../util/json.ts";
+import { quote } from "../util/quote.ts";
 import type { Context } from "./context.ts";
 import { type Encoding, jsonEncoding } from "./json-encoding.ts";
 import { parseUint64 } from "./query-values.ts";
@@ -23,7 +23,6 @@ export const configRoutes: readonly RouteRow[] = [
     method: "PUT",
     path: "/v1/config",
     params: ["cas"],
-    permission: ["mesh:write", "operator:write", "service:write"],
     summary: "Creates or replaces a configuration entry",
     handle: apply,
   },
@@ -32,7 +31,6 @@ export const configRoutes: readonly RouteRow[] = [
     path: "/v1/config/*",
     tail: "entry",
     params: ["filter", ...READ_PARAMS],
-    permission: ["mesh:read", "operator:read", "service:read"],
     summary: "Reads a configuration entry by kind/name, or lists the entries of a kind",
     handle: get,
   },
@@ -41,7 +39,6 @@ export const configRoutes: readonly RouteRow[] = [
     path: "/v1/config/*",
     tail: "entry",
     params: ["cas"],
-    permission: ["mesh:write", "operator:write", "service:write"],
     summary: "Deletes a configuration entry by kind/name",
     handle: remove,
   },

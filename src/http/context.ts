@@ -1,27 +1,51 @@
 // The context that a route handler receives: the request, and helpers to decode it, run it and reply. Handlers throw
 // `OperationalError`, which `app.ts` turns into a reply.
-import type { CommandEndpoint, QueryEndpoint } from "../endpoint/endpoint.ts";
-import { ANY_AGE, type Answer, type Consistency, type QueryOptions, type SharedRead } from "../rpc/authority.ts";
-import { enterpriseSuffix } from "../config/definitions/definition-decoder.ts";
-import { OperationalError } from "../types/error.ts";
-import { parseDuration } from "../util/duration.ts";
-import { type Decoder, decode } from "../util/decode.ts";
-import { parseJsonBody, stringifyJson } from "../util/json.ts";
-import { text } from "../util/bytes.ts";
+import type { Asker } from "../acl/rights.ts";
 import type { Agent } from "../agent/agent.ts";
-import type { QueryString } from "./query-string.ts";
+import { enterpriseSuffix } from "../config/definitions/definition-decoder.ts";
+import type { CommandEndpoint, QueryEndpoint } from "../endpoint/endpoint.ts";
+import type { Platform } from "../platform.ts";
+import type { ActionEndpoint } from "../rpc/action.ts";
+import {
+  type Answer,
+  ANY_AGE,
+  type Consistency,
+  currentAnswer,
+  type QueryOptions,
+  type SharedRead,
+  unshared,
+} from "../rpc/answer.ts";
+import { newRequest, type Origin } from "../rpc/request.ts";
+import { OperationalError } from "../types/error.ts";
+import { andThen } from "../util/and-then.ts";
+import { text } from "../util/bytes.ts";
+import { decode, type Decoder } from "../util/decode.ts";
+import { parseJsonBody, stringifyJson } from "../util/json.ts";
 import { cachedReply, cacheUse } from "./cache-control.ts";
 import { HttpError } from "./errors.ts";
 import { asIs, type Encoding } from "./json-encoding.ts";
-import { agedReply, jsonReply, LAST_CONTACT, type Reply, prepared, SharedReply } from "./reply.ts";
+import type { QueryString } from "./query-string.ts";
+import { agedReply, emptyReply, jsonReply, LAST_CONTACT, prepared, type Reply, SharedReply } from "./reply.ts";
 import type { HttpRequest } from "./request.ts";
+import { tokenOf } from "./token.ts";
+import { readOptionsOf } from "./wait-and-consistency.ts";
 
-const NANOSECONDS_PER_MS = 1e6;
 /** The default size limit for a JSON body. */
 const BODY_BYTES_MAX = 512 * 1024;
 
-export class Context {
-  readonly agent: Agent;
+/** What a handler may use of the agent. It holds no data, so a route cannot bypass the endpoints' permissions. */
+export type HandlerAgent = Pick<Agent, "config" | "datacenter" | "defaultQuery" | "log" | "random" | "route"> & {
+  readonly platform: Pick<Platform, "random">;
+};
+
+/** The header of a reply from which ACLs have removed something. */
+const FILTERED: readonly string[] = ["X-Consul-Results-Filtered-By-Acls", "true"];
+
+/** One HTTP request, as a handler sees it. */
+export class Context implements Origin {
+  readonly agent: HandlerAgent;
+  /** The request's token, or else the agent's default token. */
+  readonly asker: Asker;
   readonly request: HttpRequest;
   readonly query: QueryString;
   /** The rest of the path after a row's `/*`, percent-decoded; "" for other rows. */
@@ -31,6 +55,7 @@ export class Context {
 
   constructor(agent: Agent, request: HttpRequest, query: QueryString, tail: string) {
     this.agent = agent;
+    this.asker = tokenOf(request, query) || agent.tokens.default;
     this.request = request;
     this.query = query;
     this.tail = tail;
@@ -88,8 +113,8 @@ export class Context {
   }
 
   /** A JSON reply that is not a read of replicated state. */
-  reply(value: unknown, status = 200): Reply {
-    return jsonReply(stringifyJson(value, this.pretty), [], status);
+  reply(value: unknown, status = 200, headers: readonly string[] = []): Reply {
+    return jsonReply(stringifyJson(value, this.pretty), headers, status);
   }
 
   /** Runs a query endpoint and replies with its value. A reply is encoded once per answer and form, and shared. */
@@ -99,7 +124,7 @@ export class Context {
     encoding: Encoding<R>,
     options: ReadOptions = {},
   ): Reply | Promise<Reply> {
-    return this.readFrom((asked) => this.agent.route.query(endpoint, args, asked, this.datacenter), encoding, options);
+    return this.readFrom((asked) => this.ask(endpoint, args, asked), encoding, options);
   }
 
   /** Like `read`, for a read that involves several endpoints. */
@@ -124,13 +149,43 @@ export class Context {
     return this.read(endpoint, args, asIs(this.pretty), options);
   }
 
-  command<A, R>(endpoint: CommandEndpoint<A, R>, args: A): R | Promise<R> {
-    return this.agent.route.command(endpoint, args, this.datacenter);
+  /** Runs a query and returns its answer. */
+  ask<A, R>(
+    endpoint: QueryEndpoint<A, R>,
+    args: A,
+    read: QueryOptions = this.queryOptions(),
+  ): Answer<R> | Promise<Answer<R>> {
+    return this.agent.route.query(newRequest(endpoint, args, this, read));
+  }
+
+  /** Runs an action. */
+  act<A, R>(endpoint: ActionEndpoint<A, R>, args: A, read?: QueryOptions): R | Promise<R> {
+    return this.agent.route.act(newRequest(endpoint, args, this, read));
+  }
+
+  /** Runs an action and replies with its result as JSON, or with an empty body if it has none. */
+  replyOf<A, R>(endpoint: ActionEndpoint<A, R>, args: A): Reply | Promise<Reply> {
+    return andThen(this.act(endpoint, args), (value) => (value === undefined ? emptyReply() : this.reply(value)));
+  }
+
+  /** The headers for a result that may be filtered. An anonymous asker is not told that something is hidden. */
+  filterHeaders({ isFiltered }: { readonly isFiltered?: boolean }): readonly string[] {
+    return isFiltered === true && this.asker !== "" && this.asker !== "anonymous" ? FILTERED : [];
+  }
+
+  /** Runs a command. */
+  command<A, R>(endpoint: CommandEndpoint<A, R>, args: A, read?: QueryOptions): R | Promise<R> {
+    return this.agent.route.command(newRequest(endpoint, args, this, read));
   }
 
   /** Like `command`, but a non-empty `datacenter` from the body overrides the query string. */
   commandIn<A, R>(datacenter: string, endpoint: CommandEndpoint<A, R>, args: A): R | Promise<R> {
-    return this.agent.route.command(endpoint, args, datacenter === "" ? this.datacenter : datacenter);
+    return this.agent.route.command(newRequest(endpoint, args, this.originIn(datacenter || this.datacenter)));
+  }
+
+  /** The origin of a request by the same asker to another datacenter. */
+  originIn(datacenter: string): Origin {
+    return { asker: this.asker, datacenter };
   }
 
   /** True if the request has `?cached` and `http_config.use_cache` is on. */
@@ -149,69 +204,19 @@ export class Context {
   /** Replies with a value that comes from the servers and does not support blocking. Honours `?cached`. */
   async readSimple(name: string, ask: () => Promise<unknown>): Promise<Reply> {
     if (!this.#isCached) return this.reply(await ask());
-    const options = this.#readOptions({ effectiveConsistency: true, cacheControl: true });
-    const asked = async (): Promise<Answer<unknown>> => {
-      const read = { value: await ask(), index: 1, topics: [] };
-      return { shared: { read, fresh: false, encodings: new Map() }, index: 1, knownLeader: true, lastContactMs: 0 };
-    };
-    const answer = await this.agent.route.kept({ key: name, datacenter: "", isSimple: true, ask: asked }, options);
+    const read = this.#readOptions({ effectiveConsistency: true, cacheControl: true });
+    const asked = async (): Promise<Answer<unknown>> =>
+      currentAnswer(unshared({ value: await ask(), index: 1, topics: [] }));
+    const answer = await this.agent.route.cached(
+      { ...this.originIn(""), read },
+      { key: name, isSimple: true, ask: asked },
+    );
     return cachedReply(this.reply(answer.shared.read.value), answer, false);
   }
 
   /** Parses `index`, `wait` and the consistency mode. @throws OperationalError with Consul's message. */
   queryOptions(): QueryOptions {
-    const { query } = this;
-    if (query.text === "" && this.#discoveryMaxStaleMs === 0) return this.agent.defaultQuery;
-    const { consistency, ...bound } = this.#consistency();
-    const index = parseIndex(query.get("index"));
-    const waitMs = this.#waitMs(query.get("wait"));
-    return index === 0
-      ? { consistency, index, waitMs, ...bound }
-      : { consistency, index, waitMs, ...bound, onGone: (gone) => this.request.onGone(gone) };
-  }
-
-  /** Parses `wait` for a list whose index can be any uint64. @throws OperationalError with Consul's message. */
-  eventWait(index: string): { waitMs: number } {
-    if (index !== "" && !/^\d{1,20}$/.test(index)) throw new OperationalError("invalid-request", "Invalid index");
-    return { waitMs: this.#waitMs(this.query.get("wait")) };
-  }
-
-  /** `discovery_max_stale` for catalog and health routes, and 0 for all others. */
-  get #discoveryMaxStaleMs(): number {
-    const { discoveryMaxStaleMs } = this.agent.config;
-    if (discoveryMaxStaleMs <= 0) return 0;
-    const { target } = this.request;
-    return target.startsWith("/v1/catalog") || target.startsWith("/v1/health") ? discoveryMaxStaleMs : 0;
-  }
-
-  #consistency(): Pick<QueryOptions, "consistency" | "maxStaleMs"> {
-    const { query } = this;
-    const stale = query.has("stale");
-    const consistent = query.has("consistent");
-    if (stale && consistent)
-      throw new OperationalError("invalid-request", "Cannot specify ?stale with ?consistent, conflicting semantics.");
-    if (consistent && query.has("cached"))
-      throw new OperationalError("invalid-request", "Cannot specify ?cached with ?consistent, conflicting semantics.");
-    const maxStaleMs = maxStale(query.get("max_stale"));
-    if (consistent) return { consistency: "consistent" };
-    if (maxStaleMs > 0) return { consistency: "stale", maxStaleMs };
-    if (stale) return { consistency: "stale" };
-    if (query.has("leader")) return { consistency: "default" };
-    const discovery = this.#discoveryMaxStaleMs;
-    return discovery > 0 ? { consistency: "stale", maxStaleMs: discovery } : { consistency: "default" };
-  }
-
-  #waitMs(wait: string | null): number {
-    const { defaultQueryTimeMs: defaultWaitMs, maxQueryTimeMs: maxWaitMs } = this.agent.config;
-    if (wait === null || wait === "") return defaultWaitMs;
-    let ms: number;
-    try {
-      ms = parseDuration(wait) / NANOSECONDS_PER_MS;
-    } catch {
-      throw new OperationalError("invalid-request", "Invalid wait time");
-    }
-    if (ms <= 0) return defaultWaitMs;
-    return Math.min(ms, maxWaitMs);
+    return readOptionsOf(this);
   }
 
   #encoded<R>(answer: Answer<R>, encoding: Encoding<R>, asked: QueryOptions, options: ReadOptions): Reply {
@@ -227,7 +232,7 @@ export class Context {
     const consistency = answer.consistency ?? asked.consistency;
     const effective = options.effectiveConsistency ?? false;
     if (!answer.knownLeader || options.shared === false)
-      return encoding.encode(answer.shared.read.value, answerHeaders(answer, consistency, effective));
+      return encoding.encode(answer.shared.read.value, answerHeaders(this, answer, consistency, effective));
     const form = `${encoding.form}:${consistency === "default" ? "" : consistency}:${effective ? "e" : ""}`;
     const { encodings } = answer.shared;
     // A whole reply can be shared only if its last contact is 0, as it always is for the leader's answers.
@@ -236,7 +241,7 @@ export class Context {
       const before = encodings.get(aged) as Reply | undefined;
       const now =
         before === undefined
-          ? prepared(encoding.encode(answer.shared.read.value, answerHeaders(answer, consistency, effective)))
+          ? prepared(encoding.encode(answer.shared.read.value, answerHeaders(this, answer, consistency, effective)))
           : agedReply(before, answer.lastContactMs);
       if (now !== before) encodings.set(aged, now);
       // A read with a staleness limit must be checked every time.
@@ -245,7 +250,7 @@ export class Context {
     }
     let reply = encodings.get(form) as Reply | undefined;
     if (reply === undefined) {
-      const headers = answerHeaders(answer, consistency, effective);
+      const headers = answerHeaders(this, answer, consistency, effective);
       reply = new SharedReply(prepared(encoding.encode(answer.shared.read.value, headers)));
       encodings.set(form, reply);
     }
@@ -274,7 +279,7 @@ export interface ReadOptions {
 }
 
 /** The headers that every read of replicated state carries. */
-function answerHeaders(answer: Answer<unknown>, consistency: Consistency, effective: boolean): string[] {
+function answerHeaders(c: Context, answer: Answer<unknown>, consistency: Consistency, effective: boolean): string[] {
   const headers = [
     "X-Consul-Index",
     String(answer.index),
@@ -284,24 +289,8 @@ function answerHeaders(answer: Answer<unknown>, consistency: Consistency, effect
     String(Math.round(answer.lastContactMs)),
     "X-Consul-Query-Backend",
     "blocking-query",
+    ...c.filterHeaders(answer.shared),
   ];
   if (effective) headers.push("X-Consul-Effective-Consistency", consistency === "default" ? "leader" : consistency);
   return headers;
-}
-
-/** Parses `max_stale` into milliseconds, or 0 if absent. @throws OperationalError with Consul's message. */
-function maxStale(value: string | null): number {
-  if (value === null || value === "") return 0;
-  try {
-    return parseDuration(value) / NANOSECONDS_PER_MS;
-  } catch {
-    throw new OperationalError("invalid-request", `Invalid max_stale value ${JSON.stringify(value)}`);
-  }
-}
-
-/** Parses `index`. Values above 2^53 are clamped, since no real index gets that high. */
-function parseIndex(value: string | null): number {
-  if (value === null || value === "") return 0;
-  if (!/^\d{1,20}$/.test(value)) throw new OperationalError("invalid-request", "Invalid index");
-  return Math.min(Number(value), Number.MAX_SAFE_INTEGER);
 }

@@ -5,6 +5,7 @@ import { float, list, raw, string } from "../util/decode.ts";
 import { stringifyJson } from "../util/json.ts";
 import { record, tenancy } from "./body.ts";
 import type { Context } from "./context.ts";
+import { knownDatacenters } from "./datacenters.ts";
 import { jsonEncoding } from "./json-encoding.ts";
 import { emptyReply, type Reply } from "./reply.ts";
 import { READ_PARAMS, type RouteRow } from "./route-table.ts";
@@ -14,15 +15,13 @@ export const coordinateRoutes: readonly RouteRow[] = [
     method: "GET",
     path: "/v1/coordinate/datacenters",
     params: [],
-    permission: "none",
     summary: "Lists the server coordinates in each known datacenter",
-    handle: async (c) => c.reply(await c.agent.calls.coordinates()),
+    handle: async (c) => c.reply((await knownDatacenters(c)).coordinates),
   },
   {
     method: "GET",
     path: "/v1/coordinate/nodes",
     params: ["segment", ...READ_PARAMS],
-    permission: "node:read",
     summary: "Lists the coordinates of all nodes",
     handle: (c) => c.readJson(coordinateNodes, c.query.get("segment") ?? ""),
   },
@@ -31,7 +30,6 @@ export const coordinateRoutes: readonly RouteRow[] = [
     path: "/v1/coordinate/node/*",
     tail: "node",
     params: ["segment", ...READ_PARAMS],
-    permission: "node:read",
     summary: "Reads the coordinates of a node",
     handle: (c) => c.read(coordinateNode, c.requireTail("Missing node name"), ofNode(c.pretty)),
   },
@@ -39,7 +37,6 @@ export const coordinateRoutes: readonly RouteRow[] = [
     method: "PUT",
     path: "/v1/coordinate/update",
     params: [],
-    permission: "node:write",
     summary: "Sets a node's coordinate",
     handle: update,
   },

@@ -1,12 +1,12 @@
 // /v1/event: https://developer.hashicorp.com/consul/api-docs/event.
-import type { ReceivedEvent } from "../agent/events.ts";
+import { eventFire, eventList } from "../agent/actions/events.ts";
 import { compilePattern } from "../filter/pattern.ts";
 import { OperationalError } from "../types/error.ts";
 import { uuid } from "../util/bytes.ts";
-import { stringifyJson } from "../util/json.ts";
 import type { Context } from "./context.ts";
-import { jsonReply, type Reply } from "./reply.ts";
+import type { Reply } from "./reply.ts";
 import type { RouteRow } from "./route-table.ts";
+import { localWaitOf, parseIndex } from "./wait-and-consistency.ts";
 
 export const eventRoutes: readonly RouteRow[] = [
   {
@@ -14,7 +14,6 @@ export const eventRoutes: readonly RouteRow[] = [
     path: "/v1/event/fire/*",
     tail: "name",
     params: ["node", "service", "tag"],
-    permission: "event:write",
     summary: "Fires an event to all agents of the datacenter",
     handle: fire,
   },
@@ -22,7 +21,6 @@ export const eventRoutes: readonly RouteRow[] = [
     method: "GET",
     path: "/v1/event/list",
     params: ["name", "node", "service", "tag", "index", "wait"],
-    permission: "event:read",
     summary: "Lists the newest events this agent has seen",
     handle: list,
   },
@@ -46,7 +44,7 @@ async function fire(c: Context): Promise<Reply> {
   if (TagFilter !== "" && ServiceFilter === "")
     throw new OperationalError("refused", "Cannot provide tag filter without service filter");
   const payload = await c.body(PAYLOAD_BYTES_MAX);
-  const event: ReceivedEvent = {
+  const event = {
     ID: uuid(c.agent.platform.random(16)),
     Name,
     Payload: payload.length === 0 ? null : payload,
@@ -54,10 +52,9 @@ async function fire(c: Context): Promise<Reply> {
     ServiceFilter,
     TagFilter,
     Version: 1,
-    LTime: 0,
   };
-  await c.agent.calls.fire(event, c.datacenter);
-  return c.reply(event);
+  await c.act(eventFire, event);
+  return c.reply({ ...event, LTime: 0 });
 }
 
 function checkPattern(what: string, pattern: string): void {
@@ -73,25 +70,10 @@ function checkPattern(what: string, pattern: string): void {
  * The event index is not monotonic, so the request blocks while the index equals `?index`. The `node`, `service` and
  * `tag` parameters are ignored. Consul ignores them too, although it documents them as filters.
  */
-function list(c: Context): Reply | Promise<Reply> {
-  const { events } = c.agent;
-  const name = c.query.get("name") ?? "";
-  const asked = c.query.get("index") ?? "";
-  const { waitMs } = c.eventWait(asked);
-  const answer = (): Reply =>
-    jsonReply(stringifyJson(events.list(name), c.pretty), ["X-Consul-Index", events.index(name)]);
-  if (asked === "" || asked === "0" || events.index(name) !== asked) return answer();
-  return new Promise((resolve) => {
-    const done = (): void => {
-      off();
-      forget();
-      c.agent.timers.cancel(timer);
-      resolve(answer());
-    };
-    const off = events.onEvent(() => {
-      if (events.index(name) !== asked) done();
-    });
-    const timer = c.agent.timers.after(waitMs, done);
-    const forget = c.request.onGone(done);
-  });
+async function list(c: Context): Promise<Reply> {
+  const index = c.query.get("index") ?? "";
+  // Only validates it. The index has 64 bits, so it is compared as text.
+  parseIndex(index);
+  const events = await c.act(eventList, { name: c.query.get("name") ?? "", index }, localWaitOf(c));
+  return c.reply(events.rows, 200, ["X-Consul-Index", events.index, ...c.filterHeaders(events)]);
 }

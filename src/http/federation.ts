@@ -1,14 +1,8 @@
 // /v1/operator/replication and /v1/operator/primary, which Consul does not have. The first is modelled on
 // /v1/acl/replication: https://developer.hashicorp.com/consul/api-docs/acl#check-acl-replication.
+import { primaryMove, primaryPlan, primarySurvey } from "../agent/actions/primary.ts";
+import { newestPrimary, type PrimaryPlan, type SeenDatacenter } from "../agent/serving/primary-move.ts";
 import { federationStatus, type FederationStatus, type LinkStatus } from "../endpoint/federation.ts";
-import {
-  movePrimary,
-  newestPrimary,
-  planPrimaryMove,
-  type PrimaryPlan,
-  seenDatacenters,
-} from "../agent/serving/primary-move.ts";
-import type { SeenDatacenter } from "../agent/serving/primary-move.ts";
 import { OperationalError } from "../types/error.ts";
 import type { Context } from "./context.ts";
 import type { Reply } from "./reply.ts";
@@ -19,7 +13,6 @@ export const federationRoutes: readonly RouteRow[] = [
     method: "GET",
     path: "/v1/operator/replication",
     params: [],
-    permission: "operator:read",
     summary: "Reports the status of replication from other datacenters; not in Consul",
     handle: async (c) => c.reply(replicationShape(await c.command(federationStatus, null))),
   },
@@ -27,7 +20,6 @@ export const federationRoutes: readonly RouteRow[] = [
     method: "GET",
     path: "/v1/operator/primary",
     params: ["to"],
-    permission: "operator:read",
     summary: "Reports the primary datacenter, or previews a move with ?to; not in Consul",
     handle: getPrimary,
   },
@@ -35,7 +27,6 @@ export const federationRoutes: readonly RouteRow[] = [
     method: "PUT",
     path: "/v1/operator/primary",
     params: ["to", "force"],
-    permission: "operator:write",
     summary: "Makes another datacenter the primary; not in Consul",
     handle: putPrimary,
   },
@@ -43,8 +34,8 @@ export const federationRoutes: readonly RouteRow[] = [
 
 async function getPrimary(c: Context): Promise<Reply> {
   const to = c.query.get("to") ?? "";
-  if (to !== "") return c.reply(planShape(await planPrimaryMove(c.agent, to)));
-  const seen = await seenDatacenters(c.agent);
+  if (to !== "") return c.reply(planShape(await c.act(primaryPlan, to)));
+  const seen = await c.act(primarySurvey, null);
   const primary = newestPrimary(seen);
   return c.reply({
     PrimaryDatacenter: primary.Datacenter,
@@ -57,7 +48,7 @@ async function putPrimary(c: Context): Promise<Reply> {
   const to = c.query.get("to") ?? "";
   if (to === "")
     throw new OperationalError("invalid-request", "Must specify ?to, the name of the new primary datacenter");
-  const { plan, epoch, isTaken } = await movePrimary(c.agent, to, c.query.has("force"));
+  const { plan, epoch, isTaken } = await c.act(primaryMove, { to, force: c.query.has("force") });
   return c.reply({ ...planShape(plan), PrimaryEpoch: epoch, TakenOver: isTaken });
 }
 

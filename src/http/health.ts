@@ -1,13 +1,13 @@
 // /v1/health: https://developer.hashicorp.com/consul/api-docs/health.
 import { healthIngress } from "../endpoint/gateways.ts";
 import {
+  type ChecksArgs,
   healthChecks,
   healthNode,
   healthService,
   type HealthServiceArgs,
   healthShape,
   healthState,
-  type ChecksArgs,
 } from "../endpoint/health.ts";
 import type { InstanceHealth } from "../state/read.ts";
 import { OperationalError } from "../types/error.ts";
@@ -27,7 +27,6 @@ export const healthRoutes: readonly RouteRow[] = [
     path: "/v1/health/node/*",
     tail: "node",
     params: LIST_PARAMS,
-    permission: ["node:read", "service:read"],
     summary: "Lists the checks of a node and its services",
     handle: (c) => c.readJson(healthNode, checksArgs(c, "Missing node name"), HEALTH),
   },
@@ -36,7 +35,6 @@ export const healthRoutes: readonly RouteRow[] = [
     path: "/v1/health/checks/*",
     tail: "service",
     params: LIST_PARAMS,
-    permission: ["node:read", "service:read"],
     summary: "Lists the checks of a service's instances",
     handle: (c) => c.readJson(healthChecks, checksArgs(c, "Missing service name"), HEALTH),
   },
@@ -45,7 +43,6 @@ export const healthRoutes: readonly RouteRow[] = [
     path: "/v1/health/service/*",
     tail: "service",
     params: SERVICE_PARAMS,
-    permission: ["node:read", "service:read"],
     summary: "Lists the instances of a service with their checks",
     handle: (c) => instances(c, false),
   },
@@ -54,7 +51,6 @@ export const healthRoutes: readonly RouteRow[] = [
     path: "/v1/health/connect/*",
     tail: "service",
     params: SERVICE_PARAMS,
-    permission: ["node:read", "service:read"],
     summary: "Lists the mesh-capable instances of a service, with their checks",
     handle: (c) => instances(c, true),
   },
@@ -63,7 +59,6 @@ export const healthRoutes: readonly RouteRow[] = [
     path: "/v1/health/ingress/*",
     tail: "service",
     params: SERVICE_PARAMS,
-    permission: ["node:read", "service:read"],
     summary: "Lists the instances of the ingress gateways that offer a service, with their checks",
     handle: (c) => instances(c, false, healthIngress),
   },
@@ -72,7 +67,6 @@ export const healthRoutes: readonly RouteRow[] = [
     path: "/v1/health/state/*",
     tail: "state",
     params: LIST_PARAMS,
-    permission: ["node:read", "service:read"],
     summary: "Lists the checks in a state",
     handle: (c) => {
       const args = checksArgs(c, "Missing check state");

@@ -1,5 +1,15 @@
 // /v1/internal: the undocumented API that Consul's web UI and tools use.
-import { endpoints } from "../endpoint/registry.ts";
+import { toRead } from "../acl/rights.ts";
+import { authorize } from "../agent/actions/action.ts";
+import { callableEndpoints } from "../agent/actions/registry.ts";
+import {
+  type GatewayServices,
+  type ServiceTopology,
+  uiGatewayIntentions,
+  uiGatewayServices,
+  uiServiceTopology,
+} from "../endpoint/ui-mesh.ts";
+import { summaryShape } from "../endpoint/ui-summary.ts";
 import {
   type CatalogOverview,
   type ListedService,
@@ -10,14 +20,6 @@ import {
   uiNodes,
   uiServices,
 } from "../endpoint/ui.ts";
-import {
-  type GatewayServices,
-  type ServiceTopology,
-  uiGatewayIntentions,
-  uiGatewayServices,
-  uiServiceTopology,
-} from "../endpoint/ui-mesh.ts";
-import { summaryShape } from "../endpoint/ui-summary.ts";
 import { OperationalError } from "../types/error.ts";
 import { stringifyJson } from "../util/json.ts";
 import type { Context } from "./context.ts";
@@ -30,7 +32,6 @@ export const internalRoutes: readonly RouteRow[] = [
     method: "GET",
     path: "/v1/internal/ui/nodes",
     params: ["filter", ...READ_PARAMS],
-    permission: ["node:read", "service:read"],
     summary: "Lists nodes with their services and checks",
     handle: (c) => c.read(uiNodes, filterOf(c), nodes(c.pretty)),
   },
@@ -39,7 +40,6 @@ export const internalRoutes: readonly RouteRow[] = [
     path: "/v1/internal/ui/node/*",
     tail: "node",
     params: ["peer", ...READ_PARAMS],
-    permission: ["node:read", "service:read"],
     summary: "Reads a node with its services and checks",
     handle: (c) => c.read(uiNode, c.requireTail("Missing node name"), node(c.pretty)),
   },
@@ -47,7 +47,6 @@ export const internalRoutes: readonly RouteRow[] = [
     method: "GET",
     path: "/v1/internal/ui/services",
     params: ["filter", "peer", ...READ_PARAMS],
-    permission: "service:read",
     summary: "Lists services with counts of their checks",
     handle: (c) => c.read(uiServices, filterOf(c), services(c.pretty)),
   },
@@ -55,7 +54,6 @@ export const internalRoutes: readonly RouteRow[] = [
     method: "GET",
     path: "/v1/internal/ui/catalog-overview",
     params: READ_PARAMS,
-    permission: "operator:read",
     summary: "Counts nodes, instances and checks by their health",
     handle: overview,
   },
@@ -63,7 +61,6 @@ export const internalRoutes: readonly RouteRow[] = [
     method: "GET",
     path: "/v1/internal/ui/exported-services",
     params: ["peer"],
-    permission: "service:read",
     summary: "Lists the services exported to a peer (always empty: peering is not supported)",
     handle: (c) => c.reply([]),
   },
@@ -72,7 +69,6 @@ export const internalRoutes: readonly RouteRow[] = [
     path: "/v1/internal/ui/gateway-services-nodes/*",
     tail: "gateway",
     params: READ_PARAMS,
-    permission: "service:read",
     summary: "Lists the services of a gateway",
     handle: (c) => c.read(uiGatewayServices, c.requireTail("Missing gateway name"), gatewayServices(c)),
   },
@@ -81,7 +77,6 @@ export const internalRoutes: readonly RouteRow[] = [
     path: "/v1/internal/ui/gateway-intentions/*",
     tail: "gateway",
     params: READ_PARAMS,
-    permission: "service:read",
     summary: "Lists the intentions for a gateway's services",
     handle: (c) => c.readJson(uiGatewayIntentions, c.requireTail("Missing gateway name")),
   },
@@ -90,7 +85,6 @@ export const internalRoutes: readonly RouteRow[] = [
     path: "/v1/internal/ui/service-topology/*",
     tail: "service",
     params: ["kind", ...READ_PARAMS],
-    permission: "service:read",
     summary: "Lists a service's upstreams and downstreams",
     handle: serviceTopology,
   },
@@ -99,7 +93,6 @@ export const internalRoutes: readonly RouteRow[] = [
     path: "/v1/internal/ui/metrics-proxy/*",
     tail: "path",
     params: [],
-    permission: ["node:read", "service:read"],
     summary: "Proxies the web UI's queries to a metrics server (not supported)",
     handle: () => {
       throw new OperationalError("not-found", "UI is not enabled");
@@ -109,32 +102,28 @@ export const internalRoutes: readonly RouteRow[] = [
     method: "GET",
     path: "/v1/internal/rpc/methods",
     params: [],
-    permission: "operator:read",
     summary: "Lists the endpoints that agents can call on servers",
-    handle: (c) => c.reply([...endpoints.keys()].sort()),
+    handle: (c) => forOperators(c, [...callableEndpoints.keys()].sort()),
   },
   {
     method: "GET",
     path: "/v1/internal/federation-states",
     params: READ_PARAMS,
-    permission: "operator:read",
     summary: "Lists mesh gateway federation states (always empty: the mesh is not supported)",
-    handle: (c) => c.reply([]),
+    handle: (c) => forOperators(c, []),
   },
   {
     method: "GET",
     path: "/v1/internal/federation-states/mesh-gateways",
     params: READ_PARAMS,
-    permission: "operator:read",
     summary: "Lists the mesh gateways of each datacenter (always empty: the mesh is not supported)",
-    handle: (c) => c.reply({}),
+    handle: (c) => forOperators(c, {}),
   },
   {
     method: "GET",
     path: "/v1/internal/federation-state/*",
     tail: "datacenter",
     params: READ_PARAMS,
-    permission: "operator:read",
     summary: "Reads a datacenter's federation state (always 404: the mesh is not supported)",
     handle: (c) => {
       const datacenter = c.requireTail("Missing datacenter name");
@@ -145,6 +134,11 @@ export const internalRoutes: readonly RouteRow[] = [
     },
   },
 ];
+
+async function forOperators(c: Context, value: unknown): Promise<Reply> {
+  await c.act(authorize, [toRead("operator")]);
+  return c.reply(value);
+}
 
 const filterOf = (c: Context): string => c.query.get("filter") ?? "";
 
@@ -161,7 +155,7 @@ const services = jsonEncoding<readonly ListedService[]>("ui-services", (list, pr
 );
 
 async function overview(c: Context): Promise<Reply> {
-  const answer = await c.agent.route.query(uiCatalogOverview, null, c.queryOptions(), c.datacenter);
+  const answer = await c.ask(uiCatalogOverview, null);
   const value: CatalogOverview = answer.shared.read.value;
   return c.reply(value);
 }

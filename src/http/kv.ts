@@ -1,13 +1,13 @@
 // /v1/kv: https://developer.hashicorp.com/consul/api-docs/kv. As in Consul, invalid keys and numbers get a 500.
 import {
-  type KvDeleteArgs,
   kvDelete,
+  type KvDeleteArgs,
   kvGet,
   kvKeyProblem,
   kvKeys,
   kvList,
-  type KvPutArgs,
   kvPut,
+  type KvPutArgs,
 } from "../endpoint/kv.ts";
 import { OperationalError } from "../types/error.ts";
 import type { KVEntry } from "../types/records.ts";
@@ -25,7 +25,6 @@ export const kvRoutes: readonly RouteRow[] = [
     path: "/v1/kv/*",
     tail: "key",
     params: ["recurse", "raw", "keys", "separator", ...READ_PARAMS],
-    permission: ["key:read", "key:list"],
     summary: "Reads a key, or lists the entries or keys below a prefix",
     handle: getKey,
   },
@@ -34,7 +33,6 @@ export const kvRoutes: readonly RouteRow[] = [
     path: "/v1/kv/*",
     tail: "key",
     params: ["flags", "cas", "acquire", "release"],
-    permission: "key:write",
     summary: "Writes a key, optionally with check-and-set or a lock operation",
     handle: putKey,
   },
@@ -43,7 +41,6 @@ export const kvRoutes: readonly RouteRow[] = [
     path: "/v1/kv/*",
     tail: "key",
     params: ["recurse", "cas"],
-    permission: "key:write",
     summary: "Deletes a key or everything below a prefix",
     handle: deleteKey,
   },

@@ -1,4 +1,5 @@
 // /v1/agent/metrics: https://developer.hashicorp.com/consul/api-docs/agent#view-metrics.
+import { agentMetrics } from "../agent/actions/self.ts";
 import { metricsSummary, PROMETHEUS_TYPE, prometheusText } from "../agent/telemetry/metrics-format.ts";
 import { utf8 } from "../util/bytes.ts";
 import { stringifyJson } from "../util/json.ts";
@@ -12,7 +13,6 @@ export const metricsRoutes: readonly RouteRow[] = [
     method: "GET",
     path: "/v1/agent/metrics",
     params: ["format"],
-    permission: "agent:read",
     summary: "Reads the last ten seconds of metrics, or all metrics in Prometheus format",
     handle: metrics,
   },
@@ -20,15 +20,14 @@ export const metricsRoutes: readonly RouteRow[] = [
     method: "GET",
     path: "/v1/agent/metrics/stream",
     params: [],
-    permission: "agent:read",
     summary: "Streams the metrics, one object at the end of each interval",
     handle: stream,
   },
 ];
 
 /** Consul's Prometheus output requires `prometheus_retention_time`. Here it only sets when idle series expire. */
-function metrics(c: Context): Reply {
-  const { metrics } = c.agent;
+async function metrics(c: Context): Promise<Reply> {
+  const metrics = await c.act(agentMetrics, null);
   if (wantsPrometheus(c)) return reply(200, ["Content-Type", PROMETHEUS_TYPE], prometheusText(metrics));
   return c.reply(metricsSummary(metrics, metrics.interval));
 }
@@ -42,8 +41,8 @@ function wantsPrometheus(c: Context): boolean {
 /** How many intervals are buffered for a slow reader before new ones are dropped. */
 const INTERVALS_MAX = 6;
 
-function stream(c: Context): Reply {
-  const { metrics } = c.agent;
+async function stream(c: Context): Promise<Reply> {
+  const metrics = await c.act(agentMetrics, null);
   let off: () => void = () => {};
   const body = new ReadableStream<Uint8Array<ArrayBuffer>>(
     {

@@ -1,9 +1,13 @@
 // /v1/operator: https://developer.hashicorp.com/consul/api-docs/operator.
+import { keyringChange, keyringList } from "../agent/actions/keyring.ts";
+import { recoveryPlan, recoveryRun } from "../agent/actions/recovery.ts";
+import type { KeyringOperation } from "../agent/keys/keyring-pool.ts";
+import { parseBool } from "../config/flags.ts";
 import {
   autopilotConfiguration,
   autopilotHealth,
-  type AutopilotSettings,
   autopilotSet,
+  type AutopilotSettings,
   autopilotShape,
   healthShape,
   operatorUsage,
@@ -13,11 +17,7 @@ import {
   stateShape,
   usageShape,
 } from "../endpoint/operator.ts";
-import type { ServerGroup } from "../endpoint/server-group.ts";
-import type { KeyringOperation } from "../agent/keys/keyring-pool.ts";
-import { type RecoveryPlan } from "../server/group/recovery-plan.ts";
-import type { Server } from "../server/server.ts";
-import { parseBool } from "../config/flags.ts";
+import { newRequest, READ_STALE } from "../rpc/request.ts";
 import type { Usage } from "../state/read.ts";
 import { OperationalError } from "../types/error.ts";
 import { bool, duration, int, string, withDefault } from "../util/decode.ts";
@@ -26,20 +26,17 @@ import { stringifyJson } from "../util/json.ts";
 import { toUserMap } from "../util/user-map.ts";
 import { indexes, record } from "./body.ts";
 import type { Context } from "./context.ts";
+import { knownDatacenters } from "./datacenters.ts";
 import type { Encoding } from "./json-encoding.ts";
-import { emptyReply, jsonReply, type Reply, textReply, TRUE } from "./reply.ts";
 import { parseUint64 } from "./query-values.ts";
+import { emptyReply, jsonReply, type Reply, textReply, TRUE } from "./reply.ts";
 import { READ_PARAMS, type RouteRow } from "./route-table.ts";
-
-/** The status code of a live member. */
-const ALIVE = 1;
 
 export const operatorRoutes: readonly RouteRow[] = [
   {
     method: "GET",
     path: "/v1/operator/raft/configuration",
     params: ["stale"],
-    permission: "operator:read",
     summary: "Lists the servers of the Raft group",
     handle: getConfiguration,
   },
@@ -47,7 +44,6 @@ export const operatorRoutes: readonly RouteRow[] = [
     method: "DELETE",
     path: "/v1/operator/raft/peer",
     params: ["id", "address"],
-    permission: "operator:write",
     summary: "Removes a server from the Raft group",
     handle: removePeer,
   },
@@ -55,7 +51,6 @@ export const operatorRoutes: readonly RouteRow[] = [
     method: "POST",
     path: "/v1/operator/raft/transfer-leader",
     params: ["id"],
-    permission: "operator:write",
     summary: "Transfers leadership to another server",
     handle: transferLeader,
   },
@@ -63,18 +58,13 @@ export const operatorRoutes: readonly RouteRow[] = [
     method: "GET",
     path: "/v1/operator/raft/recovery",
     params: [],
-    permission: "operator:read",
     summary: "Previews recovery from lost quorum, on any surviving server; not in Consul",
-    handle: async (c) => {
-      const group = ownGroup(c);
-      return c.reply(recoveryShape(await group.recovery.plan(), group));
-    },
+    handle: (c) => c.replyOf(recoveryPlan, null),
   },
   {
     method: "PUT",
     path: "/v1/operator/raft/recovery",
     params: ["lead", "index"],
-    permission: "operator:write",
     summary: "Carries out a recovery plan, removing the lost servers; not in Consul",
     handle: recover,
   },
@@ -82,7 +72,6 @@ export const operatorRoutes: readonly RouteRow[] = [
     method: "GET",
     path: "/v1/operator/autopilot/configuration",
     params: ["stale"],
-    permission: "operator:read",
     summary: "Reads the autopilot configuration",
     handle: getAutopilot,
   },
@@ -90,7 +79,6 @@ export const operatorRoutes: readonly RouteRow[] = [
     method: "PUT",
     path: "/v1/operator/autopilot/configuration",
     params: ["cas"],
-    permission: "operator:write",
     summary: "Replaces the autopilot configuration",
     handle: setAutopilot,
   },
@@ -98,7 +86,6 @@ export const operatorRoutes: readonly RouteRow[] = [
     method: "GET",
     path: "/v1/operator/autopilot/health",
     params: [],
-    permission: "operator:read",
     summary: "Reports server health; returns 429 if any server is unhealthy",
     handle: getHealth,
   },
@@ -106,7 +93,6 @@ export const operatorRoutes: readonly RouteRow[] = [
     method: "GET",
     path: "/v1/operator/autopilot/state",
     params: [],
-    permission: "operator:read",
     summary: "Reports each server's health and role",
     handle: async (c) => c.reply(stateShape(await c.command(autopilotHealth, null))),
   },
@@ -114,7 +100,6 @@ export const operatorRoutes: readonly RouteRow[] = [
     method: "GET",
     path: "/v1/operator/usage",
     params: ["global", ...READ_PARAMS],
-    permission: "operator:read",
     summary: "Counts nodes, services and instances",
     handle: getUsage,
   },
@@ -122,7 +107,6 @@ export const operatorRoutes: readonly RouteRow[] = [
     method: "GET",
     path: "/v1/operator/utilization",
     params: [],
-    permission: "operator:read",
     summary: "Consul Enterprise's utilization report (not supported)",
     handle: () => textReply(404, "operator utilization requires Consul Enterprise"),
   },
@@ -130,7 +114,6 @@ export const operatorRoutes: readonly RouteRow[] = [
     method: "GET",
     path: "/v1/operator/keyring",
     params: ["relay-factor", "local-only"],
-    permission: "keyring:read",
     summary: "Lists the gossip keys",
     handle: keyring,
   },
@@ -138,7 +121,6 @@ export const operatorRoutes: readonly RouteRow[] = [
     method: "POST",
     path: "/v1/operator/keyring",
     params: ["relay-factor"],
-    permission: "keyring:write",
     summary: "Installs a gossip key",
     handle: keyring,
   },
@@ -146,7 +128,6 @@ export const operatorRoutes: readonly RouteRow[] = [
     method: "PUT",
     path: "/v1/operator/keyring",
     params: ["relay-factor"],
-    permission: "keyring:write",
     summary: "Selects the gossip key used for encryption",
     handle: keyring,
   },
@@ -154,7 +135,6 @@ export const operatorRoutes: readonly RouteRow[] = [
     method: "DELETE",
     path: "/v1/operator/keyring",
     params: ["relay-factor"],
-    permission: "keyring:write",
     summary: "Removes a gossip key",
     handle: keyring,
   },
@@ -165,7 +145,7 @@ export const operatorRoutes: readonly RouteRow[] = [
 async function getConfiguration(c: Context): Promise<Reply> {
   if (!c.query.has("stale")) return c.reply(await c.command(raftConfiguration, null));
   // A server answers from its own state, so this works without a leader.
-  return c.reply(await c.agent.route.local(raftConfiguration, null, c.datacenter));
+  return c.reply(await c.command(raftConfiguration, null, READ_STALE));
 }
 
 async function removePeer(c: Context): Promise<Reply> {
@@ -181,45 +161,6 @@ async function removePeer(c: Context): Promise<Reply> {
   return emptyReply();
 }
 
-/** This server's group. @throws OperationalError on a client agent, listing the servers to ask instead. */
-function ownGroup({ agent }: Context): Server["group"] {
-  if (agent.config.server) return agent.server.group;
-  const servers = agent.members(false).filter(({ Tags }) => Tags["role"] === "consul");
-  const alive = servers.filter(({ Status }) => Status === ALIVE);
-  const named = (alive.length > 0 ? alive : servers).map(({ Name, Addr }) => `${Name} (${Addr})`).join(", ");
-  throw new OperationalError(
-    "refused",
-    `this agent is a client, and only a server can do this: ask the HTTP API of ${named || "a server"}`,
-  );
-}
-
-/** A recovery plan in the API's format. */
-function recoveryShape(plan: RecoveryPlan, group: ServerGroup): Record<string, unknown> {
-  return {
-    Servers: plan.servers.map(({ id, address, voter, status }) => ({
-      ID: id,
-      Node: status?.name || group.nameOf(id),
-      Address: address,
-      Voter: voter,
-      Alive: status !== null,
-      Role: status?.role ?? "",
-      Term: status?.term ?? 0,
-      LastTerm: status?.lastTerm ?? 0,
-      LastIndex: status?.lastIndex ?? 0,
-      CommitIndex: status?.knownCommit ?? 0,
-      Fate: id === plan.lead?.id ? "leads" : plan.followers.some((server) => server.id === id) ? "follows" : "left out",
-    })),
-    Quorum: plan.quorum,
-    VotersAlive: plan.alive,
-    Lead: plan.lead?.id ?? "",
-    LastIndex: plan.lead?.lastIndex ?? 0,
-    Uncommitted: plan.uncommitted,
-    KnownLost: plan.lost,
-    MayLoseWrites: plan.mayLose,
-    Refusal: plan.refusal,
-  };
-}
-
 async function recover(c: Context): Promise<Reply> {
   const [lead, index] = [c.query.get("lead") ?? "", Number(c.query.get("index") ?? "")];
   if (lead === "" || !Number.isSafeInteger(index) || index < 1)
@@ -227,8 +168,7 @@ async function recover(c: Context): Promise<Reply> {
       "invalid-request",
       "Must specify ?lead and ?index, the new leader and its last log index from the recovery plan",
     );
-  const group = ownGroup(c);
-  return c.reply(recoveryShape(await group.recovery.recover(lead, index), group));
+  return c.replyOf(recoveryRun, { lead, index });
 }
 
 async function transferLeader(c: Context): Promise<Reply> {
@@ -240,7 +180,7 @@ async function transferLeader(c: Context): Promise<Reply> {
 // -------------------------------------------------------------------------------------------------------- autopilot
 
 async function getAutopilot(c: Context): Promise<Reply> {
-  const answer = await c.agent.route.query(autopilotConfiguration, null, c.queryOptions(), c.datacenter);
+  const answer = await c.ask(autopilotConfiguration, null);
   const config = answer.shared.read.value;
   if (config === null) throw new OperationalError("refused", "autopilot config not initialized yet");
   return c.reply(autopilotShape(config));
@@ -308,11 +248,12 @@ function getUsage(c: Context): Reply | Promise<Reply> {
   const counts: Counts[] = [[datacenter]];
   return c.readFrom(
     async (options) => {
-      const { route, calls } = c.agent;
-      const own = await route.query(operatorUsage, null, options, datacenter);
-      const others = (await calls.datacenters()).filter((name) => name !== datacenter);
+      const own = await c.ask(operatorUsage, null, options);
+      const others = (await knownDatacenters(c)).names.filter((name) => name !== datacenter);
       const ask = async (name: string): Promise<Counts> => {
-        const answer = await route.query(operatorUsage, null, { ...options, index: 0 }, name);
+        const answer = await c.agent.route.query(
+          newRequest(operatorUsage, null, c.originIn(name), { ...options, index: 0 }),
+        );
         return [name, answer.shared.read.value];
       };
       counts.push(...(await Promise.all(others.map(ask))));
@@ -386,11 +327,11 @@ async function keyring(c: Context): Promise<Reply> {
   const factor = Number(relayFactor);
   if (operation !== "list") {
     const { Key } = await c.json(keyringBody, "Request decode failed");
-    await c.agent.keyring.change({ operation, key: Key, relayFactor: factor });
+    await c.act(keyringChange, { operation, key: Key, relayFactor: factor });
     return emptyReply();
   }
   const isLocal = localOnly !== "" && parseBool(localOnly) === true;
-  const reports = await c.agent.keyring.run({ operation, key: "", relayFactor: factor }, isLocal);
+  const reports = await c.act(keyringList, { relayFactor: factor, isLocal });
   return c.reply(
     reports.map(({ Messages, Error, ...report }) => ({
       ...report,

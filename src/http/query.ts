@@ -1,16 +1,18 @@
 // /v1/query: https://developer.hashicorp.com/consul/api-docs/query.
+import { executeQuery } from "../agent/serving/prepared-queries.ts";
+import { healthShape } from "../endpoint/health.ts";
 import {
   queryCreate,
   queryDelete,
   type QueryDraft,
+  queryExecute,
   type QueryExecution,
   queryExplain,
   queryGet,
   queryList,
   queryUpdate,
 } from "../endpoint/query.ts";
-import { executeQuery } from "../agent/serving/prepared-queries.ts";
-import { healthShape } from "../endpoint/health.ts";
+import { newRequest } from "../rpc/request.ts";
 import { OperationalError } from "../types/error.ts";
 import type { PreparedQuery } from "../types/records.ts";
 import { bool, type Decoder, int, list, map, nullable, string } from "../util/decode.ts";
@@ -31,7 +33,6 @@ export const queryRoutes: readonly RouteRow[] = [
     method: "GET",
     path: "/v1/query",
     params: READ_PARAMS,
-    permission: "query:read",
     summary: "Lists prepared queries",
     handle: (c) => c.readJson(queryList, null, CATALOG),
   },
@@ -39,7 +40,6 @@ export const queryRoutes: readonly RouteRow[] = [
     method: "POST",
     path: "/v1/query",
     params: [],
-    permission: "query:write",
     summary: "Creates a prepared query",
     handle: create,
   },
@@ -48,7 +48,6 @@ export const queryRoutes: readonly RouteRow[] = [
     path: "/v1/query/*",
     tail: "query",
     params: ["near", "limit", "connect", ...READ_PARAMS],
-    permission: "query:read",
     summary: "Reads a prepared query, or runs (/execute) or renders it (/explain)",
     handle: get,
   },
@@ -57,7 +56,6 @@ export const queryRoutes: readonly RouteRow[] = [
     path: "/v1/query/*",
     tail: "query",
     params: [],
-    permission: "query:write",
     summary: "Replaces a prepared query",
     handle: update,
   },
@@ -66,7 +64,6 @@ export const queryRoutes: readonly RouteRow[] = [
     path: "/v1/query/*",
     tail: "query",
     params: [],
-    permission: "query:write",
     summary: "Deletes a prepared query",
     handle: remove,
   },
@@ -151,7 +148,7 @@ function execute(c: Context, idOrName: string): Reply | Promise<Reply> {
   const args = { idOrName, near: c.query.get("near") ?? "", agent: c.agent.config.nodeName, connect };
   // Each reply is shuffled, so only the instances are cached, not the reply.
   return c.readFrom(
-    (options) => executeQuery(c.agent.route, args, options, c.datacenter, clientAddress(c)),
+    (options) => executeQuery(c.agent.route, newRequest(queryExecute, args, c, options), clientAddress(c)),
     withWanAddresses<QueryExecution>(
       c,
       {

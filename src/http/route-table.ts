@@ -1,13 +1,8 @@
-// The row type of the route table. Each API route is one row, with its handler and its description.
+// Every route of the API is one row. A handler reaches data only through endpoints, which declare the permissions.
 import type { Context } from "./context.ts";
 import type { Reply } from "./reply.ts";
 
 export type Method = "GET" | "PUT" | "POST" | "DELETE";
-
-/** The permission a route will need, in Consul's ACL rule language. "none" marks an open route. */
-export type Permission =
-  | "none"
-  | `${"acl" | "agent" | "event" | "key" | "keyring" | "mesh" | "node" | "operator" | "query" | "service" | "session"}:${"read" | "write" | "list"}`;
 
 export interface RouteRow {
   readonly method: Method;
@@ -17,7 +12,6 @@ export interface RouteRow {
   readonly tail?: string;
   /** Query parameters the route reads, besides `dc`, `token` and `pretty`. */
   readonly params: readonly string[];
-  readonly permission: Permission | readonly Permission[];
   /** What the route does, in one line. */
   readonly summary: string;
   handle(context: Context): Reply | Promise<Reply>;

@@ -1,4 +1,5 @@
 // /v1/session: https://developer.hashicorp.com/consul/api-docs/session.
+import { healthService } from "../endpoint/health.ts";
 import {
   sessionCreate,
   sessionDestroy,
@@ -8,12 +9,12 @@ import {
   sessionRenew,
   sessionsOfNode,
 } from "../endpoint/session.ts";
+import { READ_NOW } from "../rpc/request.ts";
 import { SERF_HEALTH } from "../server/leader/reconcile.ts";
-import { healthService } from "../endpoint/health.ts";
 import { OperationalError } from "../types/error.ts";
 import { type Decoder, duration, list, mapped, nullable, object, optional, string } from "../util/decode.ts";
 import type { Context } from "./context.ts";
-import { TRUE, type Reply } from "./reply.ts";
+import { type Reply, TRUE } from "./reply.ts";
 import { READ_PARAMS, type RouteRow } from "./route-table.ts";
 
 export const sessionRoutes: readonly RouteRow[] = [
@@ -21,7 +22,6 @@ export const sessionRoutes: readonly RouteRow[] = [
     method: "PUT",
     path: "/v1/session/create",
     params: [],
-    permission: "session:write",
     summary: "Creates a session",
     handle: create,
   },
@@ -30,7 +30,6 @@ export const sessionRoutes: readonly RouteRow[] = [
     path: "/v1/session/destroy/*",
     tail: "session",
     params: [],
-    permission: "session:write",
     summary: "Destroys a session",
     handle: destroy,
   },
@@ -39,7 +38,6 @@ export const sessionRoutes: readonly RouteRow[] = [
     path: "/v1/session/renew/*",
     tail: "session",
     params: [],
-    permission: "session:write",
     summary: "Renews a session's TTL",
     handle: renew,
   },
@@ -48,7 +46,6 @@ export const sessionRoutes: readonly RouteRow[] = [
     path: "/v1/session/info/*",
     tail: "session",
     params: READ_PARAMS,
-    permission: "session:read",
     summary: "Reads a session",
     handle: (c) => c.readJson(sessionInfo, c.requireTail("Missing session")),
   },
@@ -57,7 +54,6 @@ export const sessionRoutes: readonly RouteRow[] = [
     path: "/v1/session/node/*",
     tail: "node",
     params: READ_PARAMS,
-    permission: "session:read",
     summary: "Lists a node's sessions",
     handle: (c) => c.readJson(sessionsOfNode, c.requireTail("Missing node name")),
   },
@@ -65,7 +61,6 @@ export const sessionRoutes: readonly RouteRow[] = [
     method: "GET",
     path: "/v1/session/list",
     params: READ_PARAMS,
-    permission: "session:read",
     summary: "Lists all sessions",
     handle: (c) => c.readJson(sessionList, null),
   },
@@ -111,10 +106,10 @@ async function create(c: Context): Promise<Reply> {
 
 /** A session's default node: this agent's node, or in another datacenter one of that datacenter's servers. */
 async function defaultNode(c: Context): Promise<string> {
-  const { config, route, datacenter: own } = c.agent;
+  const { config, datacenter: own } = c.agent;
   if (c.datacenter === "" || c.datacenter === own) return config.nodeName;
   const args = { service: "consul", tags: [], connect: false, passing: true, nodeMeta: [], filter: "", near: "" };
-  const { shared } = await route.query(healthService, args, c.agent.defaultQuery, c.datacenter);
+  const { shared } = await c.ask(healthService, args, READ_NOW);
   const [server] = shared.read.value;
   if (server === undefined)
     throw new OperationalError("refused", `no server of datacenter '${c.datacenter}' is healthy`);

@@ -1,11 +1,12 @@
 // /v1/snapshot: https://developer.hashicorp.com/consul/api-docs/snapshot. The body is a gzipped archive, in the format
 // of util/snapshot-archive.ts.
+import { snapshotRestore, snapshotSave } from "../agent/actions/snapshots.ts";
 import { startsAsFrames } from "../codec/frame.ts";
 import { OperationalError } from "../types/error.ts";
 import { concat } from "../util/bytes.ts";
 import { SnapshotArchiveReader } from "../util/snapshot-archive.ts";
 import type { Context } from "./context.ts";
-import { emptyReply, type Reply, reply } from "./reply.ts";
+import { emptyReply, reply, type Reply } from "./reply.ts";
 import type { RouteRow } from "./route-table.ts";
 
 export const snapshotRoutes: readonly RouteRow[] = [
@@ -13,7 +14,6 @@ export const snapshotRoutes: readonly RouteRow[] = [
     method: "GET",
     path: "/v1/snapshot",
     params: ["stale"],
-    permission: "acl:write",
     summary: "Saves the whole state as a compressed archive",
     handle: save,
   },
@@ -21,7 +21,6 @@ export const snapshotRoutes: readonly RouteRow[] = [
     method: "PUT",
     path: "/v1/snapshot",
     params: [],
-    permission: "acl:write",
     summary: "Replaces the whole state with the contents of an archive",
     handle: restore,
   },
@@ -38,7 +37,7 @@ const CONSUL_SNAPSHOT_ERROR =
   '"consul kv export > kv.json" and then "proconsul kv import @kv.json"; agents register their services themselves';
 
 async function save(c: Context): Promise<Reply> {
-  const backup = await c.agent.backups.open(c.query.has("stale"), c.datacenter);
+  const backup = await c.act(snapshotSave, { stale: c.query.has("stale") });
   const headers = [
     "Content-Type",
     "application/x-gzip",
@@ -89,7 +88,7 @@ async function restore(c: Context): Promise<Reply> {
   if (c.query.has("stale")) throw new OperationalError("refused", "stale not allowed for restore");
   const state = await stateOf(await c.body(ARCHIVE_BYTES_MAX));
   try {
-    await c.agent.calls.restore(state, c.datacenter);
+    await c.act(snapshotRestore, state);
   } catch (error) {
     if (!(error instanceof OperationalError) || error.code !== "invalid-request") throw error;
     throw new OperationalError("refused", `failed to restore from snapshot: ${error.message}`, { cause: error });

@@ -1,6 +1,7 @@
 // /v1/status: https://developer.hashicorp.com/consul/api-docs/status. Answered from the local state of this agent's
 // server. No permission is required.
-import type { GroupStatus } from "../agent/serving/datacenter-calls.ts";
+import { groupStatus, type GroupStatus } from "../agent/actions/datacenters.ts";
+import { andThen } from "../util/and-then.ts";
 import type { Context } from "./context.ts";
 import type { Reply } from "./reply.ts";
 import type { RouteRow } from "./route-table.ts";
@@ -10,7 +11,6 @@ export const statusRoutes: readonly RouteRow[] = [
     method: "GET",
     path: "/v1/status/leader",
     params: [],
-    permission: "none",
     summary: "Reads the leader's address, or an empty string if there is no leader",
     handle: (c) => replyOf(c, ({ leader }) => leader),
   },
@@ -18,13 +18,11 @@ export const statusRoutes: readonly RouteRow[] = [
     method: "GET",
     path: "/v1/status/peers",
     params: [],
-    permission: "none",
     summary: "Lists the voters' addresses",
     handle: (c) => replyOf(c, ({ voters }) => voters),
   },
 ];
 
 function replyOf(c: Context, pick: (group: GroupStatus) => unknown): Reply | Promise<Reply> {
-  const status = c.agent.calls.groupStatus(c.datacenter);
-  return status instanceof Promise ? status.then((late) => c.reply(pick(late))) : c.reply(pick(status));
+  return andThen(c.act(groupStatus, null), (status) => c.reply(pick(status)));
 }

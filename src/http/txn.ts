@@ -17,7 +17,7 @@ import {
   serviceOf,
 } from "./catalog-body.ts";
 import type { Context } from "./context.ts";
-import { jsonReply, type Reply, reply } from "./reply.ts";
+import { jsonReply, reply, type Reply } from "./reply.ts";
 import type { RouteRow } from "./route-table.ts";
 
 export const txnRoutes: readonly RouteRow[] = [
@@ -25,7 +25,6 @@ export const txnRoutes: readonly RouteRow[] = [
     method: "PUT",
     path: "/v1/txn",
     params: ["stale", "consistent"],
-    permission: ["key:write", "node:write", "service:write"],
     summary: "Runs up to 128 operations atomically",
     handle: run,
   },
@@ -64,7 +63,7 @@ async function run(c: Context): Promise<Reply> {
   const Errors = txnFaults(operations);
   if (Errors.length > 0) return readReply(c, { Results: null, Errors }, UNREAD);
   // A transaction never blocks, even if the client sends `?index` with every request.
-  const answer = await c.agent.route.query(txnRead, operations, { ...c.queryOptions(), index: 0 }, c.datacenter);
+  const answer = await c.ask(txnRead, operations, { ...c.queryOptions(), index: 0 });
   return readReply(c, answer.shared.read.value, {
     Index: 1,
     KnownLeader: answer.knownLeader,

@@ -5,9 +5,9 @@ import type { QueryEndpoint } from "../endpoint/endpoint.ts";
 import { federationGet, federationIdentify } from "../endpoint/federation.ts";
 import { healthService, healthShape } from "../endpoint/health.ts";
 import { kvSince } from "../endpoint/kv-feed.ts";
-import type { Answer, QueryOptions } from "../rpc/authority.ts";
-import type { KVChange, KVSince } from "../state/kv-since.ts";
-import { identityOf } from "../state/kv-since.ts";
+import type { Answer, QueryOptions } from "../rpc/answer.ts";
+import { onAbort } from "../rpc/request.ts";
+import { identityOf, type KVChange, type KVSince } from "../state/kv-since.ts";
 import type { InstanceHealth } from "../state/read.ts";
 import { OperationalError } from "../types/error.ts";
 import type { Node } from "../types/records.ts";
@@ -41,7 +41,6 @@ export const watchRoutes: readonly RouteRow[] = [
     path: "/v1/watch/kv/*",
     tail: "key",
     params: ["recurse", ...PARAMS],
-    permission: ["key:read", "key:list"],
     summary: "Streams a key, or the keys below a prefix, followed by every change; not in Consul",
     handle: watchKeys,
   },
@@ -50,7 +49,6 @@ export const watchRoutes: readonly RouteRow[] = [
     path: "/v1/watch/health/service/*",
     tail: "service",
     params: ["passing", "tag", ...NARROWING, ...PARAMS],
-    permission: ["node:read", "service:read"],
     summary: "Streams the instances of a service with their checks, followed by every change; not in Consul",
     handle: (c) => streamed(c, instancesOf(c)),
   },
@@ -58,7 +56,6 @@ export const watchRoutes: readonly RouteRow[] = [
     method: "GET",
     path: "/v1/watch/catalog/nodes",
     params: [...NARROWING, ...PARAMS],
-    permission: "node:read",
     summary: "Streams the nodes, followed by every change; not in Consul",
     handle: (c) => streamed(c, nodesOf(c)),
   },
@@ -66,7 +63,6 @@ export const watchRoutes: readonly RouteRow[] = [
     method: "GET",
     path: "/v1/watch/catalog/services",
     params: [...NARROWING, ...PARAMS],
-    permission: "service:read",
     summary: "Streams the names of services with their tags, followed by every change; not in Consul",
     handle: (c) => streamed(c, servicesOf(c)),
   },
@@ -109,17 +105,8 @@ class Querier {
   }
 
   async ask<A, R>(endpoint: QueryEndpoint<A, R>, args: A, index: number, signal: AbortSignal): Promise<Answer<R>> {
-    const options: QueryOptions = {
-      ...this.#options,
-      index,
-      waitMs: PROGRESS_MS,
-      onGone: (gone) => {
-        signal.addEventListener("abort", gone, { once: true });
-        return () => signal.removeEventListener("abort", gone);
-      },
-    };
-    const { agent, datacenter } = this.#context;
-    const answer = await agent.route.query(endpoint, args, options, datacenter);
+    const read = { ...this.#options, index, waitMs: PROGRESS_MS, onGone: onAbort(signal) };
+    const answer = await this.#context.ask(endpoint, args, read);
     this.lastContactMs = answer.lastContactMs;
     return answer;
   }

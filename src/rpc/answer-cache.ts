@@ -2,7 +2,7 @@
 // `dns_config.use_cache`). Answers are cached unfiltered and shared by all askers. Filter the returned answer for each
 // asker, never the cached one.
 import type { Timer, Timers } from "../host/timers.ts";
-import { ANY_AGE, type Answer, type QueryOptions } from "./authority.ts";
+import { type Answer, ANY_AGE, type QueryOptions } from "./answer.ts";
 import { KeptAnswer, type Question } from "./kept-answer.ts";
 
 /** Entries unused for this long are evicted. It outlasts a weekend outage (Consul: 72 h). */

@@ -1,16 +1,15 @@
-// A server's way to other datacenters: which there are, in the order of their distance, and one of their servers for each
-// request. What a server there throws is the answer; when there is none, another server is asked, but a write only when it
-// certainly did not arrive: else the error says that nobody knows, and which link it was.
+// Delivers a server's requests to other datacenters. An error that a server there returns is final. If there is no reply,
+// another server is tried, but a write is retried only if it certainly did not arrive.
 // https://developer.hashicorp.com/consul/docs/architecture/control-plane#cross-datacenter-requests
-import type { CommandEndpoint, QueryEndpoint } from "../endpoint/endpoint.ts";
 import type { Timers } from "../host/timers.ts";
-import type { WriteName } from "../state/command.ts";
 import { type ErrorCode, OperationalError } from "../types/error.ts";
 import type { Random } from "../util/random.ts";
-import type { Answer, QueryOptions, Topology } from "./authority.ts";
-import { callCommand, callQuery, type CallTarget, FORWARD_PATH, PING_PATH } from "./call.ts";
+import type { Topology } from "./authority.ts";
+import { PING_PATH } from "./call.ts";
 import { DatacenterServers, type KnownServer } from "./datacenter-servers.ts";
+import { noPath } from "./errors.ts";
 import type { Peer, PeerClient } from "./peer-door.ts";
+import { type Delivery, retry, type RetryLink, unlessLost } from "./retry.ts";
 
 /** A datacenter as it is known. */
 export interface KnownDatacenter {
@@ -27,8 +26,6 @@ export interface RouterOptions {
   readonly random: Random;
   /** Monotonic milliseconds. */
   now(): number;
-  /** How long a server may hold a request for want of a leader. */
-  readonly holdMs: number;
   /** A request for another datacenter has been answered, or there was no answer. */
   asked(datacenter: string, isAnswered: boolean): void;
   /** All other datacenters as they are known now. */
@@ -39,17 +36,12 @@ export interface RouterOptions {
 const DOUBT_MS = 500;
 const DOUBT_AGAIN_MS = 3000;
 const PING_TIMEOUT_MS = 1500;
-/** From client to server, and from there to a server of another datacenter: more there is not. */
-const HOPS_MAX = 2;
 const NOTHING = new Uint8Array(0);
 
 /** There was no answer. */
 const SILENT: ReadonlySet<ErrorCode> = new Set(["unreachable", "timeout", "outcome-unknown", "refused"]);
 /** Said by a server there that cannot serve: it has done nothing, and another may. */
 const UNFIT: ReadonlySet<ErrorCode> = new Set(["unreachable", "shutting-down", "no-leader"]);
-
-/** The error of who asks for a datacenter that nobody knows (Consul's text). */
-export const noPath = (): OperationalError => new OperationalError("no-path-to-datacenter", "No path to datacenter");
 
 /** The other datacenters, as one server knows them. */
 export class DatacenterRouter implements Topology {
@@ -82,57 +74,35 @@ export class DatacenterRouter implements Topology {
     for (const servers of this.#servers.values()) servers.update();
   }
 
-  /** @throws OperationalError `no-path-to-datacenter`, `datacenter-unreachable`, or what the datacenter answers. */
-  query<A, R>(
-    datacenter: string,
-    endpoint: QueryEndpoint<A, R>,
-    args: A,
-    options: QueryOptions,
-    hops: number,
-  ): Promise<Answer<R>> {
-    return this.#ask(datacenter, hops, false, (peer) =>
-      callQuery(this.#target(datacenter, hops, peer), endpoint, args, options),
-    );
-  }
-
   /**
-   * @param write the command's name; null for one that only asks.
-   * @throws OperationalError as `query`; `outcome-unknown` when it may have been done.
+   * Delivers a request to one of the datacenter's servers.
+   * @throws OperationalError `no-path-to-datacenter`, `datacenter-unreachable`, `outcome-unknown`, or that server's own.
    */
-  command<A, R>(
-    datacenter: string,
-    endpoint: CommandEndpoint<A, R>,
-    args: A,
-    hops: number,
-    write: WriteName | null,
-  ): Promise<R> {
-    return this.#ask(datacenter, hops, write !== null, (peer) =>
-      callCommand(this.#target(datacenter, hops, peer), endpoint, args, write),
-    );
-  }
-
-  /**
-   * Has a server of it answer a call.
-   * @param isWrite it may not be done twice.
-   * @throws OperationalError as `command`.
-   */
-  call(
-    datacenter: string,
-    path: string,
-    body: Uint8Array,
-    timeoutMs: number,
-    isWrite: boolean = true,
-  ): Promise<Uint8Array> {
-    return this.#ask(datacenter, 0, isWrite, (peer) => this.#options.client.call(peer, path, body, timeoutMs));
-  }
-
-  /** A server of it, for calls that must all go to the same one. @throws OperationalError as `query`. */
-  async server(datacenter: string): Promise<Peer> {
-    try {
-      return await this.#of(datacenter).choose();
-    } catch (error) {
-      throw this.#unreachable(datacenter, error);
-    }
+  deliver<T>(datacenter: string, delivery: Delivery<T>): Promise<T> {
+    const { now } = this.#options;
+    let asked: Asked | null = null;
+    const link: RetryLink<T> = {
+      waitsForLeader: true,
+      attempt: async () => {
+        asked = null;
+        const servers = this.#of(datacenter);
+        const peer = await servers.choose();
+        asked = { datacenter, servers, peer, isWrite: delivery.isWrite, askedMs: now() };
+        const answer = await this.#whileAlive(asked, Promise.resolve(delivery.send(peer)));
+        servers.answered(peer);
+        this.#options.asked(datacenter, true);
+        return answer;
+      },
+      failed: (error) => {
+        if (asked === null) throw this.#unreachable(datacenter, error);
+        this.#judge(asked, error);
+      },
+      exhausted: (cause) =>
+        cause?.code === "no-leader"
+          ? new OperationalError("no-leader", `No cluster leader in datacenter '${datacenter}'`, { cause })
+          : this.#unreachable(datacenter, cause),
+    };
+    return retry(link, delivery, now);
   }
 
   #of(datacenter: string): DatacenterServers {
@@ -145,47 +115,6 @@ export class DatacenterRouter implements Topology {
     servers = new DatacenterServers({ timers, random, now, ping, known });
     this.#servers.set(datacenter, servers);
     return servers;
-  }
-
-  #target(datacenter: string, hops: number, peer: Peer): CallTarget {
-    const { client, holdMs } = this.#options;
-    return { client, peer, path: FORWARD_PATH, holdMs, datacenter, hops: hops + 1 };
-  }
-
-  async #ask<T>(datacenter: string, hops: number, isWrite: boolean, attempt: (peer: Peer) => Promise<T>): Promise<T> {
-    if (hops >= HOPS_MAX)
-      throw new OperationalError("refused", `the request for datacenter '${datacenter}' was sent on too often: a loop`);
-    const { now, holdMs } = this.#options;
-    let until = now() + holdMs;
-    let isLost = false;
-    for (;;) {
-      // It may be gone by the second attempt.
-      const servers = this.#of(datacenter);
-      let peer: Peer;
-      try {
-        peer = await servers.choose();
-      } catch (error) {
-        throw this.#unreachable(datacenter, error);
-      }
-      const asked: Asked = { datacenter, servers, peer, isWrite, askedMs: now() };
-      try {
-        const answer = await this.#unlessLost(asked, attempt(peer));
-        servers.answered(peer);
-        this.#options.asked(datacenter, true);
-        return answer;
-      } catch (error) {
-        if (!(error instanceof OperationalError)) throw error;
-        this.#judge(asked, error);
-        // A read may have waited for long at a server that is gone now: that time was not spent on looking for another one.
-        if (!isLost && error.code !== "no-leader") {
-          isLost = true;
-          until = now() + holdMs;
-        }
-        if (now() < until) continue;
-        if (error.code !== "no-leader") throw this.#unreachable(datacenter, error);
-        throw new OperationalError("no-leader", `No cluster leader in datacenter '${datacenter}'`, { cause: error });
-      }
-    }
   }
 
   /** Demotes who gave no answer. @throws OperationalError when the request may not be tried again. */
@@ -211,25 +140,22 @@ export class DatacenterRouter implements Topology {
     if (code !== "unreachable" && isWrite) throw this.#unknown(datacenter, servers, peer, message);
   }
 
-  /**
-   * The answer of a server, as long as somebody may wait for it.
-   * @throws OperationalError when it is found out not to answer: `unreachable` for a read, `outcome-unknown` for a write.
-   */
-  #unlessLost<T>({ servers, peer, isWrite, askedMs }: Asked, call: Promise<T>): Promise<T> {
+  /** @throws OperationalError if the server fails first: `unreachable` for a read, `outcome-unknown` for a write. */
+  #whileAlive<T>({ servers, peer, isWrite, askedMs }: Asked, call: Promise<T>): Promise<T> {
     const { timers } = this.#options;
-    return new Promise((resolve, reject) => {
+    return unlessLost(call, (giveUp) => {
       const forget = servers.onChange(() => {
         const why = servers.lost(peer, askedMs);
-        if (why !== null) reject(new OperationalError(isWrite ? "outcome-unknown" : "unreachable", why));
+        if (why !== null) giveUp(new OperationalError(isWrite ? "outcome-unknown" : "unreachable", why));
       });
       const doubt = (): void => {
         timer = timers.after(servers.doubt(peer) ? DOUBT_AGAIN_MS : DOUBT_MS, doubt);
       };
       let timer = timers.after(DOUBT_MS, doubt);
-      call.then(resolve, reject).finally(() => {
+      return () => {
         forget();
         timers.cancel(timer);
-      });
+      };
     });
   }
 

@@ -5,7 +5,7 @@
 import type { Timer, Timers } from "../host/timers.ts";
 import { type ErrorCode, OperationalError } from "../types/error.ts";
 import { answerWeight } from "./answer-weight.ts";
-import type { Answer, CacheUse, QueryOptions } from "./authority.ts";
+import type { Answer, CacheUse, QueryOptions } from "./answer.ts";
 
 /** A cacheable query, independent of its asker. */
 export interface Question<R> {

@@ -1,14 +1,15 @@
 // The options of a server.
-import type { Failover } from "../endpoint/failover.ts";
+import type { Asker } from "../acl/rights.ts";
 import type { Timers } from "../host/timers.ts";
 import type { Platform } from "../platform.ts";
 import type { Configuration, RaftTimings } from "../raft/types.ts";
+import type { Gate } from "../rpc/gate.ts";
 import type { PeerClient } from "../rpc/peer-door.ts";
 import type { KVRuleInput } from "../types/records.ts";
 import type { Meter } from "../util/instrument.ts";
-import type { HealthThresholds, ServerMember } from "./group/server-health.ts";
-import type { CareSettings } from "./group/autopilot.ts";
 import type { Remote } from "./federation/datacenter-link.ts";
+import type { CareSettings } from "./group/autopilot.ts";
+import type { HealthThresholds, ServerMember } from "./group/server-health.ts";
 
 /** A server's settings and dependencies. The caller supplies group membership and addresses. */
 export interface ServerOptions {
@@ -32,8 +33,10 @@ export interface ServerOptions {
   address(id: string): string | null;
   timings: RaftTimings;
   sessionTtlMinMs: number;
-  /** Lets prepared queries fail over to other datacenters. */
-  failover: Failover;
+  /** Authorizes requests. */
+  gate: Gate;
+  /** The token with which this server reads from other datacenters. */
+  replicationToken(): Asker;
   /** Entries after which a snapshot is due, if the last one is `snapshotIntervalMs` old. */
   snapshotThreshold: number;
   snapshotIntervalMs: number;

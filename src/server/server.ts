@@ -1,175 +1,144 @@
-// A server of a datacenter: the replicated store behind its log, what a leader does, and the answers to queries and
-// commands. The way of a write: `command` → the endpoint's `prepare` → the log → `#apply` → the store's result and
-// changes → whoever waits.
-import { decode, encode } from "../codec/value.ts";
-import type { Failover } from "../endpoint/failover.ts";
-import type { CommandEndpoint, PrepareContext, QueryEndpoint } from "../endpoint/endpoint.ts";
-import type { ForPrimary } from "../endpoint/federation.ts";
+// A server: connects the log, the store, reads, writes and the leader's duties, and is their face to the agent.
+// See DESIGN.md.
 import type { Timers } from "../host/timers.ts";
-import type { LoadedLog, Platform } from "../platform.ts";
-import { reconcileLog } from "../raft/options.ts";
 import { findServer } from "../raft/configuration.ts";
 import type { Raft } from "../raft/raft.ts";
-import type { Configuration, ConfigurationChange, Entry, Role, SnapshotPoint } from "../raft/types.ts";
-import type { Answer, Authority, QueryOptions } from "../rpc/authority.ts";
+import type { Configuration, SnapshotPoint } from "../raft/types.ts";
+import type { Answer } from "../rpc/answer.ts";
+import type { Authority } from "../rpc/authority.ts";
+import { noLeader } from "../rpc/errors.ts";
+import type { Gate } from "../rpc/gate.ts";
 import type { Peer, PeerDoor } from "../rpc/peer-door.ts";
-import type { Change } from "../state/change.ts";
-import type { CommandResult, CommandValue, WriteName } from "../state/command.ts";
-import { checkCommand } from "../state/command-form.ts";
-import { StateStore } from "../state/store.ts";
+import type { CommandRequest, QueryRequest } from "../rpc/request.ts";
+import type { CommandValue } from "../state/command.ts";
+import type { StateStore } from "../state/store.ts";
 import { Watches } from "../state/watch.ts";
-import type { Session } from "../types/records.ts";
 import { assert } from "../util/assert.ts";
-import { uuid } from "../util/bytes.ts";
-import type { Sample } from "../util/instrument.ts";
 import { Random, seedOf } from "../util/random.ts";
-import { Blocking, type BlockingHost } from "./reads/blocking.ts";
-import { ChangeSignal } from "../rpc/change-signal.ts";
-import { careSettings, healthThresholds } from "./group/autopilot-settings.ts";
+import { AppliedStore, type OwnWrite } from "./applied-store.ts";
 import { Consensus } from "./consensus/consensus.ts";
-import { Federation } from "./federation/federation.ts";
-import { RaftMembers } from "./group/raft-members.ts";
-import { ServerInstruments } from "./server-metrics.ts";
-import { LeaderDuties } from "./leader/leader-duties.ts";
 import { operatorLog } from "./consensus/operator-log.ts";
-import { PendingWrite } from "./consensus/pending-write.ts";
-import { noLeader, refused, rejection, valueOf } from "./consensus/proposal-errors.ts";
+import { valueOf } from "./consensus/proposal-errors.ts";
+import { RaftTransport } from "./consensus/raft-transport.ts";
+import { Federation } from "./federation/federation.ts";
+import { careSettings, healthThresholds } from "./group/autopilot-settings.ts";
+import { RaftMembers } from "./group/raft-members.ts";
+import { LeaderDuties } from "./leader/leader-duties.ts";
+import { ServerLeadership } from "./leadership.ts";
+import { Blocking, type BlockingHost } from "./reads/blocking.ts";
 import { ReadCache } from "./reads/read-cache.ts";
 import { Reads } from "./reads/reads.ts";
-import { RaftTransport } from "./consensus/raft-transport.ts";
-import { type LoggedCommand, type RestorePart, RestoreReader, RestoreWriter } from "./snapshots/restore-through-log.ts";
+import { ServerInstruments } from "./server-metrics.ts";
 import type { ServerOptions } from "./server-options.ts";
-import { SnapshotTaker } from "./snapshots/snapshot-taker.ts";
+import { type LoggedCommand, RestoreWriter } from "./snapshots/restore-through-log.ts";
 import { encodeSnapshot } from "./snapshots/snapshot-store.ts";
-import { startingState, StoredState } from "./stored-state.ts";
+import { SnapshotTaker } from "./snapshots/snapshot-taker.ts";
+import { Writes } from "./writes.ts";
 
 const SHARED_ANSWERS_MAX = 16_384;
-const NOTHING = new Uint8Array(0);
 
-export class Server implements Authority, BlockingHost, PrepareContext {
+/** One server of a datacenter. */
+export class Server implements Authority, BlockingHost {
   readonly timers: Timers;
   readonly random: Random;
+  readonly gate: Gate;
   readonly watches: Watches = new Watches();
   readonly cache: ReadCache = new ReadCache(this.watches, SHARED_ANSWERS_MAX);
-  readonly datacenter: string;
-  readonly sessionTtlMinMs: number;
   readonly group: RaftMembers;
   readonly federation: Federation;
-  readonly failover: Failover;
+  readonly reads: Reads;
+  readonly writes: Writes;
+  readonly restores: RestoreWriter = new RestoreWriter(this);
   readonly #options: ServerOptions;
-  readonly #platform: Platform;
   readonly #instruments: ServerInstruments;
+  readonly #store: AppliedStore;
+  readonly #leadership: ServerLeadership;
   readonly #blocking: Blocking = new Blocking(this);
   readonly #duties: LeaderDuties;
-  /** Tells when who leads may have changed. */
-  readonly #leadership: ChangeSignal;
-  readonly #replication: RaftTransport;
-  readonly reads: Reads;
+  readonly #transport: RaftTransport;
   readonly #snapshots: SnapshotTaker;
-  readonly #restoring = new RestoreReader();
-  readonly restores: RestoreWriter = new RestoreWriter(this);
   #consensus: Consensus | null = null;
-  /** Where the platform keeps the state; null when it is in memory. */
-  readonly #stored: StoredState | null;
-  #state: StateStore;
-  /** The store's index less the log's: a state restored from elsewhere may be ahead of this log. */
-  #indexOffset = 0;
-  /** The log index applied last. */
-  #applied = 0;
-  #role: Role = "follower";
-  #leader: string | null = null;
-  #term = 0;
-  /** This server leads and everything before its term is applied. */
-  #established = false;
-  #stopping = false;
+  #isStopping = false;
 
   constructor(options: ServerOptions) {
+    const { platform, timers, client } = options;
+    const { electionTimeoutMs } = options.timings;
+    const consensus = (): Consensus => this.#running;
     this.#options = options;
-    this.#platform = options.platform;
-    this.#stored = StoredState.of(options.platform);
-    this.#state = new StateStore();
+    this.timers = timers;
+    this.gate = options.gate;
+    this.random = new Random(seedOf(platform.random(4)));
     this.#instruments = new ServerInstruments(options.meter);
-    this.timers = options.timers;
-    this.#leadership = new ChangeSignal(options.timers);
-    this.datacenter = options.datacenter;
-    this.sessionTtlMinMs = options.sessionTtlMinMs;
-    this.failover = options.failover;
-    this.random = new Random(seedOf(options.platform.random(4)));
-    this.group = new RaftMembers({
-      ...options,
-      address: options.ownAddress,
-      server: this,
-      consensus: () => this.#running,
-      addressOf: (id) => this.#addressOf(id),
-      thresholds: () => healthThresholds(this.#state, options.healthThresholds, options.timings.heartbeatMs),
-      care: () => careSettings(this.#state, options.care),
-      change: async (change) => this.#changeGroup(change),
-      failed: (error) => this.#fail(error),
-    });
+    this.#store = this.#makeStore();
+    this.#leadership = this.#makeLeadership();
+    this.group = this.#makeGroup();
     this.federation = new Federation({ ...options, server: this, random: this.random });
-    this.#replication = new RaftTransport({
-      platform: options.platform,
-      timers: options.timers,
-      client: options.client,
-      electionTimeoutMs: options.timings.electionTimeoutMs,
-      consensus: () => this.#consensus,
-      address: (id) => this.#addressOf(id),
-      guard: (from) => this.group.recovery.guard(from),
-      log: options.log,
-    });
-    this.reads = new Reads({
-      server: this,
-      timers: options.timers,
-      client: options.client,
-      blocking: this.#blocking,
-      electionTimeoutMs: options.timings.electionTimeoutMs,
-      platform: options.platform,
-      consensus: () => this.#running,
-    });
-    this.#snapshots = new SnapshotTaker({
-      platform: options.platform,
-      timers: options.timers,
-      options,
+    this.#transport = this.#makeTransport();
+    const blocking = this.#blocking;
+    this.reads = new Reads({ server: this, timers, client, blocking, electionTimeoutMs, platform, consensus });
+    this.#snapshots = this.#makeSnapshotTaker();
+    this.#duties = this.#makeDuties();
+    this.writes = new Writes({
+      ...options,
+      store: this.#store,
+      group: this.group,
+      federation: this.federation,
+      duties: this.#duties,
       instruments: this.#instruments,
-      grown: () => this.#applied - this.#running.raft.snapshotIndex,
-      point: () => this.#running.pointAt(this.#applied),
-      state: () => this.#state,
-      isStored: this.#stored !== null,
-      isRestoring: () => this.#restoring.isUnderWay,
-      taken: (point) => this.#replication.snapshotTaken(point),
-    });
-    this.#duties = new LeaderDuties({
-      platform: options.platform,
-      timers: options.timers,
-      now: () => this.#platform.now(),
-      state: () => this.#state,
-      expireSession: async (id) => this.#propose({ type: "session.destroy", id }),
-      reapTombstones: (index, limit) => this.write({ type: "tombstone.reap", index, limit }),
+      consensus,
     });
   }
+
+  // -------------------------------------------------------------------------------------------------------- status
 
   get state(): StateStore {
-    return this.#state;
+    return this.#store.state;
   }
 
-  /** The Raft machine's getters, for status. */
+  /** The getters of the Raft machine. */
   get raft(): Omit<Raft, "step"> {
     return this.#running.raft;
   }
 
   get appliedIndex(): number {
-    return this.#applied;
+    return this.#store.appliedIndex;
   }
 
   get leading(): boolean {
-    return this.#established;
+    return this.#leadership.isLeading;
   }
 
   get leader(): string | null {
-    return this.#leader;
+    return this.#leadership.leader;
   }
 
-  /** How many blocking queries wait now. */
+  /** Null if this server leads, or if the leader or its address is unknown. */
+  get leaderPeer(): Peer | null {
+    const id = this.leader;
+    if (id === null || id === this.#options.id) return null;
+    const address = this.#addressOf(id);
+    return address === null ? null : { id, address };
+  }
+
+  get readable(): boolean {
+    return this.leading && this.#running.raft.canReadLocally(this.#options.platform.now());
+  }
+
+  get alone(): boolean {
+    return this.#consensus !== null && this.#running.raft.configuration.servers.length === 1;
+  }
+
+  /** True if a request that runs here now is linearizable. */
+  get sure(): boolean {
+    return this.leading && (this.alone || this.readable);
+  }
+
+  /** True if nothing is stored here and no group has made contact. */
+  get isVirgin(): boolean {
+    return this.#consensus?.isVirgin ?? true;
+  }
+
+  /** How many blocking queries are waiting. */
   get blocked(): number {
     return this.#blocking.waiting;
   }
@@ -178,55 +147,97 @@ export class Server implements Authority, BlockingHost, PrepareContext {
     return this.#duties.sessions.active;
   }
 
-  /** Reads log and snapshot back and takes part. @throws when what is stored is damaged: the message says what to do. */
+  /** Calls `listener` whenever the leader may have changed. Returns a function that cancels this. */
+  onChange(listener: () => void): () => void {
+    return this.#leadership.changes.onChange(listener);
+  }
+
+  untilChange(timeoutMs: number): Promise<void> {
+    return this.#leadership.changes.untilChange(timeoutMs);
+  }
+
+  // ------------------------------------------------------------------------------------------------------ requests
+
+  query<A, R>(request: QueryRequest<A, R>): Answer<R> | Promise<Answer<R>> {
+    this.#instruments.requests.add(1);
+    this.#instruments.queries.add(1);
+    return this.gate.load(request)?.then(() => this.reads.query(request)) ?? this.reads.query(request);
+  }
+
+  command<A, R>(request: CommandRequest<A, R>): R | Promise<R> {
+    return this.gate.load(request)?.then(() => this.#command(request)) ?? this.#command(request);
+  }
+
+  #command<A, R>(request: CommandRequest<A, R>): R | Promise<R> {
+    const { gate, writes } = this;
+    if (request.read.consistency === "stale") return gate.run(request, this.state, () => writes.answer(request));
+    this.#instruments.requests.add(1);
+    const run = (): R | Promise<R> => gate.run(request, this.state, () => writes.run(request));
+    return this.sure ? run() : this.reads.confirmed(run);
+  }
+
+  /** Proposes one of the server's own commands. @throws OperationalError if it is refused or lost. */
+  async write(command: LoggedCommand): Promise<CommandValue> {
+    return valueOf(await this.writes.propose(command));
+  }
+
+  /** The store as a snapshot file. `chunks` yields the same bytes each time. */
+  backup(): { point: SnapshotPoint; chunks(): AsyncGenerator<Uint8Array> } {
+    const point = this.#running.pointAt(this.appliedIndex);
+    return { point, chunks: encodeSnapshot.bind(null, this.timers, point, this.state.snapshot()) };
+  }
+
+  /** Serves the calls of other servers. */
+  serve(door: PeerDoor): void {
+    this.#transport.serve(door);
+    this.group.recovery.serve(door);
+    this.group.stateCheck.serve(door);
+    this.reads.serve(door);
+  }
+
+  // ------------------------------------------------------------------------------------------------ start and stop
+
+  /** Loads the log and the snapshot, and joins the group. @throws OperationalError if the stored data is damaged. */
   async start(): Promise<void> {
+    const { id, platform, timers, timings, trailingEntries, bootstrap } = this.#options;
+    const transport = this.#transport;
     await this.group.recovery.load();
-    const { log } = this.#platform;
-    const tell = operatorLog(this.#options, this.group, (id) => this.#addressOf(id));
-    const { point, store } = await startingState(this.#stored, this.#platform.blobs, tell.snapshotDamaged);
-    const stored: LoadedLog = await log.load();
-    const { base, entries, reset } = reconcileLog(stored, point);
-    if (reset) await log.reset(base.index, base.term);
-    const loaded: LoadedLog = { hardState: stored.hardState, base, entries: [...entries] };
-    if (point === null) this.#state = store;
-    else this.#replace(store, point.index);
+    const reports = operatorLog(this.#options, this.group, (other) => this.#addressOf(other));
+    const { loaded, snapshot } = await this.#store.load(reports.snapshotDamaged);
     this.#consensus = new Consensus(
       {
-        platform: this.#platform,
-        timers: this.timers,
+        platform,
+        timers,
         dispatchLog: this.#instruments.dispatchLog,
-        apply: (entry, proposal) => this.#apply(entry, proposal as PendingWrite<LoggedCommand, CommandResult> | null),
-        roleChanged: (role, term, leader) => this.#roleChanged(role, term, this.#replication.ledBy(leader)),
+        apply: (entry, proposal) => this.#store.apply(entry, proposal as OwnWrite | null),
+        roleChanged: (role, term, leader) => this.#leadership.roleChanged(role, term, transport.ledBy(leader)),
         configurationChanged: () => this.#groupChanged(),
-        send: (to, message) => this.#replication.send(to, message),
-        sendSnapshot: (to, term) => this.#replication.sendSnapshot(to, term),
+        send: (to, message) => transport.send(to, message),
+        sendSnapshot: (to, term) => transport.sendSnapshot(to, term),
         install: (point) => this.#install(point),
-        snapshotRefused: (index) => this.#replication.refused(index),
-        ...tell,
+        snapshotRefused: (index) => transport.refused(index),
+        ...reports,
         failed: (error) => this.#fail(error),
       },
-      {
-        id: this.#options.id,
-        seed: seedOf(this.#platform.random(4)),
-        loaded,
-        snapshot: point,
-        timings: this.#options.timings,
-        limits: { trailingEntries: this.#options.trailingEntries },
-      },
+      { id, seed: seedOf(platform.random(4)), loaded, snapshot, timings, limits: { trailingEntries } },
     );
-    this.#consensus.start(this.#options.bootstrap);
+    this.#consensus.start(bootstrap);
     this.group.changed();
     this.#snapshots.start();
     this.group.recovery.start();
   }
 
-  /** Ends what is under way; the log stays as it is. */
+  /** Gives a new group its first configuration, which must be the same on all its servers. Ignored if there is data. */
+  bootstrap(configuration: Configuration): void {
+    this.#running.bootstrap(configuration);
+  }
+
+  /** Ends all work in progress. The log stays as it is. */
   stop(): void {
-    this.#stopping = true;
+    this.#isStopping = true;
     this.#end();
   }
 
-  /** It can go on no more, or must not. */
   #fail(error: unknown): void {
     this.#end();
     this.#options.failed(error);
@@ -237,32 +248,21 @@ export class Server implements Authority, BlockingHost, PrepareContext {
     this.group.stop();
     this.reads.stop();
     this.#blocking.release();
-    this.#lead(false);
-    this.#replication.stop();
+    this.#leadership.end();
+    this.#transport.stop();
     this.#consensus?.stop();
   }
 
-  /** Takes the calls of other servers. */
-  serve(door: PeerDoor): void {
-    this.#replication.serve(door);
-    this.group.recovery.serve(door);
-    this.group.stateCheck.serve(door);
-    this.reads.serve(door);
-  }
+  // -------------------------------------------------------------------------------------------------------- wiring
 
-  /** Nothing is stored here and no group has called. */
-  get isVirgin(): boolean {
-    return this.#consensus?.isVirgin ?? true;
-  }
-
-  /** Gives a new group its first configuration; every one of its servers must give the same. No effect on one that holds anything. */
-  bootstrap(configuration: Configuration): void {
-    this.#running.bootstrap(configuration);
+  get #running(): Consensus {
+    if (this.#consensus === null) throw noLeader();
+    return this.#consensus;
   }
 
   #groupChanged(): void {
-    this.#replication.changed();
-    // Answers that were kept on the word of a group of one.
+    this.#transport.changed();
+    // The cached answers may rely on this server being alone.
     this.cache.clear();
     this.group.changed();
   }
@@ -270,263 +270,123 @@ export class Server implements Authority, BlockingHost, PrepareContext {
   #addressOf(id: string): string | null {
     if (this.group.recovery.isDropped(id)) return null;
     const configured = findServer(this.#running.raft.configuration, id)?.address;
-    return this.#options.address(id) ?? configured ?? this.#replication.callerAddress(id);
+    return this.#options.address(id) ?? configured ?? this.#transport.callerAddress(id);
   }
 
-  /** A snapshot of the leader takes the place of the store. */
   #install(point: SnapshotPoint): void {
-    const store = this.#replication.take(point.index);
-    if (point.index <= this.#applied) return;
+    const store = this.#transport.take(point.index);
+    if (point.index <= this.appliedIndex) return;
     assert(store !== null, `the snapshot of ${point.index} was not received`);
-    this.#changing(() => this.#replace(this.#stored?.fill(store) ?? store, point.index), point);
+    this.#store.install(store, point);
     this.#options.log("info", "installed snapshot", { index: point.index });
   }
 
-  // -------------------------------------------------------------------------------------------------- Authority
-
-  get readable(): boolean {
-    return this.#established && this.#running.raft.canReadLocally(this.#platform.now());
+  #makeStore(): AppliedStore {
+    return new AppliedStore({
+      platform: this.#options.platform,
+      instruments: this.#instruments,
+      pointAt: (logIndex) => this.#running.pointAt(logIndex),
+      changed: (changes, topics, index) => {
+        this.#duties.changed(changes);
+        this.federation.changed(changes);
+        this.watches.notify(topics, index);
+      },
+      applied: (logIndex) => {
+        this.group.stateCheck.note(logIndex, this.state.hash());
+        this.reads.applied(logIndex);
+      },
+      commandDone: (bytes) => this.#snapshots.applied(bytes),
+      otherDone: () => this.#leadership.establish(),
+      replaced: (logIndex) => {
+        this.cache.clear();
+        this.#blocking.replaced();
+        this.watches.notifyAll();
+        this.reads.applied(logIndex);
+      },
+      restored: () => {
+        this.#duties.restart();
+        // The log now holds a whole store, so compact it.
+        void this.#snapshots.take();
+      },
+    });
   }
 
-  /** This server is the whole group: nobody else can know better. */
-  get alone(): boolean {
-    return this.#consensus !== null && this.#running.raft.configuration.servers.length === 1;
+  #makeLeadership(): ServerLeadership {
+    return new ServerLeadership({
+      ...this.#options,
+      server: this,
+      instruments: this.#instruments,
+      gained: () => {
+        this.#duties.start();
+        this.group.led();
+        this.federation.led();
+      },
+      lost: () => {
+        this.group.stateCheck.stop();
+        this.federation.stop();
+        this.#duties.stop();
+        // Cached answers can be out of date as soon as another server leads.
+        this.cache.clear();
+        if (!this.#isStopping) this.#blocking.abandon();
+      },
+      leaderChanged: (isKnown) => this.reads.leaderChanged(isKnown),
+    });
   }
 
-  /** What is done here now is linearizable. */
-  get sure(): boolean {
-    return this.#established && (this.alone || this.readable);
+  #makeGroup(): RaftMembers {
+    const options = this.#options;
+    return new RaftMembers({
+      ...options,
+      address: options.ownAddress,
+      server: this,
+      consensus: () => this.#running,
+      addressOf: (id) => this.#addressOf(id),
+      thresholds: () => healthThresholds(this.state, options.healthThresholds, options.timings.heartbeatMs),
+      care: () => careSettings(this.state, options.care),
+      change: async (change) => this.writes.changeGroup(change),
+      failed: (error) => this.#fail(error),
+    });
   }
 
-  get leaderPeer(): Peer | null {
-    const id = this.#leader;
-    if (id === null || id === this.#options.id) return null;
-    const address = this.#addressOf(id);
-    return address === null ? null : { id, address };
+  #makeTransport(): RaftTransport {
+    const { platform, timers, client, timings, log } = this.#options;
+    return new RaftTransport({
+      platform,
+      timers,
+      client,
+      log,
+      electionTimeoutMs: timings.electionTimeoutMs,
+      consensus: () => this.#consensus,
+      address: (id) => this.#addressOf(id),
+      guard: (from) => this.group.recovery.guard(from),
+    });
   }
 
-  onChange(listener: () => void): () => void {
-    return this.#leadership.onChange(listener);
+  #makeSnapshotTaker(): SnapshotTaker {
+    const options = this.#options;
+    return new SnapshotTaker({
+      platform: options.platform,
+      timers: options.timers,
+      options,
+      instruments: this.#instruments,
+      grown: () => this.appliedIndex - this.raft.snapshotIndex,
+      point: () => this.#running.pointAt(this.appliedIndex),
+      state: () => this.state,
+      isStored: this.#store.isStored,
+      isRestoring: () => this.#store.isRestoring,
+      taken: (point) => this.#transport.snapshotTaken(point),
+    });
   }
 
-  untilChange(timeoutMs: number): Promise<void> {
-    return this.#leadership.untilChange(timeoutMs);
-  }
-
-  untilCurrent(timeoutMs: number): Promise<boolean> {
-    return this.reads.untilCurrent(timeoutMs);
-  }
-
-  query<A, R>(endpoint: QueryEndpoint<A, R>, args: A, options: QueryOptions): Answer<R> | Promise<Answer<R>> {
-    this.#instruments.requests.add(1);
-    this.#instruments.queries.add(1);
-    return this.reads.query(endpoint, args, options);
-  }
-
-  command<A, R>(endpoint: CommandEndpoint<A, R>, args: A, write: WriteName | null): R | Promise<R> {
-    this.#instruments.requests.add(1);
-    const carryOut = (): R | Promise<R> => this.#command(endpoint, args, write);
-    return this.sure ? carryOut() : this.reads.confirmed(carryOut);
-  }
-
-  local<A, R>(endpoint: CommandEndpoint<A, R>, args: A): R | Promise<R> {
-    const prepared = endpoint.prepare(this, args);
-    if ("answer" in prepared) return prepared.answer;
-    throw rejection("not-leader");
-  }
-
-  #command<A, R>(endpoint: CommandEndpoint<A, R>, args: A, write: WriteName | null): R | Promise<R> {
-    const sample = this.#instruments.commands.get(endpoint.name) ?? null;
-    const startedMs = this.#platform.now();
-    if (endpoint.isForPrimary === true) this.federation.admit(args as ForPrimary);
-    const prepared = endpoint.prepare(this, args);
-    if ("answer" in prepared) {
-      sample?.add(this.#platform.now() - startedMs);
-      return prepared.answer;
-    }
-    const command = write === null ? prepared.command : { ...prepared.command, once: write };
-    const result = this.#propose(command, startedMs, sample);
-    return result instanceof Promise ? result.then(prepared.reply) : prepared.reply(result);
-  }
-
-  /** A command of the server's own, not a client's. @throws OperationalError when it is refused or lost. */
-  async write(command: LoggedCommand): Promise<CommandValue> {
-    return valueOf(await this.#propose(command));
-  }
-
-  // ------------------------------------------------------------------------------------------- what prepare is lent
-
-  get wallMs(): number {
-    return this.#platform.wall();
-  }
-
-  newId(): string {
-    return uuid(this.#platform.random(16));
-  }
-
-  lockDelayed(key: string): boolean {
-    return this.#duties.lockDelays.delayed(key, this.#platform.now());
-  }
-
-  renewSession(session: Session): void {
-    this.#duties.sessions.renew(session);
-  }
-
-  // ------------------------------------------------------------------------------------------------- the log
-
-  get #running(): Consensus {
-    if (this.#consensus === null) throw noLeader();
-    return this.#consensus;
-  }
-
-  /** @param sample takes the time from `startedMs` until the command is applied. */
-  #propose(
-    command: LoggedCommand,
-    startedMs: number = this.#platform.now(),
-    sample: Sample | null = null,
-  ): CommandResult | Promise<CommandResult> {
-    // What is in it may have come from another agent, or another datacenter.
-    if (command.type !== "server.restore") checkCommand(command, this.#state.level);
-    // Where several datacenters write the same keys, the time decides between writes that knew nothing of each other.
-    const isStamped = this.#state.stamping && command.type !== "server.restore";
-    const said = isStamped ? { ...command, atMs: this.wallMs } : command;
-    const pending = new PendingWrite<LoggedCommand, CommandResult>(encode(said), said, startedMs, sample);
-    this.#instruments.proposals.add(1);
-    this.#running.propose(pending);
-    return pending.outcome();
-  }
-
-  #changeGroup(change: ConfigurationChange): CommandResult | Promise<CommandResult> {
-    const pending = new PendingWrite<LoggedCommand, CommandResult>(NOTHING, null, this.#platform.now(), null);
-    this.#running.change(change, pending);
-    return pending.outcome();
-  }
-
-  #apply(entry: Entry, pending: PendingWrite<LoggedCommand, CommandResult> | null): void {
-    if (this.#stored === null) this.#applyEntry(entry, pending);
-    else this.#changing(() => this.#applyEntry(entry, pending));
-  }
-
-  /** Changes the store: on storage all of it, or nothing. `point` is where in the log it stands then, if that is not plain. */
-  #changing(change: () => void, point?: SnapshotPoint): void {
-    const after = () => ({ store: this.#state, point: point ?? this.#running.pointAt(this.#applied) });
-    if (this.#stored === null) change();
-    else this.#stored.apply(change, after);
-  }
-
-  #applyEntry(entry: Entry, pending: PendingWrite<LoggedCommand, CommandResult> | null): void {
-    this.#applied = entry.index;
-    this.#restoring.passed(entry);
-    const command = entry.kind === "command" ? ((pending?.command ?? decode(entry.data)) as LoggedCommand) : null;
-    if (command === null || command.type === "server.restore") return this.#applyOther(command, entry, pending);
-    const index = entry.index + this.#indexOffset;
-    const committedMs = this.#platform.now();
-    const { result, changes, topics } = this.#state.apply(index, command);
-    const appliedMs = this.#platform.now();
-    this.#instruments.applied(command.type, appliedMs - committedMs);
-    if (pending !== null) {
-      this.#instruments.commitTime.add(committedMs - pending.startedMs);
-      pending.sample?.add(appliedMs - pending.startedMs);
-    }
-    this.group.stateCheck.note(entry.index, this.#state.hash());
-    if (topics.length > 0) this.#tell(changes, topics, index);
-    this.reads.applied(entry.index);
-    if (result.ok || result.error.code !== "outcome-unknown") pending?.settle(result);
-    else pending?.failed(refused(result.error));
-    this.#snapshots.applied(entry.data.length);
-  }
-
-  #tell(changes: readonly Change[], topics: readonly string[], index: number): void {
-    this.#duties.changed(changes);
-    this.federation.changed(changes);
-    this.watches.notify(topics, index);
-  }
-
-  #roleChanged(role: Role, term: number, leader: string | null): void {
-    if (role !== this.#role || term !== this.#term)
-      this.#options.log("info", `entering ${role} state`, { term, leader });
-    const changed = role !== this.#role || leader !== this.#leader || term !== this.#term;
-    if (role !== this.#role) this.#instruments.entered(role);
-    this.#role = role;
-    this.#term = term;
-    this.#leader = leader;
-    if (role !== "leader") this.#lead(false);
-    else this.#establish();
-    if (!changed) return;
-    this.reads.leaderChanged(leader !== null);
-    this.#options.leadership({ leading: this.#established, leader });
-    this.#leadership.tell();
-  }
-
-  /** Leads for good once an entry of its own term is applied: everything before it is then applied too. */
-  #establish(): void {
-    if (this.#role !== "leader" || this.#established) return;
-    const { raft } = this.#running;
-    if (raft.commitIndex > this.#applied || raft.termAt(this.#applied) !== raft.term) return;
-    this.#lead(true);
-  }
-
-  #lead(leading: boolean): void {
-    if (leading === this.#established) return;
-    this.#established = leading;
-    if (leading) {
-      this.#duties.start();
-      this.group.led();
-      this.federation.led();
-    } else {
-      this.group.stateCheck.stop();
-      this.federation.stop();
-      this.#duties.stop();
-      // What is kept may be out of date as soon as another server leads.
-      this.cache.clear();
-      if (!this.#stopping) this.#blocking.abandon();
-    }
-    this.#options.leadership({ leading, leader: this.#leader });
-    this.#leadership.tell();
-  }
-
-  // ------------------------------------------------------------------------------------------------- snapshots
-
-  /** The state as a snapshot file, for an operator's backup; `chunks` gives the same bytes each time. */
-  backup(): { point: SnapshotPoint; chunks(): AsyncGenerator<Uint8Array> } {
-    const point = this.#running.pointAt(this.#applied);
-    return { point, chunks: encodeSnapshot.bind(null, this.timers, point, this.#state.snapshot()) };
-  }
-
-  /** A part of a restore, or an entry of the group's own. */
-  #applyOther(
-    part: RestorePart | null,
-    entry: Entry,
-    pending: PendingWrite<LoggedCommand, CommandResult> | null,
-  ): void {
-    const index = entry.index + this.#indexOffset;
-    const taken = part === null || this.#restoring.take(entry, part);
-    if (typeof taken === "boolean") {
-      this.#state.skip(index);
-      this.group.stateCheck.note(entry.index, this.#state.hash());
-      this.reads.applied(entry.index);
-    } else {
-      const lasting = this.#state.lasting();
-      const store = this.#stored?.fill(taken) ?? taken;
-      // The index never goes back: the restored state counts as of this entry, or of its own index if that is higher.
-      store.restored(index, lasting);
-      this.#replace(store, entry.index);
-      this.#duties.restart();
-      // The log holds the whole state: compact it away.
-      void this.#snapshots.take();
-    }
-    pending?.settle({ ok: true, value: taken !== false });
-    this.#establish();
-  }
-
-  #replace(store: StateStore, logIndex: number): void {
-    this.#state = store;
-    this.#restoring.forget();
-    this.#applied = logIndex;
-    this.#indexOffset = store.lastIndex - logIndex;
-    this.cache.clear();
-    this.#blocking.replaced();
-    this.watches.notifyAll();
-    this.reads.applied(logIndex);
+  #makeDuties(): LeaderDuties {
+    const { platform, timers } = this.#options;
+    return new LeaderDuties({
+      platform,
+      timers,
+      now: () => platform.now(),
+      state: () => this.state,
+      expireSession: async (id) => this.writes.propose({ type: "session.destroy", id }),
+      reapTombstones: (index, limit) => this.write({ type: "tombstone.reap", index, limit }),
+    });
   }
 }

@@ -60,6 +60,7 @@ for (const [clusterSize, most] of [
     const answer = { shared: { read: { value: [] } } };
     const sync = new CoordinateSync({
       route: { query: async () => answer, command: async () => (sent += 1) } as unknown as Route,
+      tokens: { agent: "" },
       timers: time.timers,
       random: new Random(1),
       logger: recordingLogger().logger,

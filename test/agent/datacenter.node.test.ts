@@ -2,6 +2,8 @@
 // answers any request.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { snapshotSave } from "../../src/agent/actions/snapshots.ts";
+import { askedBy, newRequest } from "../../src/rpc/request.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import { Cluster, type Node } from "../server/cluster.ts";
 import type { TestReply } from "../support/agent.ts";
@@ -218,6 +220,10 @@ test("datacenter: a leaf, which nobody can call, is a member like others; its an
     const leaf = await cluster.join("leaf");
     const all = (): string[] => cluster.nodes.map(({ name }) => `${name} passing`);
     await untilHealth(cluster, all());
+    await cluster.until(
+      () => cluster.nodes.every(({ running }) => running?.agent.members(false).length === 5),
+      "gossip has spread",
+    );
     for (const list of (await memberLists(cluster)).values()) assert.equal(list, "c4:1,c5:1,s1:1,s2:1,s3:1");
     assert.equal((await cluster.run(leaf.fetch("PUT", "/v1/kv/a", "1"))).text, "true");
     assert.equal((await cluster.run(leaf.fetch("GET", "/v1/kv/a?raw"))).text, "1");
@@ -328,9 +334,10 @@ test("datacenter: of a snapshot that is not pulled to its end nothing stays at t
         open -= 1;
       }
     }
-    const { backups } = client.running.agent;
+    const { route } = client.running.agent;
+    const save = async () => route.act(newRequest(snapshotSave, { stale: false }, askedBy("")));
 
-    const givenUp = (await cluster.run(backups.open(false, ""))).archive();
+    const givenUp = (await cluster.run(save())).archive();
     await cluster.run(givenUp.next());
     assert.equal(open, 1);
     await givenUp.return(undefined);
@@ -338,7 +345,7 @@ test("datacenter: of a snapshot that is not pulled to its end nothing stays at t
     assert.equal(open, 0, "given up by the client");
 
     isFaulty = true;
-    const failed = (await cluster.run(backups.open(false, ""))).archive();
+    const failed = (await cluster.run(save())).archive();
     await assert.rejects(cluster.run(failed.next()), /EIO/);
     assert.equal(open, 0, "failed at the server");
   });

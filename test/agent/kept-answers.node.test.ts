@@ -182,6 +182,7 @@ test("kept answers: a server without a leader says what its store has, and since
     const [first, ...others] = cluster.servers;
     assert.ok(first !== undefined);
     await register(cluster, first, { Node: "n", Address: "10.0.0.1", Service: { Service: "web" } });
+    await cluster.until(() => first.server.state.node("n").value !== null, "it has applied the write");
     for (const other of others) await other.crash();
     await cluster.advance(60_000);
     const startedMs = cluster.nowMs;

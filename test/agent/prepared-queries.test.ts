@@ -3,10 +3,11 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { executeQuery, failoverOf } from "../../src/agent/serving/prepared-queries.ts";
 import type { FailoverResult } from "../../src/endpoint/failover.ts";
-import type { QueryExecution } from "../../src/endpoint/query.ts";
-import type { Answer, QueryOptions } from "../../src/rpc/authority.ts";
-import type { Route } from "../../src/rpc/route.ts";
+import { queryExecute, type QueryExecution } from "../../src/endpoint/query.ts";
+import type { Answer, QueryOptions } from "../../src/rpc/answer.ts";
 import type { DatacenterRouter } from "../../src/rpc/datacenter-router.ts";
+import { askedBy, newRequest, type Origin } from "../../src/rpc/request.ts";
+import type { Route } from "../../src/rpc/route.ts";
 import type { InstanceHealth } from "../../src/state/read.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import type { PreparedQuery } from "../../src/types/records.ts";
@@ -51,7 +52,7 @@ class Datacenters {
       datacenter: "dc1",
       datacenters: () => ["dc1", ...Object.keys(this.#behaviours)],
       isSilent: (datacenter: string) => this.silent.has(datacenter),
-      query: (datacenter: string) => {
+      query: ({ datacenter }: Origin) => {
         asked.push([time.now(), datacenter]);
         const behaviour = this.#behaviours[datacenter] as Behaviour;
         return new Promise((resolve, reject) => {
@@ -61,10 +62,10 @@ class Datacenters {
           });
         });
       },
-    } as unknown as DatacenterRouter;
-    const walk = failoverOf({ router, timers: time.timers, logger: this.log.logger });
+    } as unknown as DatacenterRouter & Pick<Route, "query">;
+    const walk = failoverOf({ router, route: () => router, timers: time.timers, logger: this.log.logger });
     const results: (FailoverResult & { atMs: number })[] = [];
-    void walk({ query: query(failover), connect: false, stale: true }).then((found) => {
+    void walk({ query: query(failover), connect: false, stale: true }, "").then((found) => {
       results.push({ ...found, atMs: time.now() });
     });
     for (let turn = 0; results.length === 0 && turn < 1000; turn += 1) await time.advance(10);
@@ -135,27 +136,26 @@ test("failover: nowhere else either, and everybody silent: the own datacenter's 
 
 const options: QueryOptions = { consistency: "default", index: 0, waitMs: 0 };
 const args = { idOrName: "web", near: "", agent: "n1", connect: false };
+const request = newRequest(queryExecute, args, askedBy(""), options);
 
 function routeWith(execution: Partial<QueryExecution>, failover: () => FailoverResult): Route {
   const whole = { query: query({ NearestN: 1 }), nodes: [], sorted: true, elsewhere: null, ...execution };
-  return { query: () => answerOf(whole), local: failover } as unknown as Route;
+  return { query: () => answerOf(whole), act: failover } as unknown as Route;
 }
 
 test("a query that finds instances, or names no other datacenter, is answered at once and asks nobody", () => {
   const nobody = (): never => assert.fail("nobody is asked");
-  const here = executeQuery(routeWith({ nodes: instances("dc1", 1) }, nobody), args, options, "", "");
+  const here = executeQuery(routeWith({ nodes: instances("dc1", 1) }, nobody), request, "");
   assert.ok(!(here instanceof Promise));
   assert.equal(here.shared.read.value.elsewhere, null);
-  assert.ok(!(executeQuery(routeWith({ query: query({}) }, nobody), args, options, "", "") instanceof Promise));
+  assert.ok(!(executeQuery(routeWith({ query: query({}) }, nobody), request, "") instanceof Promise));
 });
 
 test("a query that finds nothing has the instances of elsewhere, of which nobody here vouches that they stay", async () => {
   const elsewhere: FailoverResult = { datacenter: "dc2", failovers: 1, nodes: instances("dc2", 2) };
   const { shared, index } = await executeQuery(
     routeWith({}, () => elsewhere),
-    args,
-    options,
-    "",
+    request,
     "",
   );
   const { nodes, sorted, elsewhere: where } = shared.read.value;

@@ -2,16 +2,16 @@
 // of other agents. Whatever comes, it answers, in the form that was promised, and goes on; and a restart brings the same state.
 import { decode, encode } from "../../src/codec/value.ts";
 import { decodeMessage } from "../../src/dns/message.ts";
-import type { AnyEndpoint } from "../../src/endpoint/registry.ts";
 import { MemoryBlobs, MemoryLogStore } from "../../src/host/memory-store.ts";
 import type { Reply } from "../../src/index.ts";
 import { decodeReply, encodeRequestHead } from "../../src/rpc/envelope.ts";
+import type { AnyEndpoint } from "../../src/rpc/request.ts";
 import { concat, text as textOf, utf8 } from "../../src/util/bytes.ts";
 import { isJson } from "../../src/util/json.ts";
 import { Random } from "../../src/util/random.ts";
 import { startTestAgent, type TestAgent } from "../support/agent.ts";
 import { questionPacket } from "./questions.ts";
-import { type Request, request } from "./requests.ts";
+import { request, type Request } from "./requests.ts";
 import { dataLike, pick } from "./values.ts";
 
 /** What an agent did not bear, and the input after which that was seen. */
@@ -78,13 +78,13 @@ class Trial {
     const { route } = this.#agent.agent;
     const command = route.command.bind(route);
     const query = route.query.bind(route);
-    route.command = (endpoint, args, datacenter) => {
-      this.#calls.set(endpoint, args);
-      return command(endpoint, args, datacenter);
+    route.command = (request) => {
+      this.#calls.set(request.endpoint, request.args);
+      return command(request);
     };
-    route.query = (endpoint, args, options, datacenter) => {
-      this.#calls.set(endpoint, args);
-      return query(endpoint, args, options, datacenter);
+    route.query = (request) => {
+      this.#calls.set(request.endpoint, request.args);
+      return query(request);
     };
   }
 

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, test } from "node:test";
 import { queryUpdate } from "../../src/endpoint/query.ts";
+import { askedBy, newRequest } from "../../src/rpc/request.ts";
 import { decode, queryPacket } from "../dns/ask.ts";
 import { startTestAgent, type TestAgent } from "../support/agent.ts";
 
@@ -70,7 +71,9 @@ test("a query for a peer's instances: is refused, and one that is stored finds n
   const [{ CreateIndex: _created, ModifyIndex: _modified, ...query }] = (await agent.fetch("GET", "/v1/query")).json();
   assert.equal((await order()).length, 3);
   // As the released version stores it.
-  await agent.agent.route.command(queryUpdate, { ...query, Service: { ...query.Service, Peer: "east" } }, "");
+  await agent.agent.route.command(
+    newRequest(queryUpdate, { ...query, Service: { ...query.Service, Peer: "east" } }, askedBy("")),
+  );
   assert.deepEqual(await order(), []);
   assert.equal((await agent.fetch("DELETE", `/v1/query/${query.ID}`)).status, 200);
 });

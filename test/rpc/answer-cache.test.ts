@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { AnswerCache } from "../../src/rpc/answer-cache.ts";
-import type { Answer, CacheUse, QueryOptions } from "../../src/rpc/authority.ts";
+import type { Answer, CacheUse, QueryOptions } from "../../src/rpc/answer.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import { VirtualTime } from "../agent/local-fixture.ts";
 

@@ -6,8 +6,10 @@ import { kvPut } from "../../src/endpoint/kv.ts";
 import type { Authority, Upstream } from "../../src/rpc/authority.ts";
 import { PING_PATH } from "../../src/rpc/call.ts";
 import { ChangeSignal } from "../../src/rpc/change-signal.ts";
+import { Gate } from "../../src/rpc/gate.ts";
 import type { Peer, PeerClient } from "../../src/rpc/peer-door.ts";
 import { RequestIds } from "../../src/rpc/request-ids.ts";
+import { askedBy, newRequest } from "../../src/rpc/request.ts";
 import { Route } from "../../src/rpc/route.ts";
 import { ServerList } from "../../src/rpc/server-list.ts";
 import { OperationalError } from "../../src/types/error.ts";
@@ -31,12 +33,14 @@ test("route: a read to which no server has an answer in time is given up", async
     upstream,
     topology: { datacenter: "dc1", datacenters: () => ["dc1"] },
     router: null,
+    gate: new Gate(null),
+    agent: null,
     client: { call } as unknown as PeerClient,
     timers,
     now: () => time.now(),
     holdMs: 7000,
   });
-  const answer = Promise.resolve(route.query(catalogNode, "n", { consistency: "default", index: 0, waitMs: 0 }, ""));
+  const answer = Promise.resolve(route.query(newRequest(catalogNode, "n", askedBy(""))));
   let ended = "";
   answer.then(
     () => (ended = "answered"),
@@ -72,6 +76,8 @@ test("route: a server that loses sight of its leader and finds the same one agai
     upstream,
     topology: { datacenter: "dc1", datacenters: () => ["dc1"] },
     router: null,
+    gate: new Gate(null),
+    agent: null,
     client: client as unknown as PeerClient,
     timers,
     now: () => time.now(),
@@ -79,7 +85,9 @@ test("route: a server that loses sight of its leader and finds the same one agai
   });
   let ended = "";
   const write = { key: "a", value: new Uint8Array(1), flags: 0 };
-  Promise.resolve(route.command(kvPut, write as never, "")).catch((error: OperationalError) => (ended = error.code));
+  Promise.resolve(route.command(newRequest(kvPut, write, askedBy("")))).catch(
+    (error: OperationalError) => (ended = error.code),
+  );
   const see = (peer: Peer | null): void => {
     upstream.peer = peer;
     changed.tell();

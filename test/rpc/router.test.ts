@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { PING_PATH } from "../../src/rpc/call.ts";
-import type { Peer, PeerClient } from "../../src/rpc/peer-door.ts";
 import { DatacenterRouter } from "../../src/rpc/datacenter-router.ts";
+import type { Peer, PeerClient } from "../../src/rpc/peer-door.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import { Random } from "../../src/util/random.ts";
 import { VirtualTime } from "../agent/local-fixture.ts";
@@ -35,11 +35,15 @@ for (const [how, error] of ends)
       timers: time.timers,
       random: new Random(1),
       now: () => time.now(),
-      holdMs: 7000,
       asked: () => {},
       others: () => [{ name: "dc2", servers }],
     });
-    const answer = router.call("dc2", "/rpc/1/x", new Uint8Array(0), 40_000, false);
+    const answer = router.deliver("dc2", {
+      isWrite: false,
+      isBlocking: true,
+      holdMs: 7000,
+      send: (peer) => call(peer, "/rpc/1/x"),
+    });
     await time.advance(21_000);
     assert.deepEqual(await answer, Uint8Array.of(7));
     assert.equal(new Set(asked).size, 2);

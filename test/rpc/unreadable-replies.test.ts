@@ -5,17 +5,18 @@ import { test } from "node:test";
 import { encode } from "../../src/codec/value.ts";
 import { kvGet, kvPut } from "../../src/endpoint/kv.ts";
 import type { Peers } from "../../src/platform.ts";
-import { CALL_PATH, callCommand, callQuery, type CallTarget } from "../../src/rpc/call.ts";
+import { callCommand, callQuery, type CallTarget, FORWARD_PATH } from "../../src/rpc/call.ts";
 import { encodeAnswer } from "../../src/rpc/envelope.ts";
 import { PeerClient, PeerDoor } from "../../src/rpc/peer-door.ts";
 import { RequestIds } from "../../src/rpc/request-ids.ts";
+import { askedBy, newRequest } from "../../src/rpc/request.ts";
 import { utf8 } from "../../src/util/bytes.ts";
 
 const identity = { id: "a", datacenter: "dc1", address: "10.0.0.1:8300" };
 
 function target(call: Peers["call"]): CallTarget {
   const client = new PeerClient(identity, { call }, new RequestIds((length) => new Uint8Array(length)));
-  return { client, peer: { id: "b", address: "10.0.0.2:8300" }, path: CALL_PATH, holdMs: 0 };
+  return { client, peer: { id: "b", address: "10.0.0.2:8300" }, leaderOnly: true, holdMs: 0 };
 }
 
 const UNREADABLE: readonly [string, Uint8Array][] = [
@@ -36,15 +37,15 @@ for (const [name, bytes] of UNREADABLE)
   test(`a reply that is ${name}: the outcome is unknown`, async () => {
     const to = target(async () => bytes);
     const put = { key: "a", value: new Uint8Array(1), flags: 0 };
-    await assert.rejects(callCommand(to, kvPut, put as never, null), { code: "outcome-unknown" });
+    await assert.rejects(callCommand(to, newRequest(kvPut, put, askedBy(""))), { code: "outcome-unknown" });
     const options = { consistency: "default", index: 0, waitMs: 0 } as const;
-    await assert.rejects(callQuery(to, kvGet, "a" as never, options), { code: "outcome-unknown" });
+    await assert.rejects(callQuery(to, newRequest(kvGet, "a", askedBy(""), options)), { code: "outcome-unknown" });
   });
 
 test("a call that is garbled on its way: is not carried out, and may be sent again", async () => {
   let served = 0;
   const door = new PeerDoor({ ...identity, id: "b" }, (error) => assert.fail(String(error)));
-  door.serve(CALL_PATH, () => {
+  door.serve(FORWARD_PATH, () => {
     served += 1;
     return new Uint8Array(0);
   });
@@ -54,7 +55,7 @@ test("a call that is garbled on its way: is not carried out, and may be sent aga
     (bytes: Uint8Array) => bytes.fill(0xff, 3, 5),
   ]) {
     const { client, peer } = target((_address, path, body) => door.handle(path, garble(body.slice()), "10.0.0.1"));
-    await assert.rejects(client.call(peer, CALL_PATH, new Uint8Array(3), 1000), { code: "unreachable" });
+    await assert.rejects(client.call(peer, FORWARD_PATH, new Uint8Array(3), 1000), { code: "unreachable" });
   }
   assert.equal(served, 0);
 });

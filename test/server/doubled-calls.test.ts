@@ -47,7 +47,7 @@ test("calls that come again after their receiver was restarted and another leads
     const carry = cluster.carry.bind(cluster);
     cluster.carry = (sender, address, path, bytes, timeoutMs) => {
       const answer = carry(sender, address, path, bytes, timeoutMs);
-      if (path !== FORWARD_PATH) return answer;
+      if (path !== FORWARD_PATH || sender !== client) return answer;
       sent.push({ to: cluster.nodes.find((node) => node.address === address)!, bytes: bytes.slice(), answer });
       return new Promise(() => {});
     };

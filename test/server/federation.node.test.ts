@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { AgentConfig } from "../../src/config/agent-config.ts";
 import { primaryStepDown } from "../../src/endpoint/federation.ts";
+import { askedBy, newRequest } from "../../src/rpc/request.ts";
 import type { TestBody, TestReply } from "../support/agent.ts";
 import { Cluster, type Node } from "./cluster.ts";
 
@@ -244,7 +245,7 @@ test("a move: what is written while the old primary steps down is in the new one
     const append = old.log.append.bind(old.log);
     old.log.append = (batch) =>
       new Promise<void>((resolve) => cluster.at(cluster.nowMs + 200, () => resolve(append(batch)))) as never;
-    const moving = old.server.command(primaryStepDown, { to: "dc2", epoch: 0 }, null);
+    const moving = old.server.command(newRequest(primaryStepDown, { to: "dc2", epoch: 0 }, askedBy("")));
     await cluster.advance(1);
     const written = await ask(cluster, old, "PUT", "/v1/config", defaults("a"));
     assert.equal(written.text, "true");

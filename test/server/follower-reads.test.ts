@@ -3,22 +3,24 @@ import { test } from "node:test";
 import { decode, encode } from "../../src/codec/value.ts";
 import { kvGet } from "../../src/endpoint/kv.ts";
 import { Timers } from "../../src/host/timers.ts";
+import type { RunningAgent } from "../../src/index.ts";
+import type { QueryOptions } from "../../src/rpc/answer.ts";
+import { encodeAnswer } from "../../src/rpc/envelope.ts";
+import { Gate } from "../../src/rpc/gate.ts";
 import { type Peer, PeerClient } from "../../src/rpc/peer-door.ts";
-import type { QueryOptions } from "../../src/rpc/authority.ts";
+import { RequestIds } from "../../src/rpc/request-ids.ts";
+import { askedBy, newRequest } from "../../src/rpc/request.ts";
 import { Blocking } from "../../src/server/reads/blocking.ts";
 import { FollowerReads } from "../../src/server/reads/follower-reads.ts";
 import { ReadCache } from "../../src/server/reads/read-cache.ts";
-import { encodeAnswer } from "../../src/rpc/envelope.ts";
 import { StateStore } from "../../src/state/store.ts";
 import { Watches } from "../../src/state/watch.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import { utf8 } from "../../src/util/bytes.ts";
-import { RequestIds } from "../../src/rpc/request-ids.ts";
 import { Random } from "../../src/util/random.ts";
 import { queryPacket } from "../dns/ask.ts";
-import { testConfig, TestRequest } from "../support/agent.ts";
-import type { RunningAgent } from "../../src/index.ts";
 import { VirtualClock } from "../host/virtual-clock.ts";
+import { testConfig, TestRequest } from "../support/agent.ts";
 import { Cluster, type ClusterOptions, type Node } from "./cluster.ts";
 
 const NOW: QueryOptions = { consistency: "default", index: 0, waitMs: 0 };
@@ -33,6 +35,7 @@ class Follower {
   readonly cache = new ReadCache(this.watches, 16);
   readonly random = new Random(1);
   readonly sure = false;
+  readonly gate = new Gate(null);
   readonly calls: { path: string; answer(value: unknown): void; fail(error: OperationalError): void }[] = [];
   readonly reads: FollowerReads;
   applied = 0;
@@ -70,7 +73,7 @@ class Follower {
   }
 
   async get(key: string, options = NOW): Promise<string | null> {
-    const { shared } = await this.reads.query(kvGet, key, options);
+    const { shared } = await this.reads.query(newRequest(kvGet, key, askedBy(""), options));
     const { value } = shared.read;
     return value === null ? null : new TextDecoder().decode(value.Value);
   }
@@ -119,7 +122,7 @@ test("follower reads: nothing is answered before the index is applied, and the l
   assert.equal(follower.calls.length, 1);
   follower.clock.advance(300);
   await settle();
-  assert.equal(follower.calls[1]?.path, "/rpc/1/call");
+  assert.equal(follower.calls[1]?.path, "/rpc/1/forward");
   const entry = { Key: "a", Value: utf8("new"), Flags: 0, LockIndex: 0, CreateIndex: 1, ModifyIndex: 9 };
   follower.calls[1]?.answer({ value: entry, index: 9, knownLeader: true, lastContactMs: 0 });
   assert.equal(await read, "new");

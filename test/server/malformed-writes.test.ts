@@ -6,6 +6,7 @@ import { catalogDeregister, catalogRegister } from "../../src/endpoint/catalog.t
 import type { CommandEndpoint } from "../../src/endpoint/endpoint.ts";
 import { kvPut } from "../../src/endpoint/kv.ts";
 import { txnApply, txnRead } from "../../src/endpoint/txn.ts";
+import { askedBy, newRequest } from "../../src/rpc/request.ts";
 import type { Server } from "../../src/server/server.ts";
 import { bytes, node, op, register, service } from "../state/fixtures.ts";
 import { Cluster } from "./cluster.ts";
@@ -29,8 +30,10 @@ async function withSender(seed: number, body: (sender: Sender) => Promise<void>)
     const options = { consistency: "default", index: 0, waitMs: 0 } as const;
     await body({
       leader,
-      send: (endpoint, args) => cluster.run(Promise.resolve(route.command(endpoint, args as never, ""))),
-      ask: (endpoint, args) => cluster.run(Promise.resolve(route.query(endpoint, args as never, options, ""))),
+      send: (endpoint, args) =>
+        cluster.run(Promise.resolve(route.command(newRequest(endpoint, args as never, askedBy(""))))),
+      ask: (endpoint, args) =>
+        cluster.run(Promise.resolve(route.query(newRequest(endpoint, args as never, askedBy(""), options)))),
     });
     assert.equal((await cluster.run(client.fetch("PUT", "/v1/kv/after", "x"))).text, "true");
     await cluster.untilEqual();

@@ -149,6 +149,6 @@ test("a damaged snapshot never reaches the log, and one restore waits for no oth
   await assert.rejects(writer.write(snapshot), /another snapshot is being restored/);
   await passing(whole);
   const { length } = leader.entries;
-  await assert.rejects(passing(writer.write(snapshot.subarray(0, -1))), /cut/);
+  await assert.rejects(passing(writer.write(snapshot.subarray(0, -1))), /truncated/);
   assert.equal(leader.entries.length, length);
 });

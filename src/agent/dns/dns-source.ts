@@ -1,33 +1,30 @@
 // Implements the DNS interface's lookups as queries through `Route`, using the agent's DNS settings.
+import type { Asker } from "../../acl/rights.ts";
 import type { DnsSource, InstancesResult, PreparedQueryResult } from "../../dns/source.ts";
 import { catalogNode, catalogNodeByAddress, catalogServiceByAddress } from "../../endpoint/catalog.ts";
 import type { QueryEndpoint } from "../../endpoint/endpoint.ts";
 import { healthService } from "../../endpoint/health.ts";
-import type { QueryExecution } from "../../endpoint/query.ts";
-import type { Timers } from "../../host/timers.ts";
-import type { Platform } from "../../platform.ts";
-import type { Answer, QueryOptions } from "../../rpc/authority.ts";
-import type { Route } from "../../rpc/route.ts";
+import { queryExecute, type QueryExecution } from "../../endpoint/query.ts";
+import type { Answer, QueryOptions, SharedRead } from "../../rpc/answer.ts";
+import { newRequest } from "../../rpc/request.ts";
 import { OperationalError } from "../../types/error.ts";
 import { nsPerMs, parseDuration } from "../../util/duration.ts";
 import { executeQuery } from "../serving/prepared-queries.ts";
+import type { DnsAgent } from "./agent-dns.ts";
 
 const MS_PER_SECOND = 1000;
 /** Resolvers give up after 5 s (resolv.conf(5)). Failing earlier lets them try another server. */
 const LOOKUP_TIMEOUT_MS = 4500;
 const NO_INSTANCES: InstancesResult = { instances: [] };
 
-/**
- * @param nodeName the local node, for prepared queries that sort by distance from it.
- * @param options returns the currently configured query options.
- */
+/** @param options the current read options. */
 export function dnsSource(
-  route: Route,
-  platform: Pick<Platform, "dns">,
-  timers: Timers,
-  nodeName: string,
+  { route, platform, timers, tokens, config }: DnsAgent,
   options: () => QueryOptions,
 ): DnsSource {
+  /** A cached DNS reply is valid while the data, the DNS token and its rights stay the same. */
+  const freshness = (shared: SharedRead<unknown>, asker: Asker) => (): boolean =>
+    shared.fresh && route.readable && tokens.dns === asker;
   const inTime = <T>(answer: Promise<T>): Promise<T> =>
     new Promise((resolve, reject) => {
       const late = (): void => reject(new OperationalError("timeout", "DNS lookup timed out"));
@@ -41,8 +38,9 @@ export function dnsSource(
     datacenter: string,
     make: (value: R, isFresh: () => boolean) => T,
   ): T | Promise<T> => {
-    const made = ({ shared }: Answer<R>): T => make(shared.read.value, () => shared.fresh && route.readable);
-    const answer = route.query(endpoint, args, options(), datacenter);
+    const asker = tokens.dns;
+    const made = ({ shared }: Answer<R>): T => make(shared.read.value, freshness(shared, asker));
+    const answer = route.query(newRequest(endpoint, args, { asker, datacenter }, options()));
     return answer instanceof Promise ? inTime(answer).then(made) : made(answer);
   };
   const { dns } = platform;
@@ -78,7 +76,8 @@ export function dnsSource(
     virtualAddress: () => ({ address: "" }),
     preparedQuery(nameOrId, { datacenter, from }) {
       const where = datacenter === "" ? route.topology.datacenter : datacenter;
-      const args = { idOrName: nameOrId, near: "", agent: nodeName, connect: false };
+      const args = { idOrName: nameOrId, near: "", agent: config.nodeName, connect: false };
+      const asker = tokens.dns;
       const made = ({ shared }: Answer<QueryExecution>): PreparedQueryResult => {
         const { query, nodes, sorted, elsewhere } = shared.read.value;
         const ttl = query.DNS.TTL;
@@ -88,7 +87,7 @@ export function dnsSource(
           datacenter: elsewhere?.datacenter ?? where,
           ttlSeconds: ttl === "" ? null : Math.floor(parseDuration(ttl) / nsPerMs / MS_PER_SECOND),
           ordered: sorted,
-          isFresh: () => shared.fresh && route.readable,
+          isFresh: freshness(shared, asker),
         };
       };
       const none = (error: unknown): null => {
@@ -96,7 +95,7 @@ export function dnsSource(
         throw error;
       };
       try {
-        const answer = executeQuery(route, args, options(), datacenter, from);
+        const answer = executeQuery(route, newRequest(queryExecute, args, { asker, datacenter }, options()), from);
         return answer instanceof Promise ? inTime(answer).then(made).catch(none) : made(answer);
       } catch (error) {
         return none(error);

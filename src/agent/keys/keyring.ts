@@ -1,16 +1,16 @@
 // The gossip keys of all datacenters, as one asks for them and changes them at any agent (/v1/operator/keyring): a server has its own
 // LAN pool and the WAN pool do it, and one server of each other datacenter that one's LAN pool; a client has its server do so. What
 // cannot be reached is in the report, by name; the others have done it.
-import { decode, encode } from "../../codec/value.ts";
-import { faultList } from "../../config/definitions/definition-decoder.ts";
+import type { Asker } from "../../acl/rights.ts";
 import type { AgentConfig } from "../../config/config-types.ts";
+import { faultList } from "../../config/definitions/definition-decoder.ts";
 import type { Timers } from "../../host/timers.ts";
-import type { PeerDoor } from "../../rpc/peer-door.ts";
+import { askedBy, newRequest } from "../../rpc/request.ts";
 import type { Route } from "../../rpc/route.ts";
-import type { DatacenterRouter } from "../../rpc/datacenter-router.ts";
 import { OperationalError } from "../../types/error.ts";
-import { toUserMap } from "../../util/user-map.ts";
 import type { Random } from "../../util/random.ts";
+import { toUserMap } from "../../util/user-map.ts";
+import { keyringInAllPools, keyringInLanPool } from "../actions/keyring.ts";
 import { checkedKey, type Encryption } from "./encryption.ts";
 import { KeyringPool, type KeyringPoolOptions, type KeyringQuestion, type KeyringReport } from "./keyring-pool.ts";
 
@@ -21,19 +21,11 @@ export interface KeyringOptions {
   readonly platform: KeyringPoolOptions["platform"];
   readonly timers: Timers;
   readonly random: Random;
-  readonly route: Pick<Route, "toLeader">;
-  /** Null at a client. */
-  readonly router: DatacenterRouter | null;
+  readonly route: Pick<Route, "act" | "topology">;
   readonly lan: KeyringPoolOptions["pool"];
   /** Null where there is no WAN pool. */
   readonly wan: KeyringPoolOptions["pool"] | null;
 }
-
-const PATH = "/rpc/1/keyring";
-const LAN_PATH = "/rpc/1/keyring-lan";
-/** The paths that servers of other datacenters call. */
-export const KEYRING_PATHS: readonly string[] = [LAN_PATH];
-const TIMEOUT_MS = 60_000;
 
 /** The keys, seen from one agent. */
 export class Keyring {
@@ -50,12 +42,6 @@ export class Keyring {
     this.#wan = wan === null ? null : new KeyringPool({ ...shared, pool: wan, scope: { kind: "wan", datacenter } });
   }
 
-  /** Takes the calls of clients, and of servers of other datacenters. */
-  serve(door: PeerDoor): void {
-    door.serve(PATH, async (_from, body) => encode(await this.run(decode(body) as KeyringQuestion, false)));
-    door.serve(LAN_PATH, async (_from, body) => encode(await this.#own(decode(body) as KeyringQuestion)));
-  }
-
   /** Answers a query of another member of a pool; null for what is none. Never rejects. */
   answer(path: string, bytes: Uint8Array, isSealed: boolean): Promise<Uint8Array> | null {
     return this.#lan.answer(path, bytes, isSealed) ?? this.#wan?.answer(path, bytes, isSealed) ?? null;
@@ -67,25 +53,29 @@ export class Keyring {
   }
 
   /**
-   * A report for each pool: the WAN pool, this datacenter, then the others, nearest first.
-   * @param isLocal this datacenter's LAN pool alone.
-   * @throws OperationalError when there is no keyring, or a key is to be removed that somebody encrypts with.
+   * Reports the keys of each pool: the WAN pool, this datacenter, then the others, nearest first.
+   * @param isLocal report only this agent's LAN pool.
+   * @throws OperationalError if there is no keyring.
    */
-  async run(question: KeyringQuestion, isLocal: boolean): Promise<KeyringReport[]> {
-    const { router, route } = this.#options;
+  async list(relayFactor: number, isLocal: boolean, asker: Asker): Promise<KeyringReport[]> {
     this.#refuseWithout();
-    if (isLocal) return [await this.#lan.run(question)];
+    const question: KeyringQuestion = { operation: "list", key: "", relayFactor };
+    return isLocal ? [await this.#lan.run(question)] : this.#askServer(question, asker);
+  }
+
+  /** Runs an operation everywhere, on a server. @throws OperationalError for the removal of a key that is in use. */
+  async inAllPools(question: KeyringQuestion, asker: Asker): Promise<KeyringReport[]> {
+    this.#refuseWithout();
     this.#refuseInTheClear();
-    if (router === null)
-      return decode(await route.toLeader(PATH, encode(question), TIMEOUT_MS, noServer)) as KeyringReport[];
-    if (question.operation === "remove") refuseInUse(await this.#all({ ...question, operation: "list" }), question.key);
-    return this.#all(question);
+    if (question.operation === "remove")
+      refuseInUse(await this.#all({ ...question, operation: "list" }, asker), question.key);
+    return this.#all(question, asker);
   }
 
   /** The same, where what was not done is an error that says what was, and where. @throws OperationalError */
-  async change(question: KeyringQuestion): Promise<void> {
+  async change(question: KeyringQuestion, asker: Asker): Promise<void> {
     this.#refuseWithout();
-    const reports = await this.run({ ...question, key: checkedKey(question.key) }, false);
+    const reports = await this.#askServer({ ...question, key: checkedKey(question.key) }, asker);
     const faults = reports.flatMap((report) => (report.Error === "" ? [] : faultsOf(report)));
     if (faults.length === 0) return;
     const done = reports.flatMap((report) => (report.Error === "" && report.NumNodes > 0 ? [nameOf(report)] : []));
@@ -94,25 +84,29 @@ export class Keyring {
   }
 
   /** This datacenter's LAN pool, for whoever may ask. One without a key has nothing to do: it is reached by a gateway. */
-  async #own(question: KeyringQuestion): Promise<KeyringReport> {
+  async inLanPool(question: KeyringQuestion): Promise<KeyringReport> {
     const { encryption, config } = this.#options;
     if (!encryption.enabled) return without(config.datacenter, "", "this datacenter's agents have no `encrypt` key");
     this.#refuseInTheClear();
     return this.#lan.run(question);
   }
 
-  async #all(question: KeyringQuestion): Promise<KeyringReport[]> {
-    const { config } = this.#options;
-    const router = this.#options.router as DatacenterRouter;
-    const others = router.datacenters().filter((name) => name !== config.datacenter);
+  #askServer(question: KeyringQuestion, asker: Asker): KeyringReport[] | Promise<KeyringReport[]> {
+    this.#refuseInTheClear();
+    return this.#options.route.act(newRequest(keyringInAllPools, question, askedBy(asker)));
+  }
+
+  #all(question: KeyringQuestion, asker: Asker): Promise<KeyringReport[]> {
+    const { config, route } = this.#options;
+    const others = route.topology.datacenters().filter((name) => name !== config.datacenter);
     return Promise.all([
       ...(this.#wan === null ? [] : [this.#wan.run(question)]),
       this.#lan.run(question),
-      ...others.map(async (name) => {
+      ...others.map(async (datacenter) => {
         try {
-          return decode(await router.call(name, LAN_PATH, encode(question), TIMEOUT_MS, false)) as KeyringReport;
+          return await route.act(newRequest(keyringInLanPool, question, { asker, datacenter }));
         } catch (error) {
-          return without(name, (error as Error).message, "");
+          return without(datacenter, (error as Error).message, "");
         }
       }),
     ]);
@@ -133,10 +127,6 @@ export class Keyring {
       );
   }
 }
-
-const noServer = (): never => {
-  throw new OperationalError("no-leader", "a client agent leads nothing");
-};
 
 /** The report of a datacenter that has given none. */
 const without = (Datacenter: string, Error: string, message: string): KeyringReport => ({

@@ -11,17 +11,18 @@ import { quote } from "../../util/quote.ts";
 import type { Random } from "../../util/random.ts";
 import { toUserMap } from "../../util/user-map.ts";
 import { CONSUL_VERSION } from "../../version.ts";
+import type { Logs } from "../telemetry/logs.ts";
+import type { AgentTokens } from "../tokens.ts";
 import { AntiEntropy } from "./anti-entropy.ts";
 import type { NodeIdentity } from "./catalog-diff.ts";
 import { CheckRunner } from "./check-runner.ts";
 import { aliasQuery, catalogClient } from "./local-catalog.ts";
 import { LocalState } from "./local-state.ts";
 import { type Subject, undoable } from "./local-undo.ts";
-import type { Logs } from "../telemetry/logs.ts";
 import { LocalPersistence } from "./persistence.ts";
 import {
-  type CheckRegistration,
   checkRegistration,
+  type CheckRegistration,
   serviceRegistration,
   type ServiceRegistration,
   type Source,
@@ -35,6 +36,7 @@ export interface LocalAgentOptions {
   timers: Timers;
   random: Random;
   route: Route;
+  tokens: AgentTokens;
   logs: Logs;
   /** Returns the current number of members in the datacenter. */
   clusterSize(): number;
@@ -71,7 +73,7 @@ export class LocalAgent {
 
   /** Restores persisted state, registers the configured services and checks, and starts checking and syncing. */
   async start(): Promise<void> {
-    const { platform, timers, random, route, logs, clusterSize, failed } = this.#options;
+    const { platform, timers, random, route, tokens, logs, clusterSize, failed } = this.#options;
     if (this.#persistence === null) this.#configure(this.#config);
     else await this.#persistence.restore(this.state, () => this.#configure(this.#config));
     const persistence = this.#persistence;
@@ -82,7 +84,7 @@ export class LocalAgent {
       random,
       logger: logs.logger("agent"),
       updateIntervalMs: this.#config.checkUpdateIntervalMs,
-      aliases: aliasQuery(route),
+      aliases: aliasQuery(route, tokens),
       ...(persistence === null
         ? {}
         : { renewed: (id, status, output, ttlMs) => persistence.renewed(id, status, output, ttlMs) }),
@@ -92,7 +94,7 @@ export class LocalAgent {
       local: this.state,
       identity: () => this.identity,
       clusterSize,
-      catalog: catalogClient(route),
+      catalog: catalogClient(route, tokens),
       tokens: { agent: "", user: "", configFile: "" },
       platform,
       timers,

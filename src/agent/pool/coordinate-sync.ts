@@ -6,15 +6,17 @@ import type { InternalTimings } from "../../config/config-types.ts";
 import { catalogNode } from "../../endpoint/catalog.ts";
 import { coordinateNode, coordinateUpdate } from "../../endpoint/coordinate.ts";
 import type { Timer, Timers } from "../../host/timers.ts";
-import type { QueryOptions } from "../../rpc/authority.ts";
+import { askedBy, newRequest } from "../../rpc/request.ts";
 import type { Route } from "../../rpc/route.ts";
 import type { Coordinate } from "../../types/records.ts";
 import type { Random } from "../../util/random.ts";
 import type { Logger } from "../telemetry/logs.ts";
+import type { AgentTokens } from "../tokens.ts";
 
 /** Dependencies of `CoordinateSync`. */
 export interface CoordinateSyncOptions {
   route: Route;
+  tokens: Pick<AgentTokens, "agent">;
   timers: Timers;
   random: Random;
   logger: Logger;
@@ -29,7 +31,6 @@ export interface CoordinateSyncOptions {
 /** Delay before the first sync, and between retries until the node is in the catalog. */
 const FIRST_MS = 1000;
 const MS_PER_SECOND = 1000;
-const NOW: QueryOptions = { consistency: "default", index: 0, waitMs: 0 };
 
 /** Keeps the catalog's coordinate up to date, from `start` to `stop`. */
 export class CoordinateSync {
@@ -76,12 +77,13 @@ export class CoordinateSync {
   async #send(): Promise<boolean> {
     const { route, nodeName } = this.#options;
     const Coord = this.#options.coordinate();
-    const known = await route.query(coordinateNode, nodeName, NOW, "");
+    const origin = askedBy(this.#options.tokens.agent);
+    const known = await route.query(newRequest(coordinateNode, nodeName, origin));
     const own = known.shared.read.value.find(({ Segment }) => Segment === "");
     if (own !== undefined && isSame(own.Coord, Coord)) return true;
-    const node = await route.query(catalogNode, nodeName, NOW, "");
+    const node = await route.query(newRequest(catalogNode, nodeName, origin));
     if (node.shared.read.value === null) return false;
-    await route.command(coordinateUpdate, [{ Node: nodeName, Segment: "", Coord }], "");
+    await route.command(newRequest(coordinateUpdate, [{ Node: nodeName, Segment: "", Coord }], origin));
     return true;
   }
 }

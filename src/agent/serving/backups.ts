@@ -1,61 +1,45 @@
-// Backups for operators, at any agent: a server stages one of its own state (server/snapshots/backup.ts); a client has a server do
-// so, and pulls it piece by piece; and so does a server with one of another datacenter.
+// Backups for operators. A server stages a backup of its store. If the request came from another agent, that agent gets
+// a random id and pulls the backup in parts. Only an authorized request learns the id.
 import { decode, encode } from "../../codec/value.ts";
 import type { Timer, Timers } from "../../host/timers.ts";
 import type { Platform } from "../../platform.ts";
-import type { Upstream } from "../../rpc/authority.ts";
+import type { Callee } from "../../rpc/action.ts";
+import { noLeader } from "../../rpc/errors.ts";
 import type { Peer, PeerClient, PeerDoor } from "../../rpc/peer-door.ts";
-import type { DatacenterRouter } from "../../rpc/datacenter-router.ts";
-import { type Backup, stageBackup } from "../../server/snapshots/backup.ts";
 import type { Server } from "../../server/server.ts";
+import { type Backup, stageBackup } from "../../server/snapshots/backup.ts";
 import { OperationalError } from "../../types/error.ts";
-import { concat } from "../../util/bytes.ts";
+import { concat, uuid } from "../../util/bytes.ts";
 
-/** A backup on its way to an operator. */
+/** A backup that is ready to be read. */
 export interface OpenBackup {
   readonly index: number;
   readonly knownLeader: boolean;
   readonly lastContactMs: number;
-  /** The bytes of the archive, uncompressed; to be read once. */
+  /** The uncompressed archive. It can be read once. */
   archive(): AsyncGenerator<Uint8Array>;
-  /** Forgets what was staged; to be called however the reading ends. */
+  /** Deletes what was staged. Call it however the reading ends. */
   discard(): Promise<void>;
 }
 
-/** Where an agent's backups come from. */
-export interface Backups {
-  /**
-   * @param stale any server's state will do.
-   * @param datacenter "" for the agent's own.
-   * @throws OperationalError `no-leader` when it is not known what is current.
-   */
-  open(stale: boolean, datacenter: string): Promise<OpenBackup>;
+/** A backup that waits on a server to be pulled. */
+export interface BackupOffer extends Omit<OpenBackup, "archive" | "discard"> {
+  readonly id: string;
 }
 
-const OPEN_PATH = "/rpc/1/backup";
-const PULL_PATH = "/rpc/1/backup-part";
-/** The paths that clients and servers of other datacenters call. */
-export const BACKUP_PATHS: readonly string[] = [OPEN_PATH, PULL_PATH];
-const TIMEOUT_MS = 5 * 60_000;
-/** Nobody pulls any more: it is forgotten. */
+/** The path on which agents pull the next part of a backup. */
+export const BACKUP_PART_PATH = "/rpc/1/backup-part";
+/** How long staging a backup, or pulling one part, may take. */
+export const BACKUP_TIMEOUT_MS: number = 5 * 60_000;
+/** A backup that is not pulled for this long is discarded. */
 const IDLE_MS = 60_000;
 const PART_BYTES = 4 * 1024 * 1024;
-/** Clients that pull at the same time. */
+/** How many backups can be pulled at the same time. */
 const PULLED_MAX = 8;
 
-interface Opened {
-  id: string;
-  index: number;
-  knownLeader: boolean;
-  lastContactMs: number;
-}
-
-/** What a server makes backups with. */
-interface ServerBackupsOptions {
+/** The dependencies of `Backups`. */
+export interface BackupsOptions {
   readonly server: Server;
-  readonly client: PeerClient;
-  /** The way to other datacenters. */
-  readonly router: DatacenterRouter;
   readonly platform: Platform;
   readonly timers: Timers;
   /** How long to wait for a leader. */
@@ -63,53 +47,28 @@ interface ServerBackupsOptions {
   failed(error: unknown): void;
 }
 
-/** Of a server, or of a client, which has none of its own. */
-export function makeBackups(
-  server: (ServerBackupsOptions & { readonly door: PeerDoor }) | null,
-  client: PeerClient,
-  upstream: Upstream,
-): Backups {
-  if (server === null) return new ClientBackups(client, upstream);
-  const backups = new ServerBackups(server);
-  backups.serve(server.door);
-  return backups;
-}
-
-/** A server's own, and those that clients pull. */
-class ServerBackups implements Backups {
-  readonly #options: ServerBackupsOptions;
+/** The backups of one server. */
+export class Backups {
+  readonly #options: BackupsOptions;
   readonly #pulled = new Map<string, { archive: AsyncGenerator<Uint8Array>; end(): void; timer: Timer }>();
 
-  constructor(options: ServerBackupsOptions) {
+  constructor(options: BackupsOptions) {
     this.#options = options;
   }
 
-  /** Takes the calls of clients. */
+  /** Serves the agents that pull. */
   serve(door: PeerDoor): void {
-    door.serve(OPEN_PATH, async (_from, body) => {
-      const { stale, datacenter } = decode(body) as { stale: boolean; datacenter: string };
-      if (this.#pulled.size >= PULLED_MAX)
-        throw new OperationalError("rate-limited", `${PULLED_MAX} snapshots are being saved here, try again later`);
-      const { archive, discard, ...head } = await this.open(stale === true, datacenter);
-      const id = this.#options.server.newId();
-      this.#keep(id, archive(), discard);
-      return encode({ id, ...head } satisfies Opened);
-    });
-    door.serve(PULL_PATH, async (_from, body) => {
-      const { id } = decode(body) as { id: string };
-      return this.#part(id);
-    });
+    door.serve(BACKUP_PART_PATH, (_from, body) => this.#part((decode(body) as { id: string }).id));
   }
 
-  async open(stale: boolean, datacenter: string): Promise<OpenBackup> {
-    const { server, client, router, platform, holdMs } = this.#options;
-    if (datacenter !== "" && datacenter !== router.datacenter)
-      return openAt(client, await router.server(datacenter), stale, datacenter);
-    if (!stale && !(await server.untilCurrent(holdMs))) throw new OperationalError("no-leader", "No cluster leader");
+  /** Stages a backup. @throws OperationalError `no-leader` if it must be current and that cannot be confirmed. */
+  async open(stale: boolean): Promise<OpenBackup> {
+    const { server, platform, holdMs } = this.#options;
+    if (!stale && !(await server.reads.untilCurrent(holdMs))) throw noLeader();
     const { point, chunks } = server.backup();
     const staged: Backup = await stageBackup({
       blobs: platform.tables === undefined ? null : platform.blobs,
-      id: server.newId(),
+      id: uuid(platform.random(16)),
       wallMs: platform.wall(),
       point,
       chunks,
@@ -121,6 +80,18 @@ class ServerBackups implements Backups {
       archive: () => staged.archive(),
       discard: () => staged.discard(),
     };
+  }
+
+  /** Keeps a backup for another agent to pull. @throws OperationalError `rate-limited` if too many are kept. */
+  offer({ archive, discard, ...head }: OpenBackup): BackupOffer {
+    const { platform, failed } = this.#options;
+    if (this.#pulled.size >= PULLED_MAX) {
+      discard().catch(failed);
+      throw new OperationalError("rate-limited", `${PULLED_MAX} snapshots are being saved here, try again later`);
+    }
+    const id = uuid(platform.random(16));
+    this.#keep(id, archive(), discard);
+    return { id, ...head };
   }
 
   #keep(id: string, archive: AsyncGenerator<Uint8Array>, discard: () => Promise<void>): void {
@@ -161,34 +132,14 @@ class ServerBackups implements Backups {
   }
 }
 
-/** A client's: those of the server that it uses. */
-class ClientBackups implements Backups {
-  readonly #client: PeerClient;
-  readonly #upstream: Upstream;
-
-  constructor(client: PeerClient, upstream: Upstream) {
-    this.#client = client;
-    this.#upstream = upstream;
-  }
-
-  async open(stale: boolean, datacenter: string): Promise<OpenBackup> {
-    const { peer } = this.#upstream;
-    if (peer === null) throw new OperationalError("no-leader", "No known Consul servers");
-    return openAt(this.#client, peer, stale, datacenter);
-  }
-}
-
-/** Has a server stage one, of its own state or of a datacenter that it can reach. */
-async function openAt(client: PeerClient, peer: Peer, stale: boolean, datacenter: string): Promise<OpenBackup> {
-  const asked = encode({ stale, datacenter });
-  const { id, ...head } = decode(await client.call(peer, OPEN_PATH, asked, TIMEOUT_MS)) as Opened;
-  // The server forgets what nobody pulls.
+/** Reads a backup that another server has offered. That server discards it when it is no longer pulled. */
+export function pulledBackup({ id, ...head }: BackupOffer, { client, peer }: Callee): OpenBackup {
   return { ...head, archive: () => pull(client, peer, id), discard: () => Promise.resolve() };
 }
 
 async function* pull(client: PeerClient, peer: Peer, id: string): AsyncGenerator<Uint8Array> {
   for (;;) {
-    const part = await client.call(peer, PULL_PATH, encode({ id }), TIMEOUT_MS);
+    const part = await client.call(peer, BACKUP_PART_PATH, encode({ id }), BACKUP_TIMEOUT_MS);
     if (part.length === 0) return;
     yield part;
   }

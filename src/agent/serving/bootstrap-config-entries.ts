@@ -1,8 +1,11 @@
-// `config_entries.bootstrap`: entries that a new datacenter begins with.
+// What a new leader writes from its configuration files: `config_entries.bootstrap` and the autopilot settings.
 import type { AgentConfig } from "../../config/agent-config.ts";
-import { judgedConfigEntry, readConfigEntry } from "../../endpoint/config-entry.ts";
+import { configEntrySet, judgedConfigEntry, readConfigEntry } from "../../endpoint/config-entry.ts";
+import type { Server } from "../../server/server.ts";
 import type { ConfigEntryInput } from "../../state/command.ts";
 import { OperationalError } from "../../types/error.ts";
+import { nsPerMs } from "../../util/duration.ts";
+import type { Logger } from "../telemetry/logs.ts";
 
 /** @throws OperationalError that says which one is wrong */
 export function bootstrapEntries({ configEntries }: AgentConfig): ConfigEntryInput[] {
@@ -18,4 +21,40 @@ export function bootstrapEntries({ configEntries }: AgentConfig): ConfigEntryInp
       });
     }
   });
+}
+
+/** Writes the entries that do not exist yet. Only the primary datacenter does this. */
+export async function writeBootstrapEntries(
+  server: Server,
+  entries: readonly ConfigEntryInput[],
+  log: Logger,
+): Promise<void> {
+  const { isPrimary, primary } = server.federation;
+  if (!isPrimary) {
+    if (entries.length > 0)
+      log.info("config_entries.bootstrap is left to the primary datacenter", { primary: primary.Datacenter });
+    return;
+  }
+  for (const entry of entries) {
+    try {
+      await server.writes.run({ endpoint: configEntrySet, args: { entry, cas: 0 }, write: null });
+    } catch (error) {
+      log.error("failed to bootstrap configuration entry", { kind: entry.Kind, name: entry.Name, error });
+    }
+  }
+}
+
+/** Writes the autopilot settings of the files, unless the store already has some. */
+export function writeFirstAutopilot(server: Server, { autopilot }: AgentConfig, log: Logger): void {
+  if (server.state.autopilotConfig().value !== null) return;
+  const config = {
+    CleanupDeadServers: autopilot.cleanupDeadServers,
+    LastContactThreshold: autopilot.lastContactThresholdMs * nsPerMs,
+    MaxTrailingLogs: autopilot.maxTrailingLogs,
+    MinQuorum: autopilot.minQuorum,
+    ServerStabilizationTime: autopilot.serverStabilizationTimeMs * nsPerMs,
+  };
+  server
+    .write({ type: "autopilot.set", config, cas: null })
+    .catch((error: unknown) => log.error("failed to initialise autopilot", { error }));
 }

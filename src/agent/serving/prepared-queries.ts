@@ -1,16 +1,20 @@
 // Prepared queries across datacenters: a query is run in the datacenter where it is asked; when that has nothing that fits, one of
 // its servers asks the datacenters that the query names, one after the other. A link that hangs costs a moment, not the
 // answer: the next one is asked meanwhile, and the first that has instances is it.
+import type { Asker } from "../../acl/rights.ts";
 import { catalogNodeByAddress } from "../../endpoint/catalog.ts";
 import { keyOf } from "../../endpoint/endpoint.ts";
-import type { Failover, FailoverResult } from "../../endpoint/failover.ts";
-import { type ExecuteArgs, queryExecute, type QueryExecution } from "../../endpoint/query.ts";
-import { failoverOrder, hasFailover, queryExecuteElsewhere, queryFailover } from "../../endpoint/query-failover.ts";
+import type { FailoverArgs, FailoverResult } from "../../endpoint/failover.ts";
+import { failoverOrder, hasFailover, queryExecuteElsewhere } from "../../endpoint/query-failover.ts";
+import type { ExecuteArgs, QueryExecution } from "../../endpoint/query.ts";
 import type { Timer, Timers } from "../../host/timers.ts";
-import type { Answer, QueryOptions } from "../../rpc/authority.ts";
-import type { Route } from "../../rpc/route.ts";
+import { type Answer, unshared } from "../../rpc/answer.ts";
 import type { DatacenterRouter } from "../../rpc/datacenter-router.ts";
+import { newRequest, type QueryRequest, READ_NOW, READ_STALE } from "../../rpc/request.ts";
+import type { Route } from "../../rpc/route.ts";
 import type { InstanceHealth } from "../../state/read.ts";
+import { andThen } from "../../util/and-then.ts";
+import { queryFailover } from "../actions/query-failover.ts";
 import type { Logger } from "../telemetry/logs.ts";
 
 /** How long a datacenter is waited for before the next one is asked as well. */
@@ -18,90 +22,81 @@ const HEAD_START_MS = 500;
 /** How long all of them are waited for: those who ask by DNS do not wait longer. */
 const LIMIT_MS = 4000;
 
+type ExecuteRequest = QueryRequest<ExecuteArgs, QueryExecution>;
+type Execution = Answer<QueryExecution>;
+
 /**
  * Runs a query in a datacenter, "" for this agent's own, and elsewhere when there is nothing.
  * @param from the address of who asks, for a query that is near to `_ip`; "" when it is not known.
  * @throws OperationalError as `Route.query` does.
  */
-export function executeQuery(
-  route: Route,
-  args: ExecuteArgs,
-  options: QueryOptions,
-  datacenter: string,
-  from: string,
-): Answer<QueryExecution> | Promise<Answer<QueryExecution>> {
-  if (options.cache !== undefined) {
-    const { idOrName, near, agent, connect } = args;
-    return route.kept(
-      {
-        key: keyOf("query.run", idOrName, near, agent, connect, near === "_ip" ? from : ""),
-        datacenter,
-        isSimple: true,
-        ask: (asked) => executeQuery(route, args, asked, datacenter, from),
-      },
-      options,
-    );
+export function executeQuery(route: Route, request: ExecuteRequest, from: string): Execution | Promise<Execution> {
+  const { idOrName, near, agent, connect } = request.args;
+  if (request.read.cache !== undefined) {
+    const key = keyOf("query.run", idOrName, near, agent, connect, near === "_ip" ? from : "");
+    return route.cached(request, {
+      key,
+      isSimple: true,
+      ask: (read) => executeQuery(route, { ...request, read }, from),
+    });
   }
-  const failedOver = (answer: Answer<QueryExecution>): Answer<QueryExecution> | Promise<Answer<QueryExecution>> => {
-    const execution = answer.shared.read.value;
-    const { query, nodes } = execution;
+  const failedOver = (answer: Execution): Execution | Promise<Execution> => {
+    const { query, nodes } = answer.shared.read.value;
     if (nodes.length > 0 || !hasFailover(query.Service.Failover)) return answer;
-    const stale = options.consistency === "stale";
-    const result = route.local(queryFailover, { query, connect: args.connect, stale }, datacenter);
-    return Promise.resolve(result).then((found) => withResult(answer, execution, found));
+    const stale = request.read.consistency === "stale";
+    return andThen(route.act(newRequest(queryFailover, { query, connect, stale }, request)), (found) =>
+      withResult(answer, found),
+    );
   };
-  const placed = (answer: Answer<QueryExecution>): Answer<QueryExecution> | Promise<Answer<QueryExecution>> => {
-    const near = args.near === "" ? answer.shared.read.value.query.Service.Near : args.near;
-    if (near !== "_ip") return failedOver(answer);
-    return nearAddress(route, args, options, datacenter, from, answer).then(failedOver);
-  };
-  const answer = route.query(queryExecute, args, options, datacenter);
-  return answer instanceof Promise ? answer.then(placed) : placed(answer);
+  return andThen(route.query(request), (answer) =>
+    (near || answer.shared.read.value.query.Service.Near) === "_ip"
+      ? nearAddress(route, request, from, answer).then(failedOver)
+      : failedOver(answer),
+  );
 }
 
 /** The answer nearest first from the node that has an address; in any order when none has it. It is nobody else's. */
 async function nearAddress(
   route: Route,
-  args: ExecuteArgs,
-  options: QueryOptions,
-  datacenter: string,
+  request: ExecuteRequest,
   address: string,
-  answer: Answer<QueryExecution>,
-): Promise<Answer<QueryExecution>> {
-  const now = { ...options, index: 0 };
-  const node = (await route.query(catalogNodeByAddress, address, now, datacenter)).shared.read.value;
-  if (node !== null) return route.query(queryExecute, { ...args, near: node.Node }, now, datacenter);
-  return { ...answer, shared: { read: answer.shared.read, fresh: false, encodings: new Map() } };
+  answer: Execution,
+): Promise<Execution> {
+  const read = { ...request.read, index: 0 };
+  const node = (await route.query(newRequest(catalogNodeByAddress, address, request, read))).shared.read.value;
+  if (node !== null) return route.query({ ...request, args: { ...request.args, near: node.Node }, read });
+  return { ...answer, shared: unshared(answer.shared.read, answer.shared.isFiltered) };
 }
 
 /** The same answer with what another datacenter had. Nobody here is told when that changes. */
-function withResult(
-  answer: Answer<QueryExecution>,
-  execution: QueryExecution,
-  { nodes, datacenter, failovers }: FailoverResult,
-): Answer<QueryExecution> {
-  const value: QueryExecution = { ...execution, nodes, sorted: false, elsewhere: { datacenter, failovers } };
-  const { shared } = answer;
-  return { ...answer, shared: { read: { ...shared.read, value }, fresh: false, encodings: new Map() } };
+function withResult(answer: Execution, { nodes, datacenter, failovers }: FailoverResult): Execution {
+  const { read, isFiltered } = answer.shared;
+  const value: QueryExecution = { ...read.value, nodes, sorted: false, elsewhere: { datacenter, failovers } };
+  return { ...answer, shared: unshared({ ...read, value }, isFiltered) };
 }
+
+/** Runs a query in other datacenters. It never rejects: an unreachable datacenter counts as one without instances. */
+export type Failover = (args: FailoverArgs, asker: Asker) => Promise<FailoverResult>;
 
 /** What it works with. */
 export interface FailoverOptions {
   /** The way to other datacenters. */
-  readonly router: Pick<DatacenterRouter, "datacenter" | "datacenters" | "isSilent" | "query">;
+  readonly router: Pick<DatacenterRouter, "datacenter" | "datacenters" | "isSilent">;
+  route(): Pick<Route, "query">;
   readonly timers: Timers;
   readonly logger: Pick<Logger, "warn">;
 }
 
 /** A server's way to other datacenters. */
-export function failoverOf({ router, timers, logger }: FailoverOptions): Failover {
-  return ({ query, connect, stale }) => {
+export function failoverOf({ router, route, timers, logger }: FailoverOptions): Failover {
+  return ({ query, connect, stale }, asker) => {
     const own = router.datacenter;
     const order = failoverOrder(query.Service.Failover, own, router.datacenters());
-    const options: QueryOptions = { consistency: stale ? "stale" : "default", index: 0, waitMs: 0 };
+    const read = stale ? READ_STALE : READ_NOW;
     const ask = async (datacenter: string): Promise<readonly InstanceHealth[]> => {
       try {
-        const answer = await router.query(datacenter, queryExecuteElsewhere, { query, connect }, options, 0);
+        const request = newRequest(queryExecuteElsewhere, { query, connect }, { asker, datacenter }, read);
+        const answer = await route().query(request);
         return answer.shared.read.value;
       } catch (error) {
         logger.warn("a prepared query could not be run in another datacenter", { name: query.Name, datacenter, error });

@@ -2,15 +2,18 @@
 // the plan says. The old primary steps down in its log; the new one hears of it, takes over what it had, and is the primary from then on.
 // In between nobody is. Without the old primary only force makes a new one: its epoch is higher, so the old one gives way as
 // soon as it hears of it, and what only the old one took meanwhile gives way too. docs/operating/replication.md
+import type { Asker } from "../../acl/rights.ts";
 import { configEntryList } from "../../endpoint/config-entry.ts";
 import { federationStatus, type FederationStatus, primarySeize, primaryStepDown } from "../../endpoint/federation.ts";
 import type { Timers } from "../../host/timers.ts";
-import { differingEntries } from "../../replicator/config-entries.ts";
 import type { Platform } from "../../platform.ts";
+import { differingEntries } from "../../replicator/config-entries.ts";
+import { askedBy, newRequest } from "../../rpc/request.ts";
 import type { Route } from "../../rpc/route.ts";
 import { isNewer } from "../../state/federation.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { ConfigEntry, Primary } from "../../types/records.ts";
+import { datacenterList } from "../actions/datacenters.ts";
 
 /** A datacenter as it was seen for a plan. */
 export interface SeenDatacenter {
@@ -43,14 +46,12 @@ export interface PrimaryMoved {
 }
 
 /** What a move needs of the agent that is asked for it. */
-export interface MovingAgent {
+export interface Mover {
   readonly route: Route;
   readonly timers: Timers;
   readonly platform: Pick<Platform, "now">;
-  readonly calls: {
-    /** All datacenters that the servers know, this one first. */
-    datacenters(): Promise<readonly string[]>;
-  };
+  /** Every request of the move is made with this token. */
+  readonly asker: Asker;
 }
 
 /** How long to wait for the target to take over. */
@@ -58,12 +59,16 @@ const TAKEN_MS = 15_000;
 const POLL_MS = 100;
 
 /** Asks all known datacenters who they take for the primary. */
-export async function seenDatacenters({ route, calls }: MovingAgent): Promise<SeenDatacenter[]> {
-  const names = await calls.datacenters();
+export async function seenDatacenters({ route, asker }: Mover): Promise<SeenDatacenter[]> {
+  const { names } = await route.act(newRequest(datacenterList, null, askedBy(asker)));
   return Promise.all(
     names.map(async (name) => {
       try {
-        return { name, status: await route.command(federationStatus, null, name), error: "" };
+        return {
+          name,
+          status: await route.command(newRequest(federationStatus, null, { asker, datacenter: name })),
+          error: "",
+        };
       } catch (error) {
         if (!(error instanceof OperationalError)) throw error;
         return { name, status: null, error: error.message };
@@ -84,7 +89,7 @@ export function newestPrimary(seen: readonly SeenDatacenter[]): Primary {
 }
 
 /** What moving the primary to a datacenter would mean. Changes nothing. */
-export async function planPrimaryMove(agent: MovingAgent, to: string): Promise<PrimaryPlan> {
+export async function planPrimaryMove(agent: Mover, to: string): Promise<PrimaryPlan> {
   const { route } = agent;
   const seen = await seenDatacenters(agent);
   const primary = newestPrimary(seen);
@@ -114,20 +119,21 @@ export async function planPrimaryMove(agent: MovingAgent, to: string): Promise<P
     );
     return plan;
   }
-  const [there, here] = await Promise.all([entriesOf(route, primary.Datacenter), entriesOf(route, to)]);
+  const [there, here] = await Promise.all([entriesOf(agent, primary.Datacenter), entriesOf(agent, to)]);
   plan.behind = differingEntries(there, here);
   if (plan.behind > 0) plan.refusals.push(`${to} is behind by ${plan.behind} configuration entries`);
   return plan;
 }
 
-async function entriesOf(route: Route, datacenter: string): Promise<readonly ConfigEntry[]> {
+async function entriesOf({ route, asker }: Mover, datacenter: string): Promise<readonly ConfigEntry[]> {
   const options = { consistency: "consistent", index: 0, waitMs: 0 } as const;
-  return (await route.query(configEntryList, { kind: "", filter: "" }, options, datacenter)).shared.read.value;
+  return (await route.query(newRequest(configEntryList, { kind: "", filter: "" }, { asker, datacenter }, options)))
+    .shared.read.value;
 }
 
 /** Moves the primary. @throws OperationalError `conflict` when the plan says no. */
-export async function movePrimary(agent: MovingAgent, to: string, isForced: boolean): Promise<PrimaryMoved> {
-  const { route, timers, platform } = agent;
+export async function movePrimary(agent: Mover, to: string, isForced: boolean): Promise<PrimaryMoved> {
+  const { route, timers, platform, asker } = agent;
   const plan = await planPrimaryMove(agent, to);
   const { primary, seen, refusals, impossible } = plan;
   if (impossible !== "") throw new OperationalError("conflict", `The primary is not moved: ${impossible}`);
@@ -140,20 +146,24 @@ export async function movePrimary(agent: MovingAgent, to: string, isForced: bool
   const known = seen.find(({ name }) => name === to)?.status?.primary ?? primary;
   const canStepDown = source !== undefined && source.status !== null && primary.Datacenter !== to;
   const { Epoch: epoch } = canStepDown
-    ? await route.command(primaryStepDown, { to, epoch: primary.Epoch }, primary.Datacenter)
-    : await route.command(primarySeize, { to, epoch: known.Epoch, above: primary.Epoch }, to);
+    ? await route.command(
+        newRequest(primaryStepDown, { to, epoch: primary.Epoch }, { asker, datacenter: primary.Datacenter }),
+      )
+    : await route.command(
+        newRequest(primarySeize, { to, epoch: known.Epoch, above: primary.Epoch }, { asker, datacenter: to }),
+      );
   const until = platform.now() + TAKEN_MS;
   let isTaken = false;
   while (!isTaken && platform.now() < until) {
-    isTaken = await hasTaken(route, to, epoch);
+    isTaken = await hasTaken(agent, to, epoch);
     if (!isTaken) await new Promise<void>((resolve) => void timers.after(POLL_MS, resolve));
   }
   return { plan, epoch, isTaken };
 }
 
-async function hasTaken(route: Route, to: string, epoch: number): Promise<boolean> {
+async function hasTaken({ route, asker }: Mover, to: string, epoch: number): Promise<boolean> {
   try {
-    const { primary } = await route.command(federationStatus, null, to);
+    const { primary } = await route.command(newRequest(federationStatus, null, { asker, datacenter: to }));
     return primary.Datacenter === to && primary.Epoch >= epoch;
   } catch (error) {
     if (error instanceof OperationalError) return false;

@@ -7,23 +7,23 @@ import type { AgentConfig, RemoteDatacenter } from "../../config/config-types.ts
 import type { MemberView, Tags } from "../../gossip/types.ts";
 import type { Timer, Timers } from "../../host/timers.ts";
 import type { Peers, Platform } from "../../platform.ts";
-import type { PeerClient } from "../../rpc/peer-door.ts";
+import { DatacenterRouter, type KnownDatacenter } from "../../rpc/datacenter-router.ts";
 import type { KnownServer } from "../../rpc/datacenter-servers.ts";
-import { type KnownDatacenter, DatacenterRouter } from "../../rpc/datacenter-router.ts";
+import type { PeerClient } from "../../rpc/peer-door.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { Coordinate, UserMap } from "../../types/records.ts";
 import type { Counter, Labels, Meter } from "../../util/instrument.ts";
 import { joinHostPort } from "../../util/ip-address.ts";
 import type { Random } from "../../util/random.ts";
 import { distance } from "../../util/vivaldi.ts";
-import { Gateways } from "./gateways.ts";
-import type { Logs } from "../telemetry/logs.ts";
-import { serverTags, shownMember } from "../pool/member-tags.ts";
 import type { GossipPool } from "../pool/gossip-pool.ts";
-import { splitHostPort } from "../pool/member-address.ts";
-import type { JoinResult } from "../pool/retry-join.ts";
 import { poolSettings } from "../pool/gossip-settings.ts";
+import { splitHostPort } from "../pool/member-address.ts";
+import { serverTags, shownMember } from "../pool/member-tags.ts";
 import type { PoolConstructors } from "../pool/pool-constructors.ts";
+import type { JoinResult } from "../pool/retry-join.ts";
+import type { Logs } from "../telemetry/logs.ts";
+import { Gateways } from "./gateways.ts";
 
 /** Dependencies of `Wan`. */
 export interface WanOptions {
@@ -100,7 +100,6 @@ export class Wan {
       timers,
       random,
       now: () => platform.now(),
-      holdMs: config.performance.rpcHoldTimeoutMs,
       asked: (datacenter, isAnswered) => this.#counters(datacenter)[isAnswered ? "answered" : "failed"].add(1),
       others: () => this.#others(),
     });

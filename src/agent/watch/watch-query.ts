@@ -8,19 +8,20 @@ import { catalogNodes, catalogServices, tagsByService } from "../../endpoint/cat
 import type { QueryEndpoint } from "../../endpoint/endpoint.ts";
 import { healthChecks, healthService, healthShape, healthState } from "../../endpoint/health.ts";
 import { kvGet, kvList } from "../../endpoint/kv.ts";
+import { unlessAborted } from "../../host/unless-aborted.ts";
+import type { QueryOptions } from "../../rpc/answer.ts";
+import { newRequest, onAbort, type Origin, READ_NOW, READ_STALE } from "../../rpc/request.ts";
 import type { Route } from "../../rpc/route.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { KVEntry } from "../../types/records.ts";
-import type { Events } from "../events.ts";
-import type { LocalState } from "../local/local-state.ts";
-import { hashedAgentService } from "../local/local-view.ts";
-import { unlessAborted } from "../../host/unless-aborted.ts";
+import { eventList } from "../actions/events.ts";
+import { localServiceGet } from "../actions/services.ts";
+import type { AgentTokens } from "../tokens.ts";
 
 /** The data sources for watches. */
 export interface WatchSource {
   route: Route;
-  events: Events;
-  local: LocalState;
+  tokens: AgentTokens;
   /** How long a blocking query waits. */
   waitMs: number;
 }
@@ -57,92 +58,70 @@ export function watchedRead(watch: WatchDefinition, source: WatchSource): Watche
         ? query(watch, source, healthState, { ...narrowing, of: state === "" ? "any" : state }, (checks) => checks)
         : query(watch, source, healthChecks, { ...narrowing, of: service }, (checks) => checks);
     case "event":
-      return newEvents(source.events, watch.name);
+      return newEvents(watch, source);
     case "agent_service":
-      return agentService(source, watch.serviceId);
+      return agentService(watch, source);
     default:
       // Config validation has already rejected the service mesh types.
       throw new OperationalError("invalid-request", `Watch type ${watch.type} is not allowed in agent config`);
   }
 }
 
+const originOf = ({ token, datacenter }: WatchDefinition, { tokens }: WatchSource): Origin => ({
+  asker: token || tokens.default,
+  datacenter,
+});
+
+const untilAborted = (signal: AbortSignal | undefined): QueryOptions => ({
+  ...READ_NOW,
+  waitMs: Infinity,
+  onGone: onAbort(signal),
+});
+
 function query<A, R>(
-  { datacenter, stale }: WatchDefinition,
-  { route, waitMs }: WatchSource,
+  watch: WatchDefinition,
+  source: WatchSource,
   endpoint: QueryEndpoint<A, R>,
   args: A,
   shape: (value: R) => unknown,
 ): Watched<unknown> {
+  const { route, waitMs } = source;
   return async ({ index = 0, signal }) => {
-    const options = {
-      consistency: stale ? "stale" : "default",
-      index: Number(index),
-      waitMs,
-      onGone: (gone: () => void) => listen(signal, gone),
-    } as const;
-    const asked = Promise.resolve(route.query(endpoint, args, options, datacenter));
+    const read = { ...(watch.stale ? READ_STALE : READ_NOW), index: Number(index), waitMs, onGone: onAbort(signal) };
+    const asked = Promise.resolve(route.query(newRequest(endpoint, args, originOf(watch, source), read)));
     const answer = await (signal === undefined ? asked : unlessAborted(asked, signal));
     return { ...NO_META, index: answer.index, value: shape(answer.shared.read.value) };
   };
 }
 
 /** The first read returns all events. Later reads block until there are new events and return only those. */
-function newEvents(events: Events, name: string): Watched<unknown> {
-  let lastId: string | null = null;
+function newEvents(watch: WatchDefinition, source: WatchSource): Watched<unknown> {
+  let lastId = "";
+  let index = "";
   return async ({ signal }) => {
-    const isFirst = lastId === null;
-    const fresh = (): ReturnType<Events["list"]> => {
-      const list = events.list(name);
-      // If the last seen event was evicted, all remaining events are newer.
-      return list.slice(list.findIndex(({ ID }) => ID === lastId) + 1);
-    };
-    if (!isFirst && fresh().length === 0)
-      await new Promise<void>((resolve) => {
-        const done = (): void => {
-          off();
-          unlisten();
-          resolve();
-        };
-        const off = events.onEvent(() => {
-          if (fresh().length > 0) done();
-        });
-        const unlisten = listen(signal, done);
-      });
-    const value = fresh();
-    lastId = value.at(-1)?.ID ?? lastId ?? "";
-    return { ...NO_META, index: BigInt(events.index(name)), value };
+    const isFirst = index === "";
+    for (;;) {
+      const list = await source.route.act(
+        newRequest(eventList, { name: watch.name, index }, originOf(watch, source), untilAborted(signal)),
+      );
+      // If the last event is no longer listed, it is older than all that are.
+      const value = list.rows.slice(list.rows.findIndex(({ ID }) => ID === lastId) + 1);
+      lastId = value.at(-1)?.ID ?? lastId;
+      index = list.index;
+      if (isFirst || value.length > 0 || signal?.aborted === true) return { ...NO_META, index: BigInt(index), value };
+    }
   };
 }
 
 /** Reads a local service, blocking until its content hash differs from the given one. */
-function agentService({ local, route }: WatchSource, id: string): Watched<unknown> {
-  const now = (): ReturnType<typeof hashedAgentService> => {
-    const record = local.services.get(id);
-    if (record === undefined) throw new OperationalError("not-found", `unknown service ID: ${id}`);
-    return hashedAgentService(record.service, route.topology.datacenter);
-  };
-  return async ({ hash, signal }) => {
-    if (now().ContentHash === hash)
-      await new Promise<void>((resolve) => {
-        const done = (): void => {
-          off();
-          unlisten();
-          resolve();
-        };
-        const off = local.watchService(id, () => {
-          const record = local.services.get(id);
-          if (record === undefined || now().ContentHash !== hash) done();
-        });
-        const unlisten = listen(signal, done);
-      });
-    const value = now();
+function agentService(watch: WatchDefinition, source: WatchSource): Watched<unknown> {
+  return async ({ hash = "", signal }) => {
+    const args = { id: watch.serviceId, hash };
+    const value = await source.route.act(
+      newRequest(localServiceGet, args, originOf(watch, source), untilAborted(signal)),
+    );
     return { ...NO_META, index: 0, contentHash: value.ContentHash, value };
   };
-}
-
-function listen(signal: AbortSignal | undefined, gone: () => void): () => void {
-  signal?.addEventListener("abort", gone, { once: true });
-  return () => signal?.removeEventListener("abort", gone);
 }
 
 /** Formats a KV entry as Consul's watches do: fields in this order, and `Session` always present. */

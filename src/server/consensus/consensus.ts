@@ -18,12 +18,13 @@ import type {
   Role,
   SnapshotPoint,
 } from "../../raft/types.ts";
+import { noLeader } from "../../rpc/errors.ts";
 import { OperationalError } from "../../types/error.ts";
 import { assert, unreachable } from "../../util/assert.ts";
 import type { Sample } from "../../util/instrument.ts";
 import { GroupCommit } from "./group-commit.ts";
 import { MessageReply } from "./message-reply.ts";
-import { diskFull, noLeader, outcomeUnknown, rejection, shuttingDown } from "./proposal-errors.ts";
+import { diskFull, outcomeUnknown, rejection, shuttingDown } from "./proposal-errors.ts";
 
 /** A pending proposal. It is either passed to `apply` with its entry, or failed. */
 export interface Proposal {

@@ -10,9 +10,6 @@ export const shuttingDown = (): OperationalError => new OperationalError("shutti
 export const outcomeUnknown = (): OperationalError =>
   new OperationalError("outcome-unknown", "leadership lost while committing log");
 
-/** This server knows of no leader. */
-export const noLeader = (): OperationalError => new OperationalError("no-leader", "No cluster leader");
-
 const REJECTIONS: Record<RejectReason, [ErrorCode, string]> = {
   "not-leader": ["not-leader", "node is not the leader"],
   transferring: ["not-leader", "leadership transfer in progress"],

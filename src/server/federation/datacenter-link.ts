@@ -1,13 +1,15 @@
 // Runs one replicator on the leader: queries the other datacenter, writes through the Raft log and reports status. A
 // new link is created each time this server becomes leader.
+import type { Asker } from "../../acl/rights.ts";
 import type { LinkStatus } from "../../endpoint/federation.ts";
 import { MachineHost } from "../../host/machine-host.ts";
 import type { Timers } from "../../host/timers.ts";
 import type { Platform } from "../../platform.ts";
 import type { Kind } from "../../replicator/kind.ts";
-import { type Question, type QuestionAnswer, QUESTION_WAIT_MS } from "../../replicator/questions.ts";
+import { type Question, QUESTION_WAIT_MS, type QuestionAnswer } from "../../replicator/questions.ts";
 import { Replicator, type ReplicatorEffect, type ReplicatorInput } from "../../replicator/replicator.ts";
-import type { Answer, QueryOptions } from "../../rpc/authority.ts";
+import type { QueryOptions } from "../../rpc/answer.ts";
+import { newRequest, type Origin } from "../../rpc/request.ts";
 import type { Route } from "../../rpc/route.ts";
 import type { Random } from "../../util/random.ts";
 
@@ -20,6 +22,7 @@ export interface LinkHost {
   readonly timers: Timers;
   readonly random: Random;
   remote(): Remote;
+  replicationToken(): Asker;
   log(level: "info" | "warn" | "error", message: string, fields: Record<string, unknown>): void;
 }
 
@@ -127,7 +130,9 @@ export class DatacenterLink<B> implements Link {
       index: isHeld ? index : 0,
       waitMs: isHeld ? QUESTION_WAIT_MS : 0,
     };
-    const answer: Answer<unknown> = await this.#host.remote().query(endpoint, args, options, datacenter);
+    const answer = await this.#host
+      .remote()
+      .query(newRequest(endpoint, args, replicationOrigin(this.#host, datacenter), options));
     return { value: answer.shared.read.value, index: answer.index };
   }
 
@@ -179,3 +184,9 @@ export class DatacenterLink<B> implements Link {
     };
   }
 }
+
+/** The origin of the requests with which a server replicates from a datacenter. */
+export const replicationOrigin = (host: LinkHost, datacenter: string): Origin => ({
+  asker: host.replicationToken(),
+  datacenter,
+});

@@ -18,13 +18,14 @@ import type { Timer } from "../../host/timers.ts";
 import { ConfigEntriesKind, entriesBatch, type EntriesBatch } from "../../replicator/config-entries.ts";
 import { KVKind } from "../../replicator/kv.ts";
 import { type PrimaryBatch, PrimaryKind } from "../../replicator/primary.ts";
+import { newRequest } from "../../rpc/request.ts";
 import type { Change } from "../../state/change.ts";
 import type { Command, CommandValue, KVReplicated } from "../../state/command.ts";
 import { sameData } from "../../state/equal.ts";
 import type { StateStore } from "../../state/store.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { ConfigEntry, KVRule, KVRuleInput, Primary } from "../../types/records.ts";
-import { type Link, type LinkHost, type LinkOptions, DatacenterLink } from "./datacenter-link.ts";
+import { DatacenterLink, type Link, type LinkHost, type LinkOptions, replicationOrigin } from "./datacenter-link.ts";
 
 /** How long the stamp of a deleted key is retained, and how often to check for expired stamps. */
 const REMEMBERED_MS = 7 * 24 * 3_600_000;
@@ -340,7 +341,9 @@ export class Federation implements FederationView {
     return async (isFailing) => {
       if (isConfirmed && !isFailing) return;
       const options = { consistency: "default", index: 0, waitMs: 0 } as const;
-      const { shared } = await this.#host.remote().query(federationGet, null, options, source);
+      const { shared } = await this.#host
+        .remote()
+        .query(newRequest(federationGet, null, replicationOrigin(this.#host, source), options));
       const told = shared.read.value?.Primary ?? null;
       isConfirmed = Epoch === 0 || (told !== null && told.Datacenter === source && told.Epoch >= Epoch);
       if (!isConfirmed) throw new OperationalError("not-primary", `${source} has not taken over as the primary yet`);
@@ -361,7 +364,7 @@ export class Federation implements FederationView {
       ...this.#pace(source, `kv ${JSON.stringify(rule)}`),
       prepare: async (isFailing) => {
         if (isNamed && !isFailing) return;
-        await host.remote().command(federationIdentify, null, source);
+        await host.remote().command(newRequest(federationIdentify, null, replicationOrigin(host, source)));
         isNamed = true;
       },
       write: async (batch) => {
@@ -430,7 +433,9 @@ export class Federation implements FederationView {
   /** Copies the old primary's final entries, then becomes the primary. */
   async #takeOver(known: Primary, primary: Primary, from: string): Promise<void> {
     const options = { consistency: "consistent", index: 0, waitMs: 0 } as const;
-    const { shared } = await this.#host.remote().query(configEntryList, { kind: "", filter: "" }, options, from);
+    const { shared } = await this.#host
+      .remote()
+      .query(newRequest(configEntryList, { kind: "", filter: "" }, replicationOrigin(this.#host, from), options));
     for (;;) {
       const batch = entriesBatch(shared.read.value, this.#entries);
       if (batch === null) break;

@@ -1,184 +1,200 @@
-// Blocking queries (https://developer.hashicorp.com/consul/api-docs/features/blocking): run the query; newer than what
-// the asker has seen → answer; else wait for a change to what was read, or for the deadline. Woken only by what was
-// read; a result that is not newer goes on waiting. The loop is here and nowhere else.
-import type { QueryEndpoint } from "../../endpoint/endpoint.ts";
-import { WorkSlicer } from "../../host/work-slicer.ts";
+// Blocking queries: https://developer.hashicorp.com/consul/api-docs/features/blocking
+// A query whose answer is not newer than the client's index waits for a change to what it read, for a change to the
+// asker's rights, or for its deadline. It is authorized again each time that it runs.
+import type { Rights } from "../../acl/rights.ts";
 import type { Timer, Timers } from "../../host/timers.ts";
-import { asReplaced, type QueryOptions, type SharedRead } from "../../rpc/authority.ts";
+import { WorkSlicer } from "../../host/work-slicer.ts";
+import { type Answer, asReplaced, type SharedRead } from "../../rpc/answer.ts";
+import { notLeader } from "../../rpc/errors.ts";
+import type { Gate } from "../../rpc/gate.ts";
+import type { QueryRequest } from "../../rpc/request.ts";
 import type { StateStore } from "../../state/store.ts";
-import type { WatchHandle, Watches } from "../../state/watch.ts";
-import { OperationalError } from "../../types/error.ts";
+import type { Watches, WatchHandle } from "../../state/watch.ts";
 import type { Random } from "../../util/random.ts";
 import type { ReadCache } from "./read-cache.ts";
 
-/** A deadline is put off by up to a sixteenth of the wait, so that clients who came together do not all return together. */
+/** Up to a sixteenth of the wait is added at random, so that clients that arrive together do not return together. */
 const JITTER_DIVISOR = 16;
 /**
- * The longest wait of who asks for more than an index that this store never had. He has it from another one: an agent that was
- * started anew with nothing, a cluster built again. Waiting on, he would miss all changes until this store's indexes have come that
- * far; answered at once, one who takes no lower index would ask without a pause.
+ * How long to hold a query whose index is higher than this store has ever had. The client got it from another store, such
+ * as a rebuilt cluster. With the full wait it would miss changes. With no wait it might poll in a tight loop.
  */
 const FOREIGN_INDEX_WAIT_MS = 1000;
 /**
- * So many who were woken are answered, then everything else has its turn: heartbeats cannot wait for thousands of answers. A long answer
- * counts for as many as its bytes make (`SharedRead.weight`): each client's connection has to take them.
+ * How many woken queries are answered in one turn of the event loop, so that heartbeats are not delayed. A large answer
+ * counts by its weight, because every client's connection has to take its bytes.
  */
 const ANSWERS_A_TURN = 256;
 
-/** What the waiting needs of the server; the store can be replaced while somebody waits. */
+/** What blocking queries need from the server. The store can be replaced while they wait. */
 export interface BlockingHost {
   readonly state: StateStore;
   readonly watches: Watches;
   readonly cache: ReadCache;
+  readonly gate: Gate;
   readonly timers: Timers;
   readonly random: Random;
-  /** What the store holds now is all that was acknowledged. */
+  /** The store holds every acknowledged write. */
   readonly sure: boolean;
 }
 
+/** The blocking queries of one server. */
 export class Blocking {
-  readonly #host: BlockingHost;
-  readonly #waiting = new Set<Waiting>();
-  /** Those that were woken look again. */
-  readonly #woken: WorkSlicer<Waiting>;
+  readonly #room: WaitingRoom;
 
   constructor(host: BlockingHost) {
-    this.#host = host;
-    this.#woken = new WorkSlicer(host, ANSWERS_A_TURN, (waiter) => {
-      // Its client may have gone meanwhile, or its time come.
-      if (!this.#waiting.has(waiter)) return 0;
-      // What nobody else is given is read and encoded for one alone: of a long list that is enough for a turn.
-      return waiter.look();
-    });
+    const waiting = new Set<Waiting>();
+    // A query may have ended between being woken and having its turn.
+    const woken = new WorkSlicer<Waiting>(host, ANSWERS_A_TURN, (query) => (waiting.has(query) ? query.check() : 0));
+    this.#room = { host, waiting, woken };
   }
 
-  /** How many queries wait now. */
+  /** How many queries are waiting. */
   get waiting(): number {
-    return this.#waiting.size;
+    return this.#room.waiting.size;
   }
 
-  /** Answers at once when it can, without a promise. */
-  query<A, R>(endpoint: QueryEndpoint<A, R>, args: A, options: QueryOptions): SharedRead<R> | Promise<SharedRead<R>> {
-    const { state, cache } = this.#host;
-    const shared = cache.run(state, endpoint, args);
-    if (options.index === 0 || shared.read.index > options.index) return shared;
-    const isForeign = options.index > state.lastIndex && (options.consistency !== "stale" || this.#host.sure);
-    const asked = isForeign ? { ...options, waitMs: Math.min(options.waitMs, FOREIGN_INDEX_WAIT_MS) } : options;
+  /** Returns a promise only if the query has to wait. */
+  query<A, R>(request: QueryRequest<A, R>): SharedRead<R> | Promise<SharedRead<R>> {
+    const { host } = this.#room;
+    const { index, consistency, waitMs } = request.read;
+    const shared = host.gate.read(request, host.state, host.cache);
+    if (index === 0 || shared.read.index > index) return shared;
+    const isForeign = index > host.state.lastIndex && (consistency !== "stale" || host.sure);
     return new Promise((resolve, reject) => {
-      const waiter = new BlockedQuery(this.#host, endpoint, args, asked, resolve, reject, this.#waiting, this.#woken);
-      waiter.wait(shared);
+      const limitMs = isForeign ? Math.min(waitMs, FOREIGN_INDEX_WAIT_MS) : waitMs;
+      new BlockedQuery(this.#room, request, limitMs, resolve, reject).wait(shared);
     });
   }
 
-  /** Sends on everyone who does not take a stale answer: this server leads no more. */
+  /** Fails all queries that are not stale with `not-leader`, so that the route retries them. */
   abandon(): void {
-    for (const waiter of this.#waiting) waiter.abandon();
+    for (const query of this.#room.waiting) query.abandon();
   }
 
-  /** Answers everyone who waits with what there is now: the agent is going. */
+  /** Answers all queries now, because the agent is stopping. */
   release(): void {
-    for (const waiter of this.#waiting) waiter.finish();
+    for (const query of this.#room.waiting) query.finish();
   }
 
-  /** The store is another: everyone who waits is told what it says, though it may be older than what he has seen. */
+  /** Answers all queries from a restored store, even if its indexes are lower than theirs. */
   replaced(): void {
-    for (const waiter of this.#waiting) waiter.finish(true);
+    for (const query of this.#room.waiting) query.finish(true);
   }
 }
 
+/** Repeats a query without blocking. After a wait another server may lead, so the answer has to be confirmed. */
+export async function confirmAfterWait<A, R>(
+  request: QueryRequest<A, R>,
+  { replaced }: SharedRead<R>,
+  read: (request: QueryRequest<A, R>) => Promise<Answer<R>>,
+): Promise<Answer<R>> {
+  const answer = await read({ ...request, read: { ...request.read, index: 0 } });
+  return replaced === true ? { ...answer, shared: asReplaced(answer.shared) } : answer;
+}
+
+interface WaitingRoom {
+  readonly host: BlockingHost;
+  readonly waiting: Set<Waiting>;
+  readonly woken: WorkSlicer<Waiting>;
+}
+
 interface Waiting {
-  /** Answers if there is something new, else waits on; says how much of a turn that was. */
-  look(): number;
+  /** Answers if there is something new, or else keeps waiting. Returns its cost, in answers. */
+  check(): number;
   finish(isReplaced?: boolean): void;
   abandon(): void;
 }
 
 class BlockedQuery<A, R> implements Waiting {
-  readonly #host: BlockingHost;
-  readonly #endpoint: QueryEndpoint<A, R>;
-  readonly #args: A;
-  readonly #index: number;
-  readonly #isStale: boolean;
+  readonly #room: WaitingRoom;
+  readonly #request: QueryRequest<A, R>;
   readonly #resolve: (shared: SharedRead<R>) => void;
   readonly #reject: (error: unknown) => void;
-  readonly #all: Set<Waiting>;
-  readonly #woken: WorkSlicer<Waiting>;
   readonly #timer: Timer;
-  readonly #forget: (() => void) | undefined;
+  readonly #forgetClient: (() => void) | undefined;
   #watch: WatchHandle | null = null;
+  #rights: Rights | undefined;
+  #forgetRights: (() => void) | undefined;
 
   constructor(
-    host: BlockingHost,
-    endpoint: QueryEndpoint<A, R>,
-    args: A,
-    options: QueryOptions,
+    room: WaitingRoom,
+    request: QueryRequest<A, R>,
+    waitMs: number,
     resolve: (shared: SharedRead<R>) => void,
     reject: (error: unknown) => void,
-    all: Set<Waiting>,
-    woken: WorkSlicer<Waiting>,
   ) {
-    this.#host = host;
-    this.#endpoint = endpoint;
-    this.#args = args;
-    this.#index = options.index;
-    this.#isStale = options.consistency === "stale";
+    const { random, timers } = room.host;
+    this.#room = room;
+    this.#request = request;
     this.#resolve = resolve;
     this.#reject = reject;
-    this.#all = all;
-    this.#woken = woken;
-    const jitterMs = host.random.float() * (options.waitMs / JITTER_DIVISOR);
-    this.#timer = host.timers.after(options.waitMs + jitterMs, () => this.finish());
-    // The asker who goes away leaves nothing behind, and his answer is never made.
-    this.#forget = options.onGone?.(() => this.#end());
-    all.add(this);
+    const jitterMs = random.float() * (waitMs / JITTER_DIVISOR);
+    this.#timer = timers.after(waitMs + jitterMs, () => this.finish());
+    // If the client disconnects, no answer is made.
+    this.#forgetClient = request.read.onGone?.(() => this.#end());
+    room.waiting.add(this);
   }
 
   wait(seen: SharedRead<R>): void {
-    const { read } = seen;
-    this.#watch = this.#host.watches.add(read.topics, Math.max(this.#index, read.index), () => this.#woken.add(this));
+    const { host, woken } = this.#room;
+    const { topics, index } = seen.read;
+    const wake = (): void => woken.add(this);
+    this.#unwatch();
+    this.#watch = host.watches.add(topics, Math.max(this.#request.read.index, index), wake);
+    this.#rights = seen.rights;
+    this.#forgetRights = host.gate.watch(seen, wake);
   }
 
-  /** Answers with what there is now. */
   finish(isReplaced: boolean = false): void {
-    this.#end();
-    try {
-      const shared = this.#host.cache.run(this.#host.state, this.#endpoint, this.#args);
-      this.#resolve(isReplaced ? asReplaced(shared) : shared);
-    } catch (error) {
-      this.#reject(error);
-    }
+    const shared = this.#run();
+    if (shared !== null) this.#answer(shared, isReplaced);
   }
 
-  /** Not from here any more, unless a stale answer will do. */
   abandon(): void {
-    if (this.#isStale) return;
+    if (this.#request.read.consistency === "stale") return;
     this.#end();
-    this.#reject(new OperationalError("not-leader", "node is not the leader"));
+    this.#reject(notLeader());
   }
 
-  look(): number {
-    let shared: SharedRead<R>;
-    try {
-      shared = this.#host.cache.run(this.#host.state, this.#endpoint, this.#args);
-    } catch (error) {
-      this.#end();
-      this.#reject(error);
-      return 1;
-    }
-    const isNews = shared.read.index > this.#index;
-    if (isNews) {
-      this.#end();
-      this.#resolve(shared);
-    } else this.wait(shared);
+  check(): number {
+    const shared = this.#run();
+    if (shared === null) return 1;
+    const isNews = shared.read.index > this.#request.read.index || shared.rights !== this.#rights;
+    if (isNews) this.#answer(shared, false);
+    else this.wait(shared);
+    // An uncached answer is read and encoded for one client alone, which can fill a turn.
     if (!shared.fresh) return ANSWERS_A_TURN;
     return isNews ? Math.max(1, Math.floor(shared.weight ?? 1)) : 1;
   }
 
-  #end(): void {
+  /** Returns null if the query has failed and ended. */
+  #run(): SharedRead<R> | null {
+    const { gate, state, cache } = this.#room.host;
+    try {
+      return gate.read(this.#request, state, cache);
+    } catch (error) {
+      this.#end();
+      this.#reject(error);
+      return null;
+    }
+  }
+
+  #answer(shared: SharedRead<R>, isReplaced: boolean): void {
+    this.#end();
+    this.#resolve(isReplaced || shared.rights !== this.#rights ? asReplaced(shared) : shared);
+  }
+
+  #unwatch(): void {
     this.#watch?.cancel();
     this.#watch = null;
-    this.#host.timers.cancel(this.#timer);
-    this.#forget?.();
-    this.#all.delete(this);
+    this.#forgetRights?.();
+  }
+
+  #end(): void {
+    this.#unwatch();
+    this.#room.host.timers.cancel(this.#timer);
+    this.#forgetClient?.();
+    this.#room.waiting.delete(this);
   }
 }

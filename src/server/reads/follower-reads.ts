@@ -6,13 +6,14 @@
 // The index is asked for by a call and not by the machine's own message: a call has its answer by itself, so that none to an
 // earlier attempt can pass for it (etcd #20418), and it takes two messages less.
 import { decode, encode } from "../../codec/value.ts";
-import type { QueryEndpoint } from "../../endpoint/endpoint.ts";
 import type { Timer, Timers } from "../../host/timers.ts";
-import { type Answer, asReplaced, type Consistency, type QueryOptions, type SharedRead } from "../../rpc/authority.ts";
-import { CALL_PATH, callQuery } from "../../rpc/call.ts";
+import { type Answer, type Consistency, currentAnswer } from "../../rpc/answer.ts";
+import { callQuery } from "../../rpc/call.ts";
+import { noLeader } from "../../rpc/errors.ts";
 import type { Peer, PeerClient, PeerDoor } from "../../rpc/peer-door.ts";
+import type { QueryRequest } from "../../rpc/request.ts";
 import { OperationalError } from "../../types/error.ts";
-import type { Blocking } from "./blocking.ts";
+import { type Blocking, confirmAfterWait } from "./blocking.ts";
 
 /** The path by which a server asks the leader for a read index. */
 const READ_INDEX_PATH = "/rpc/1/read-index";
@@ -74,20 +75,12 @@ export class FollowerReads {
    * Answers linearizably.
    * @throws OperationalError `no-leader` or `not-leader`, or what calls throw: the read may be asked again.
    */
-  async query<A, R>(endpoint: QueryEndpoint<A, R>, args: A, options: QueryOptions): Promise<Answer<R>> {
-    let isReplaced = false;
-    for (let asked = options; ; asked = { ...options, index: 0 }) {
-      if (!(await this.isCurrent(options.consistency))) {
-        const answer = await this.#atLeader(endpoint, args, asked);
-        return isReplaced ? { ...answer, shared: asReplaced(answer.shared) } : answer;
-      }
-      const shared = this.#host.blocking.query(endpoint, args, asked);
-      if (!(shared instanceof Promise)) return confirmed(isReplaced ? asReplaced(shared) : shared);
-      const late = await shared;
-      if (this.#stopped) return confirmed(late);
-      isReplaced = late.replaced === true;
-      // Time has passed: what woke it may be old news elsewhere.
-    }
+  async query<A, R>(request: QueryRequest<A, R>): Promise<Answer<R>> {
+    if (!(await this.isCurrent(request.read.consistency))) return await this.#atLeader(request);
+    const shared = this.#host.blocking.query(request);
+    if (!(shared instanceof Promise)) return currentAnswer(shared);
+    const late = await shared;
+    return this.#stopped ? currentAnswer(late) : await confirmAfterWait(request, late, (again) => this.query(again));
   }
 
   /**
@@ -126,29 +119,21 @@ export class FollowerReads {
   }
 
   /** This store lags behind: the leader answers from its own. */
-  async #atLeader<A, R>(endpoint: QueryEndpoint<A, R>, args: A, options: QueryOptions): Promise<Answer<R>> {
+  async #atLeader<A, R>(request: QueryRequest<A, R>): Promise<Answer<R>> {
     const { client } = this.#host;
     const leaderPeer = this.#host.leaderPeer();
-    if (leaderPeer === null) throw new OperationalError("no-leader", "No cluster leader");
+    if (leaderPeer === null) throw noLeader();
     let fail: (error: OperationalError) => void = () => {};
     const lost = new Promise<never>((_resolve, reject) => {
       fail = reject;
       this.#forwarded.add(fail);
     });
     try {
-      return await Promise.race([
-        callQuery({ client, peer: leaderPeer, path: CALL_PATH, holdMs: 0 }, endpoint, args, options),
-        lost,
-      ]);
+      return await Promise.race([callQuery({ client, peer: leaderPeer, leaderOnly: true, holdMs: 0 }, request), lost]);
     } finally {
       this.#forwarded.delete(fail);
     }
   }
-}
-
-/** An answer that is as good as the leader's own. */
-function confirmed<R>(shared: SharedRead<R>): Answer<R> {
-  return { shared, index: Math.max(1, shared.read.index), knownLeader: true, lastContactMs: 0 };
 }
 
 /** Readers that share one call: told whether this store holds all that was acknowledged before the call was sent. */
@@ -213,7 +198,7 @@ class ReadIndexes {
     try {
       const { client, electionTimeoutMs } = this.#host;
       const leaderPeer = this.#host.leaderPeer();
-      if (leaderPeer === null) throw new OperationalError("no-leader", "No cluster leader");
+      if (leaderPeer === null) throw noLeader();
       const timeoutMs = Math.min(CALL_TIMEOUT_MAX_MS, electionTimeoutMs);
       const index = decode(await client.call(leaderPeer, READ_INDEX_PATH, this.#call, timeoutMs)) as number;
       batch.resolve(this.#reached(index));

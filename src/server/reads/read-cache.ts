@@ -2,13 +2,13 @@
 // clients that wait for one service cost one run of its query and one encoding for each change of it.
 import type { QueryEndpoint } from "../../endpoint/endpoint.ts";
 import { answerWeight } from "../../rpc/answer-weight.ts";
-import type { SharedRead } from "../../rpc/authority.ts";
+import { type SharedRead, unshared } from "../../rpc/answer.ts";
 import type { Read } from "../../state/read.ts";
 import type { StateStore } from "../../state/store.ts";
-import type { WatchHandle, Watches } from "../../state/watch.ts";
+import type { Watches, WatchHandle } from "../../state/watch.ts";
 import { TwoGenerationCache } from "../../util/two-generation-cache.ts";
 
-class Kept<R> implements SharedRead<R> {
+class CachedRead<R> implements SharedRead<R> {
   readonly read: Read<R>;
   readonly encodings = new Map<string, unknown>();
   readonly weight: number;
@@ -30,7 +30,7 @@ class Kept<R> implements SharedRead<R> {
 
 export class ReadCache {
   readonly #watches: Watches;
-  readonly #kept: TwoGenerationCache<string, Kept<unknown>>;
+  readonly #kept: TwoGenerationCache<string, CachedRead<unknown>>;
 
   /** @param answersMax how many answers are kept, of long lists and large values fewer; the least recently used goes first. */
   constructor(watches: Watches, answersMax: number) {
@@ -46,10 +46,10 @@ export class ReadCache {
   run<A, R>(state: StateStore, endpoint: QueryEndpoint<A, R>, args: A): SharedRead<R> {
     const key = endpoint.key(args);
     // Nobody follows what it was read from, so nobody may give it a second time.
-    if (key === null) return { read: endpoint.run(state, args), fresh: false, encodings: new Map() };
-    const found = this.#kept.get(key) as Kept<R> | undefined;
+    if (key === null) return unshared(endpoint.run(state, args));
+    const found = this.#kept.get(key) as CachedRead<R> | undefined;
     if (found?.fresh) return found;
-    const kept = new Kept(endpoint.run(state, args));
+    const kept = new CachedRead(endpoint.run(state, args));
     kept.handle = this.#watches.onTouch(kept.read.topics, () => kept.drop());
     this.#kept.set(key, kept);
     return kept;

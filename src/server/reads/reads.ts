@@ -1,12 +1,14 @@
 // How a server answers queries: as its store is for `stale`; as the leader out of its lease, or after asking a quorum
 // whether it still leads (thesis §6.4); and as a follower by follower-reads.ts. Whatever waited is looked at again before it
 // is given out: another server may lead by then.
-import type { QueryEndpoint } from "../../endpoint/endpoint.ts";
 import type { Platform } from "../../platform.ts";
-import { type Answer, asReplaced, type Consistency, type QueryOptions, type SharedRead } from "../../rpc/authority.ts";
+import type { Answer, Consistency, SharedRead } from "../../rpc/answer.ts";
+import { notLeader } from "../../rpc/errors.ts";
 import type { PeerDoor } from "../../rpc/peer-door.ts";
+import type { QueryRequest } from "../../rpc/request.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { Consensus } from "../consensus/consensus.ts";
+import { confirmAfterWait } from "./blocking.ts";
 import { FollowerReads, type FollowerReadsHost } from "./follower-reads.ts";
 
 /** What Consul says of a leader that was never heard: the longest time that Go knows. */
@@ -74,16 +76,17 @@ export class Reads {
   }
 
   /** @throws OperationalError as `Authority.query`. */
-  query<A, R>(endpoint: QueryEndpoint<A, R>, args: A, options: QueryOptions): Answer<R> | Promise<Answer<R>> {
+  query<A, R>(request: QueryRequest<A, R>): Answer<R> | Promise<Answer<R>> {
     const { server, blocking } = this.#host;
-    const isStale = options.consistency === "stale";
-    if (!isStale && !server.leading) return this.#follower.query(endpoint, args, options);
-    if (!isStale && (options.consistency === "consistent" || !server.sure))
-      return this.#consistent(endpoint, args, options);
-    const shared = blocking.query(endpoint, args, options);
+    const isStale = request.read.consistency === "stale";
+    if (!isStale && !server.leading) return this.#follower.query(request);
+    if (!isStale && (request.read.consistency === "consistent" || !server.sure)) return this.#consistent(request);
+    const shared = blocking.query(request);
     if (!(shared instanceof Promise)) return this.#answer(shared);
     return shared.then((late) =>
-      isStale || this.#stopped || server.readable ? this.#answer(late) : this.#again(endpoint, args, late),
+      isStale || this.#stopped || server.readable
+        ? this.#answer(late)
+        : confirmAfterWait(request, late, (again) => this.#consistent(again)),
     );
   }
 
@@ -151,16 +154,10 @@ export class Reads {
     }
   }
 
-  async #consistent<A, R>(endpoint: QueryEndpoint<A, R>, args: A, options: QueryOptions): Promise<Answer<R>> {
-    const shared = await this.confirmed(() => this.#host.blocking.query(endpoint, args, options));
-    if (options.index === 0 || this.#stopped || this.#host.server.readable) return this.#answer(shared);
-    return this.#again(endpoint, args, shared);
-  }
-
-  /** The answer as of now, after a wait. */
-  async #again<A, R>(endpoint: QueryEndpoint<A, R>, args: A, { replaced }: SharedRead<R>): Promise<Answer<R>> {
-    const answer = await this.#consistent(endpoint, args, { consistency: "consistent", index: 0, waitMs: 0 });
-    return replaced === true ? { ...answer, shared: asReplaced(answer.shared) } : answer;
+  async #consistent<A, R>(request: QueryRequest<A, R>): Promise<Answer<R>> {
+    const shared = await this.confirmed(() => this.#host.blocking.query(request));
+    if (request.read.index === 0 || this.#stopped || this.#host.server.readable) return this.#answer(shared);
+    return confirmAfterWait(request, shared, (again) => this.#consistent(again));
   }
 
   /** The log index that a read of another server must wait for. */
@@ -185,5 +182,3 @@ export class Reads {
 
 /** How long to wait before the leader is asked again. */
 const CURRENT_POLL_MS = 10;
-
-const notLeader = (): OperationalError => new OperationalError("not-leader", "node is not the leader");

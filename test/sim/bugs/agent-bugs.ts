@@ -28,9 +28,9 @@ export const AGENT_BUGS: readonly Bug[] = [
     what: "the end of a service is acknowledged before it is written down",
     edits: [
       edit(
-        "http/agent-services.ts",
-        "  local.state.removeService(c.tail);\n  await local.settled();\n",
-        "  local.state.removeService(c.tail);\n",
+        "agent/actions/services.ts",
+        "  local.state.removeService(id);\n    await local.settled();\n",
+        "  local.state.removeService(id);\n",
       ),
     ],
   },

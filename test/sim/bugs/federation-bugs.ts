@@ -44,10 +44,10 @@ export const FEDERATION_BUGS: readonly Bug[] = [
     "when one datacenter cannot be reached, requests for all others are refused for a while",
     edit(
       "rpc/datacenter-router.ts",
-      "    let until = now() + holdMs;",
+      "    let asked: Asked | null = null;",
       `    const breaker = this as { openUntil?: number };
     if (now() < (breaker.openUntil ?? 0)) throw this.#unreachable(datacenter, new OperationalError("unreachable", "circuit open"));
-    let until = now() + holdMs;`,
+    let asked: Asked | null = null;`,
     ),
     edit(
       "rpc/datacenter-router.ts",
@@ -58,69 +58,48 @@ export const FEDERATION_BUGS: readonly Bug[] = [
   bug(
     "datacenter-forgotten",
     "a client agent does not tell its server which datacenter a request is for",
-    edit(
-      "rpc/route.ts",
-      "return remote === null ? target : { ...target, ...remote, holdMs: REMOTE_HOLDS * holdMs };",
-      "return remote === null ? target : { ...target, holdMs: REMOTE_HOLDS * holdMs };",
-    ),
+    edit("rpc/route.ts", "holdMs }, request);", 'holdMs }, { ...request, datacenter: "" });'),
   ),
   bug(
     "far-wait-skipped",
     "a blocking query of another datacenter forgets its index when it is sent on, and is answered at once",
     edit(
       "rpc/route.ts",
-      "const answer = await this.#read(endpoint, args, { ...options, waitMs }, remote);",
-      `const isFar = remote !== null && this.#server !== null;
-        const answer = await this.#read(endpoint, args, { ...options, index: isFar ? 0 : options.index, waitMs }, remote);
-        if (isFar) return answer;`,
+      "const answer = await this.#read({ ...request, read: { ...read, waitMs } });",
+      "const isFar = this.#isRemote(request) && this.#server !== null;\nconst answer = await this.#read({ ...request, read: { ...read, index: isFar ? 0 : read.index, waitMs } });\nif (isFar) return answer;",
     ),
   ),
   bug(
     "far-answers-kept",
     "a server keeps stale answers of another datacenter",
     edit(
-      "rpc/datacenter-router.ts",
-      "    return this.#ask(datacenter, hops, false, (peer) =>\n      callQuery(this.#target(datacenter, hops, peer), endpoint, args, options),\n    );",
-      `    const kept = ((this as { kept?: Map<string, Promise<Answer<unknown>>> }).kept ??= new Map());
-    const key = JSON.stringify([datacenter, endpoint.name, args, options.consistency, options.index]);
-    const isKept = options.consistency === "stale" && options.index === 0;
-    if (isKept && kept.has(key)) return kept.get(key) as Promise<Answer<R>>;
-    const answer = this.#ask(datacenter, hops, false, (peer) =>
-      callQuery(this.#target(datacenter, hops, peer), endpoint, args, options),
-    );
-    if (isKept)
-      answer.then(
-        () => kept.set(key, answer),
-        () => {},
-      );
-    return answer;`,
+      "rpc/route.ts",
+      "return await router.deliver(",
+      'const kept = (this.kept ??= new Map());\nconst key = JSON.stringify([datacenter, request.endpoint.name, request.args]);\nconst isKept = request.endpoint.kind === "query" && read.consistency === "stale" && read.index === 0;\nif (isKept && kept.has(key)) return kept.get(key);\nconst answer = await router.deliver(',
     ),
+    edit("rpc/route.ts", "holdMs, send });", "holdMs, send });\nif (isKept) kept.set(key, answer);\nreturn answer;"),
   ),
   bug(
     "doubled-call-done-twice",
     "a write of another datacenter that comes twice is carried out twice",
     edit(
-      "rpc/call.ts",
-      "await outcomes.once(id, () => answerer.command(endpoint, args as never, write, to))",
-      "await (hops > 0 ? answerer.command(endpoint, args as never, null, to) : outcomes.once(id, () => answerer.command(endpoint, args as never, write, to)))",
+      "rpc/call-server.ts",
+      "await outcomes.once(id, run)",
+      "await (request.hops > 0 ? answerer.command({ ...request, write: null }) : outcomes.once(id, run))",
     ),
   ),
   bug(
     "write-named-anew",
     "a server gives a write that it sends on a name of its own, and another one when the write comes again after a restart",
-    edit(
-      "rpc/route.ts",
-      "this.#command(endpoint, args, datacenter, { hops, write }),",
-      "this.#command(endpoint, args, datacenter, { hops, write: null }),",
-    ),
+    edit("rpc/call-server.ts", "hops, read, write };", "hops, read, write: call.leaderOnly ? write : null };"),
   ),
   bug(
     "failover-old-answer",
     "a prepared query takes what another datacenter had when it was last asked",
     edit(
       "agent/serving/prepared-queries.ts",
-      "  return ({ query, connect, stale }) => {\n",
-      "  const kept = new Map<string, readonly InstanceHealth[]>();\n  return ({ query, connect, stale }) => {\n",
+      "  return ({ query, connect, stale }, asker) => {\n",
+      "  const kept = new Map<string, readonly InstanceHealth[]>();\n  return ({ query, connect, stale }, asker) => {\n",
     ),
     edit(
       "agent/serving/prepared-queries.ts",

@@ -234,9 +234,9 @@ export const RAFT_BUGS: readonly Bug[] = [
       edit("membership.ts", '  if (core.commitIndex < lead.termStart) return "not-ready";\n', ""),
       // The server asks for changes only once it knows what is committed, so that guard too must be away.
       {
-        file: "src/server/server.ts",
-        find: "    if (raft.commitIndex > this.#applied || raft.termAt(this.#applied) !== raft.term) return;\n    this.#lead(true);",
-        replace: '    if (raft.role === "leader") this.#lead(true);',
+        file: "src/server/leadership.ts",
+        find: "    if (raft.commitIndex > appliedIndex || raft.termAt(appliedIndex) !== raft.term) return;",
+        replace: '    if (raft.role !== "leader") return;',
       },
     ],
   },

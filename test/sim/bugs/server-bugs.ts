@@ -150,29 +150,23 @@ export const SERVER_BUGS: readonly Bug[] = [
     name: "follower-answers-default-reads",
     what: "a default read is answered by any server from what it has",
     edits: [
-      edit("rpc/route.ts", 'options.consistency === "stale" ||', 'options.consistency !== "consistent" ||'),
+      edit("rpc/route.ts", 'if (consistency === "stale") return', 'if (consistency !== "consistent") return'),
       edit(
         "server/reads/reads.ts",
         "if (!isStale && !server.leading) return",
-        'if (options.consistency === "consistent" && !server.leading) return',
+        'if (request.read.consistency === "consistent" && !server.leading) return',
       ),
       edit(
         "server/reads/reads.ts",
-        '(options.consistency === "consistent" || !server.sure)',
-        'options.consistency === "consistent"',
+        '(request.read.consistency === "consistent" || !server.sure)',
+        'request.read.consistency === "consistent"',
       ),
     ],
   },
   {
     name: "stale-leader-answers",
     what: "a leader answers default reads without its lease",
-    edits: [
-      edit(
-        "server/server.ts",
-        "return this.#established && (this.alone || this.readable);",
-        "return this.#established;",
-      ),
-    ],
+    edits: [edit("server/server.ts", "return this.leading && (this.alone || this.readable);", "return this.leading;")],
   },
   {
     name: "read-before-first-commit",
@@ -184,9 +178,9 @@ export const SERVER_BUGS: readonly Bug[] = [
         "if (lead === null) return false;",
       ),
       edit(
-        "server/server.ts",
-        "    if (raft.commitIndex > this.#applied || raft.termAt(this.#applied) !== raft.term) return;\n",
-        "    if (raft.commitIndex > this.#applied) return;\n",
+        "server/leadership.ts",
+        "    if (raft.commitIndex > appliedIndex || raft.termAt(appliedIndex) !== raft.term) return;\n",
+        "    if (raft.commitIndex > appliedIndex) return;\n",
       ),
     ],
   },
@@ -194,16 +188,20 @@ export const SERVER_BUGS: readonly Bug[] = [
     name: "late-answer-not-confirmed",
     what: "a blocking query that waited is answered by who leads no more",
     edits: [
-      edit("server/reads/reads.ts", "isStale || this.#stopped || server.readable ?", "isStale || options.index >= 0 ?"),
       edit(
         "server/reads/reads.ts",
-        "if (options.index === 0 || this.#stopped || this.#host.server.readable) return this.#answer(shared);",
-        "if (options.index >= 0) return this.#answer(shared);",
+        "isStale || this.#stopped || server.readable",
+        "isStale || request.read.index >= 0",
+      ),
+      edit(
+        "server/reads/reads.ts",
+        "if (request.read.index === 0 || this.#stopped || this.#host.server.readable) return this.#answer(shared);",
+        "if (request.read.index >= 0) return this.#answer(shared);",
       ),
       edit(
         "server/server.ts",
-        "if (!this.#stopping) this.#blocking.abandon();",
-        "if (!this.#stopping) this.#blocking.release();",
+        "if (!this.#isStopping) this.#blocking.abandon();",
+        "if (!this.#isStopping) this.#blocking.release();",
       ),
     ],
   },
@@ -223,7 +221,7 @@ export const SERVER_BUGS: readonly Bug[] = [
     what: "a write whose outcome is unknown is sent again",
     edits: [
       edit(
-        "rpc/route.ts",
+        "rpc/upstream-link.ts",
         'new Set(["not-leader", "no-leader", "unreachable"])',
         'new Set(["not-leader", "no-leader", "unreachable", "timeout", "outcome-unknown"])',
       ),
@@ -234,9 +232,9 @@ export const SERVER_BUGS: readonly Bug[] = [
     what: "only the server that proposed a change wakes those who wait for it",
     edits: [
       edit(
-        "server/server.ts",
-        "if (topics.length > 0) this.#tell(",
-        "if (topics.length > 0 && pending !== null) this.#tell(",
+        "server/applied-store.ts",
+        "if (topics.length > 0) host.changed(",
+        "if (topics.length > 0 && pending !== null) host.changed(",
       ),
     ],
   },
@@ -246,8 +244,8 @@ export const SERVER_BUGS: readonly Bug[] = [
     edits: [
       edit(
         "server/reads/blocking.ts",
-        "Math.max(this.#index, read.index), () =>",
-        "Math.max(this.#index, read.index) + 20, () =>",
+        "Math.max(this.#request.read.index, index), wake",
+        "Math.max(this.#request.read.index, index) + 20, wake",
       ),
     ],
   },
@@ -262,8 +260,8 @@ export const SERVER_BUGS: readonly Bug[] = [
     edits: [
       edit(
         "server/reads/blocking.ts",
-        "timers.after(options.waitMs + jitterMs, () => this.finish());",
-        "timers.after((options.waitMs + jitterMs) / 8, () => this.finish());",
+        "timers.after(waitMs + jitterMs, () => this.finish());",
+        "timers.after((waitMs + jitterMs) / 8, () => this.finish());",
       ),
     ],
   },

@@ -1,0 +1,39 @@
+// What the actions of an agent have in common.
+import type { Need, Rights } from "../../acl/rights.ts";
+import { keep } from "../../endpoint/visible.ts";
+import type { ActionEndpoint } from "../../rpc/action.ts";
+import type { Agent } from "../agent.ts";
+
+/** An action that runs on an `Agent`. */
+export type AgentAction<A, R> = ActionEndpoint<A, R, Agent>;
+
+type Placement = Pick<AgentAction<unknown, unknown>, "kind" | "at" | "isWrite">;
+
+/** Reads from the agent that was asked. */
+export const LOCAL_READ: Placement = { kind: "action", at: "agent", isWrite: false };
+/** Changes the agent that was asked, or is coordinated by it. */
+export const LOCAL_WRITE: Placement = { kind: "action", at: "agent", isWrite: true };
+
+/** A list, and whether rows were left out because the asker may not see them. */
+export interface Listing<T> {
+  readonly rows: readonly T[];
+  readonly isFiltered?: boolean;
+}
+
+/** Builds the `visible` of an action that returns a listing. */
+export function visibleRows<L extends Listing<unknown>>(
+  isVisible: (row: L["rows"][number], rights: Rights) => boolean,
+): (listing: L, rights: Rights) => L {
+  return (listing, rights) => {
+    const rows = keep(listing.rows, (row) => isVisible(row, rights));
+    return rows === listing.rows ? listing : { ...listing, rows, isFiltered: true };
+  };
+}
+
+/** Only checks permissions. It serves the routes whose reply is a constant. */
+export const authorize: AgentAction<readonly Need[], void> = {
+  ...LOCAL_READ,
+  name: "agent.authorize",
+  needs: (needs) => needs,
+  run: () => {},
+};

@@ -1,0 +1,57 @@
+// Actions on the agent's own checks: https://developer.hashicorp.com/consul/api-docs/agent/check
+import { type Need, toWrite } from "../../acl/rights.ts";
+import type { CheckDefinition } from "../../config/definitions/check-definition.ts";
+import { checkOwner } from "../../endpoint/catalog-needs.ts";
+import { anyToken } from "../../endpoint/endpoint.ts";
+import type { CheckStatus } from "../../types/records.ts";
+import type { Agent } from "../agent.ts";
+import { agentChecks } from "../local/local-view.ts";
+import { type AgentAction, type Listing, LOCAL_READ, LOCAL_WRITE, visibleRows } from "./action.ts";
+import { localServiceNeeds } from "./services.ts";
+
+type ShownCheck = ReturnType<typeof agentChecks>[string];
+
+/** An unknown ID needs nothing: every asker gets "not found". */
+function writesCheck(id: string, { local }: Agent): Need[] {
+  const record = local.state.checks.get(id);
+  return record === undefined ? [] : [checkOwner(record.check)];
+}
+
+/** Lists the agent's checks. */
+export const localCheckList: AgentAction<null, Listing<ShownCheck>> = {
+  ...LOCAL_READ,
+  name: "agent.checks",
+  needs: anyToken,
+  visible: visibleRows((check, rights) => rights.meets({ ...checkOwner(check), access: "read" })),
+  run: ({ local }) => ({ rows: Object.values(agentChecks(local.state)) }),
+};
+
+/** Registers a check. */
+export const localCheckRegister: AgentAction<CheckDefinition, void> = {
+  ...LOCAL_WRITE,
+  name: "agent.check-register",
+  needs: ({ id, name, serviceId }, agent) => [
+    ...(serviceId === "" ? [toWrite("node", agent.config.nodeName)] : localServiceNeeds(agent, serviceId, "write")),
+    ...writesCheck(id || name, agent),
+  ],
+  run: ({ local }, definition) => local.registerCheck(definition),
+};
+
+/** Removes a check. */
+export const localCheckDeregister: AgentAction<string, void> = {
+  ...LOCAL_WRITE,
+  name: "agent.check-deregister",
+  needs: writesCheck,
+  async run({ local }, id) {
+    local.state.removeCheck(id);
+    await local.settled();
+  },
+};
+
+/** Renews a TTL check. */
+export const localCheckUpdate: AgentAction<{ id: string; status: CheckStatus; output: string }, void> = {
+  ...LOCAL_WRITE,
+  name: "agent.check-update",
+  needs: ({ id }, agent) => writesCheck(id, agent),
+  run: ({ local }, { id, status, output }) => local.checks.updateTtl(id, status, output),
+};

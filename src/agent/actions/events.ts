@@ -1,0 +1,38 @@
+// Actions on user events: https://developer.hashicorp.com/consul/api-docs/event
+import { toWrite } from "../../acl/rights.ts";
+import { encode } from "../../codec/value.ts";
+import { anyToken } from "../../endpoint/endpoint.ts";
+import { OperationalError } from "../../types/error.ts";
+import { decodeEvent, encodeEvent, type ReceivedEvent, USER_EVENT } from "../events.ts";
+import { type AgentAction, type Listing, LOCAL_READ, visibleRows } from "./action.ts";
+import { untilChanged } from "./local-wait.ts";
+
+/** Sends an event to every agent of a datacenter. */
+export const eventFire: AgentAction<Omit<ReceivedEvent, "LTime">, void> = {
+  kind: "action",
+  at: "datacenter",
+  isWrite: true,
+  name: "event.fire",
+  needs: ({ Name }) => [toWrite("event", Name)],
+  run({ lan }, event) {
+    // The event may come from another agent.
+    const checked = decodeEvent(encode(event), 0);
+    if (checked === null) throw new OperationalError("invalid-request", "an event between agents is malformed");
+    return lan.pool.fire(USER_EVENT, encodeEvent(checked), false);
+  },
+};
+
+/** Lists the events that this agent has seen, all of them for an empty name. It blocks while the list has `index`. */
+export const eventList: AgentAction<{ name: string; index: string }, Listing<ReceivedEvent> & { index: string }> = {
+  ...LOCAL_READ,
+  name: "event.list",
+  needs: anyToken,
+  visible: visibleRows(({ Name }, rights) => rights.allows("event", Name, "read")),
+  run({ events, timers }, { name, index }, { read }) {
+    const current = () => ({ rows: events.list(name), index: events.index(name) });
+    const hasChanged = (): boolean => events.index(name) !== index;
+    return hasChanged()
+      ? current()
+      : untilChanged(timers, read, (listener) => events.onEvent(listener), hasChanged).then(current);
+  },
+};

@@ -1,0 +1,40 @@
+// Actions that show and move the primary datacenter. The agent that was asked coordinates, with the asker's token.
+import { toRead, toWrite } from "../../acl/rights.ts";
+import type { Origin } from "../../rpc/request.ts";
+import type { Agent } from "../agent.ts";
+import {
+  movePrimary,
+  type Mover,
+  planPrimaryMove,
+  type PrimaryMoved,
+  type PrimaryPlan,
+  type SeenDatacenter,
+  seenDatacenters,
+} from "../serving/primary-move.ts";
+import { type AgentAction, LOCAL_READ, LOCAL_WRITE } from "./action.ts";
+
+const mover = ({ route, timers, platform }: Agent, { asker }: Origin): Mover => ({ route, timers, platform, asker });
+
+/** Asks every datacenter which one it regards as the primary. */
+export const primarySurvey: AgentAction<null, SeenDatacenter[]> = {
+  ...LOCAL_READ,
+  name: "primary.survey",
+  needs: () => [toRead("operator")],
+  run: (agent, _args, request) => seenDatacenters(mover(agent, request)),
+};
+
+/** Describes a move to a datacenter, and changes nothing. */
+export const primaryPlan: AgentAction<string, PrimaryPlan> = {
+  ...LOCAL_READ,
+  name: "primary.plan",
+  needs: () => [toRead("operator")],
+  run: (agent, to, request) => planPrimaryMove(mover(agent, request), to),
+};
+
+/** Moves the primary. */
+export const primaryMove: AgentAction<{ to: string; force: boolean }, PrimaryMoved> = {
+  ...LOCAL_WRITE,
+  name: "primary.move",
+  needs: () => [toWrite("operator")],
+  run: (agent, { to, force }, request) => movePrimary(mover(agent, request), to, force),
+};

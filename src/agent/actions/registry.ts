@@ -1,0 +1,29 @@
+// The endpoints that other agents may call. Actions that run on the agent that was asked are not among them.
+import { storeEndpoints } from "../../endpoint/registry.ts";
+import type { AnyEndpoint, AnyRequest } from "../../rpc/request.ts";
+import { datacenterList } from "./datacenters.ts";
+import { eventFire } from "./events.ts";
+import { keyringInAllPools, keyringInLanPool } from "./keyring.ts";
+import { queryFailover } from "./query-failover.ts";
+import { snapshotRestore, snapshotSave } from "./snapshots.ts";
+
+const FORWARDED_ACTIONS: readonly AnyEndpoint[] = [
+  datacenterList,
+  eventFire,
+  keyringInAllPools,
+  keyringInLanPool,
+  queryFailover,
+  snapshotRestore,
+  snapshotSave,
+];
+
+/** All queries and commands, and the actions that can be forwarded, by name. */
+export const callableEndpoints: ReadonlyMap<string, AnyEndpoint> = new Map<string, AnyEndpoint>([
+  ...storeEndpoints,
+  ...FORWARDED_ACTIONS.map((action) => [action.name, action] as const),
+]);
+
+/** A caller at the gateway of `own` reaches the gossip keys of that datacenter only. */
+export function isAllowedAtGateway({ endpoint, datacenter }: AnyRequest, own: string): boolean {
+  return endpoint === keyringInLanPool ? datacenter === "" || datacenter === own : endpoint !== keyringInAllPools;
+}

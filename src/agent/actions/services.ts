@@ -1,0 +1,98 @@
+// Actions on the agent's own services: https://developer.hashicorp.com/consul/api-docs/agent/service
+import { type Access, type Need, toRead, toWrite } from "../../acl/rights.ts";
+import type { ServiceDefinition } from "../../config/definitions/service-definition.ts";
+import { anyToken } from "../../endpoint/endpoint.ts";
+import { seesService } from "../../endpoint/visible.ts";
+import { OperationalError } from "../../types/error.ts";
+import type { Agent } from "../agent.ts";
+import { agentServices, hashedAgentService, serviceHealth, serviceHealthByName } from "../local/local-view.ts";
+import { type AgentAction, type Listing, LOCAL_READ, LOCAL_WRITE, visibleRows } from "./action.ts";
+import { untilChanged } from "./local-wait.ts";
+
+type ShownService = ReturnType<typeof agentServices>[string];
+type HashedService = ReturnType<typeof hashedAgentService>;
+type InstancesHealth = ReturnType<typeof serviceHealthByName>;
+
+/** The needs of access to the local service with this ID. An unknown ID needs nothing: every asker gets "not found". */
+export function localServiceNeeds({ local }: Agent, id: string, access: Access): Need[] {
+  const record = local.state.services.get(id);
+  return record === undefined ? [] : [{ resource: "service", name: record.service.Service, access }];
+}
+
+/** Lists the agent's services. */
+export const localServiceList: AgentAction<null, Listing<ShownService>> = {
+  ...LOCAL_READ,
+  name: "agent.services",
+  needs: anyToken,
+  visible: visibleRows(({ Service }, rights) => seesService(rights, Service)),
+  run: ({ local, datacenter }) => ({ rows: Object.values(agentServices(local.state, datacenter)) }),
+};
+
+/** Reads one service. It blocks while the service's content has the given hash. */
+export const localServiceGet: AgentAction<{ id: string; hash: string }, HashedService> = {
+  ...LOCAL_READ,
+  name: "agent.service",
+  needs: ({ id }, agent) => localServiceNeeds(agent, id, "read"),
+  run({ local: { state }, timers, datacenter }, { id, hash }, { read }) {
+    const current = (): HashedService => {
+      const record = state.services.get(id);
+      if (record === undefined) throw new OperationalError("not-found", `unknown service ID: ${id}`);
+      return hashedAgentService(record.service, datacenter);
+    };
+    const hasChanged = (): boolean => !state.services.has(id) || current().ContentHash !== hash;
+    if (hash === "" || hasChanged()) return current();
+    return untilChanged(timers, read, (listener) => state.watchService(id, listener), hasChanged).then(current);
+  },
+};
+
+/** The health of the service with an ID, or null. */
+export const localHealthById: AgentAction<string, InstancesHealth[number] | null> = {
+  ...LOCAL_READ,
+  name: "agent.health-by-id",
+  needs: (id, agent) => localServiceNeeds(agent, id, "read"),
+  run: ({ local, datacenter }, id) => serviceHealth(local.state, id, datacenter),
+};
+
+/** The health of the local instances of a service. */
+export const localHealthByName: AgentAction<string, InstancesHealth> = {
+  ...LOCAL_READ,
+  name: "agent.health-by-name",
+  needs: (name) => [toRead("service", name)],
+  run: ({ local, datacenter }, name) => serviceHealthByName(local.state, name, datacenter),
+};
+
+/** Registers a service with its checks. */
+export const localServiceRegister: AgentAction<{ definition: ServiceDefinition; replaceChecks: boolean }, void> = {
+  ...LOCAL_WRITE,
+  name: "agent.service-register",
+  needs: ({ definition: { id, name } }, agent) => [
+    toWrite("service", name),
+    ...localServiceNeeds(agent, id || name, "write"),
+  ],
+  run: ({ local }, { definition, replaceChecks }) => local.registerService(definition, replaceChecks),
+};
+
+/** Removes a service. */
+export const localServiceDeregister: AgentAction<string, void> = {
+  ...LOCAL_WRITE,
+  name: "agent.service-deregister",
+  needs: (id, agent) => localServiceNeeds(agent, id, "write"),
+  async run({ local }, id) {
+    local.state.removeService(id);
+    await local.settled();
+  },
+};
+
+/** Turns maintenance mode on or off for a service, or for the node if the ID is empty. */
+export const localMaintenance: AgentAction<{ id: string; enable: boolean; reason: string }, void> = {
+  ...LOCAL_WRITE,
+  name: "agent.maintenance",
+  needs: ({ id }, agent) =>
+    id === "" ? [toWrite("node", agent.config.nodeName)] : localServiceNeeds(agent, id, "write"),
+  run({ local }, { id, enable, reason }) {
+    if (enable) return local.enableMaintenance(id, reason);
+    if (id === "") local.state.disableNodeMaintenance();
+    else local.state.disableServiceMaintenance(id);
+    return local.settled();
+  },
+};

@@ -1,0 +1,37 @@
+// Actions that save and restore the whole store: https://developer.hashicorp.com/consul/api-docs/snapshot
+// Both need `acl:write`, because a snapshot holds the secrets of tokens.
+import { toWrite } from "../../acl/rights.ts";
+import { malformedCall } from "../../rpc/legacy-calls.ts";
+import { BACKUP_TIMEOUT_MS, type BackupOffer, type OpenBackup, pulledBackup } from "../serving/backups.ts";
+import type { AgentAction } from "./action.ts";
+
+const RESTORE_TIMEOUT_MS = 10 * 60_000;
+
+/** Stages a backup on a server. With `stale`, that server's store need not be current. */
+export const snapshotSave: AgentAction<{ stale: boolean }, OpenBackup> = {
+  kind: "action",
+  at: "server",
+  isWrite: false,
+  name: "snapshot.save",
+  needs: () => [toWrite("acl")],
+  timeoutMs: BACKUP_TIMEOUT_MS,
+  wire: {
+    pack: (backup, { serverRole }) => serverRole.backups.offer(backup),
+    unpack: (offer, from) => pulledBackup(offer as BackupOffer, from),
+  },
+  run: ({ serverRole }, { stale }) => serverRole.backups.open(stale === true),
+};
+
+/** Replaces the store with the state of a snapshot. */
+export const snapshotRestore: AgentAction<Uint8Array, void> = {
+  kind: "action",
+  at: "leader",
+  isWrite: true,
+  name: "snapshot.restore",
+  needs: () => [toWrite("acl")],
+  timeoutMs: RESTORE_TIMEOUT_MS,
+  run({ serverRole }, snapshot) {
+    if (!(snapshot instanceof Uint8Array)) throw malformedCall();
+    return serverRole.restore(snapshot);
+  },
+};

@@ -1,0 +1,95 @@
+// An agent's calls to and from other agents: sealed on its own ports, and protected by a token at gateways.
+import type { AgentConfig } from "../config/config-types.ts";
+import type { Timers } from "../host/timers.ts";
+import type { Platform } from "../platform.ts";
+import { type CallServer, serveCalls } from "../rpc/call-server.ts";
+import { GatewayDoor } from "../rpc/gateway-door.ts";
+import { LEGACY_CALLS } from "../rpc/legacy-calls.ts";
+import { PeerClient, PeerDoor } from "../rpc/peer-door.ts";
+import { RequestIds, RequestOutcomes } from "../rpc/request-ids.ts";
+import { callableEndpoints, isAllowedAtGateway } from "./actions/registry.ts";
+import type { Agent } from "./agent.ts";
+import { Encryption } from "./keys/encryption.ts";
+import { BACKUP_PART_PATH } from "./serving/backups.ts";
+import { serverAddress } from "./serving/server-role.ts";
+import type { Logger } from "./telemetry/logs.ts";
+import { gatewayPeers } from "./wan/gateway-tokens.ts";
+
+/** The dependencies of `PeerNetwork`. */
+export interface PeerNetworkOptions {
+  readonly config: AgentConfig;
+  readonly platform: Platform;
+  readonly timers: Timers;
+  readonly logger: Logger;
+  /** Answers a call on the path of a gossip pool. Returns null for any other path. */
+  answerGossip(path: string, bytes: Uint8Array, from: string, isSealed: boolean): Promise<Uint8Array> | null;
+}
+
+/** The paths that a gateway serves, besides forwarded requests and pings. */
+const GATEWAY_PATHS = [
+  BACKUP_PART_PATH,
+  ...LEGACY_CALLS.flatMap(({ path, isAtGateway }) => (isAtGateway ? [path] : [])),
+];
+
+/** Both directions of one agent's calls. */
+export class PeerNetwork {
+  readonly encryption: Encryption;
+  readonly client: PeerClient;
+  /** Takes the calls that arrive on the server port. */
+  readonly door: PeerDoor;
+  readonly gateway: GatewayDoor;
+  readonly #behindGateway: PeerDoor;
+  readonly #outcomes: RequestOutcomes;
+  #config: AgentConfig;
+
+  constructor({ config, platform, timers, logger, answerGossip }: PeerNetworkOptions) {
+    this.#config = config;
+    this.encryption = new Encryption({
+      config,
+      platform,
+      logger,
+      handle: (path, bytes, from, isSealed) =>
+        answerGossip(path, bytes, from, isSealed) ?? this.door.handle(path, bytes, from),
+    });
+    const { peers: others, refusals } = this.encryption;
+    const identity = {
+      id: config.nodeId,
+      datacenter: config.datacenter,
+      address: config.server ? serverAddress(config) : "",
+    };
+    const peers = gatewayPeers({
+      others,
+      platform,
+      timers,
+      config,
+      remoteDatacenters: () => this.#config.remoteDatacenters,
+    });
+    this.client = new PeerClient(identity, peers, new RequestIds((length) => platform.random(length)));
+    this.#outcomes = new RequestOutcomes(() => platform.now());
+    const bug = (error: unknown): void => logger.error("a call of another agent failed: this is a bug", { error });
+    const refused = (from: string, why: string): void => refusals.note(from, why);
+    this.door = new PeerDoor(identity, bug, refused);
+    this.#behindGateway = new PeerDoor(identity, bug, refused);
+    this.gateway = new GatewayDoor({
+      door: this.#behindGateway,
+      token: config.gatewayToken,
+      paths: GATEWAY_PATHS,
+      refusals,
+    });
+  }
+
+  /** Starts answering the requests that other agents forward to this server. */
+  serveRequests(agent: Agent): void {
+    const { route, server, serverRole, datacenter } = agent;
+    const host: CallServer = { route, server, agent, endpoints: callableEndpoints, outcomes: this.#outcomes };
+    serveCalls(this.door, host);
+    serveCalls(this.#behindGateway, { ...host, admits: (request) => isAllowedAtGateway(request, datacenter) });
+    serverRole.backups.serve(this.door);
+    serverRole.backups.serve(this.#behindGateway);
+  }
+
+  reload(config: AgentConfig): void {
+    this.#config = config;
+    this.gateway.setToken(config.gatewayToken);
+  }
+}

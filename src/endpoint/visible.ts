@@ -1,0 +1,45 @@
+// Filters for the `visible` of endpoints. Each returns its input unchanged if nothing is hidden, so that the answer and
+// its encodings stay shared.
+import type { Rights } from "../acl/rights.ts";
+import type { ServiceInstance } from "../state/read.ts";
+import type { HealthCheck } from "../types/records.ts";
+
+/** The rows that pass a test. Returns `rows` itself if all of them pass. */
+export function keep<T>(rows: readonly T[], isVisible: (row: T) => boolean): readonly T[] {
+  const kept = rows.filter(isVisible);
+  return kept.length === rows.length ? rows : kept;
+}
+
+/** A copy with other values in some fields. Returns `value` itself if they are all the same. */
+export function withFields<T extends object>(value: T, fields: Partial<T>): T {
+  return (Object.keys(fields) as (keyof T)[]).every((name) => fields[name] === value[name])
+    ? value
+    : { ...value, ...fields };
+}
+
+/** Maps rows and drops those that map to null. Returns `rows` itself if none changed. */
+export function redactEach<T>(rows: readonly T[], redact: (row: T) => T | null): readonly T[] {
+  const shown = rows.map(redact);
+  return shown.every((row, at) => row === rows[at]) ? rows : shown.filter((row) => row !== null);
+}
+
+/** True if the asker may read the node. */
+export const seesNode = (rights: Rights, name: string): boolean => rights.allows("node", name, "read");
+
+/** True if the asker may read the service. */
+export const seesService = (rights: Rights, name: string): boolean => rights.allows("service", name, "read");
+
+/** True if the asker may read the key. */
+export const seesKey = (rights: Rights, key: string): boolean => rights.allows("key", key, "read");
+
+/** The rows whose node may be read. */
+export const visibleByNode = <T extends { Node: string }>(rows: readonly T[], rights: Rights): readonly T[] =>
+  keep(rows, (row) => seesNode(rights, row.Node));
+
+/** The instances whose node and service may be read. */
+export const visibleInstances = <T extends ServiceInstance>(rows: readonly T[], rights: Rights): readonly T[] =>
+  keep(rows, (row) => seesNode(rights, row.Node.Node) && seesService(rights, row.Service.Service));
+
+/** The checks whose node, and service if they have one, may be read. */
+export const visibleChecks = (rows: readonly HealthCheck[], rights: Rights): readonly HealthCheck[] =>
+  keep(rows, (row) => seesNode(rights, row.Node) && (row.ServiceName === "" || seesService(rights, row.ServiceName)));

@@ -1,0 +1,60 @@
+// Whole replies to GET requests, reused until their data changes. With ACLs on, each token has entries of its own. They
+// point to the same reply when nothing is hidden.
+import type { Agent } from "../agent/agent.ts";
+import type { Consistency, SharedRead } from "../rpc/answer.ts";
+import type { Sample } from "../util/instrument.ts";
+import { TwoGenerationCache } from "../util/two-generation-cache.ts";
+import type { Context } from "./context.ts";
+import type { Reply } from "./reply.ts";
+import type { HttpRequest } from "./request.ts";
+import { tokenOf } from "./token.ts";
+
+/** A cached reply to a GET. It can be reused until its data changes. */
+export interface KeptReply {
+  readonly reply: Reply;
+  readonly shared: SharedRead<unknown>;
+  /** The read's consistency mode, which must be satisfied again before each reuse. */
+  readonly consistency: Consistency;
+  readonly times: Sample;
+  /** Large enough to compress for clients that accept gzip. */
+  readonly large: boolean;
+}
+
+const KEPT_REPLIES_MAX = 8192;
+/** A reply takes one cache slot, plus one per this many bytes. */
+const KEPT_REPLY_BYTES = 16 * 1024;
+const weigh = ({ reply: { body } }: KeptReply): number =>
+  1 + (typeof body === "string" || body instanceof Uint8Array ? body.length : 0) / KEPT_REPLY_BYTES;
+/** Replies to longer targets are not cached. */
+const KEPT_TARGET_LENGTH_MAX = 512;
+
+/** The cached replies of one agent. */
+export class ReplyCache {
+  readonly #agent: Pick<Agent, "gate" | "tokens">;
+  readonly #replies = new TwoGenerationCache<string, KeptReply>(KEPT_REPLIES_MAX, undefined, weigh);
+
+  constructor(agent: Pick<Agent, "gate" | "tokens">) {
+    this.#agent = agent;
+  }
+
+  /** The reply for this target and token, if it is still fresh. */
+  find(request: HttpRequest): KeptReply | null {
+    const { gate, tokens } = this.#agent;
+    let key = request.target;
+    if (gate.isOn) {
+      const scope = gate.cacheScope(tokenOf(request, null) || tokens.default);
+      if (scope === null) return null;
+      key = `${scope} ${key}`;
+    }
+    const kept = this.#replies.get(key);
+    return kept?.shared.fresh === true ? kept : null;
+  }
+
+  add({ request: { method, target }, query }: Context, kept: KeptReply): void {
+    if (method !== "GET" || target.length > KEPT_TARGET_LENGTH_MAX || /[?&]index=/.test(target)) return;
+    const { rights } = kept.shared;
+    if (!this.#agent.gate.isOn) this.#replies.set(target, kept);
+    // `find` does not parse the query, so it would miss a token in there.
+    else if (rights !== undefined && !query.has("token")) this.#replies.set(`${rights.accessorId} ${target}`, kept);
+  }
+}

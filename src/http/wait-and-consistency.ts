@@ -1,0 +1,72 @@
+// The parameters of a read: `index`, `wait` with its upper limit, and the consistency mode.
+// https://developer.hashicorp.com/consul/api-docs/features/blocking
+import type { AgentConfig } from "../config/config-types.ts";
+import type { QueryOptions } from "../rpc/answer.ts";
+import { READ_NOW } from "../rpc/request.ts";
+import { OperationalError } from "../types/error.ts";
+import { nsPerMs, parseDuration } from "../util/duration.ts";
+import type { Context } from "./context.ts";
+import type { QueryString } from "./query-string.ts";
+
+/** The read options of a request. @throws OperationalError with Consul's texts. */
+export function readOptionsOf({ agent, request, query }: Context): QueryOptions {
+  const { config } = agent;
+  const isDiscovery = config.discoveryMaxStaleMs > 0 && /^\/v1\/(?:catalog|health)/.test(request.target);
+  if (query.text === "" && !isDiscovery) return agent.defaultQuery;
+  const { consistency, ...bound } = consistencyOf(query, isDiscovery ? config.discoveryMaxStaleMs : 0);
+  const index = parseIndex(query.get("index"));
+  const waitMs = parseWait(query.get("wait"), config);
+  return index === 0
+    ? { consistency, index, waitMs, ...bound }
+    : { consistency, index, waitMs, ...bound, onGone: (gone) => request.onGone(gone) };
+}
+
+/** The options of a blocking read of the agent's own data, which has no ordered index and no consistency modes. */
+export function localWaitOf({ agent, request, query }: Context): QueryOptions {
+  return { ...READ_NOW, waitMs: parseWait(query.get("wait"), agent.config), onGone: (gone) => request.onGone(gone) };
+}
+
+/** In milliseconds: `default_query_time` if there is none, and `max_query_time` at most. */
+function parseWait(wait: string | null, { defaultQueryTimeMs, maxQueryTimeMs }: AgentConfig): number {
+  if (wait === null || wait === "") return defaultQueryTimeMs;
+  let ms: number;
+  try {
+    ms = parseDuration(wait) / nsPerMs;
+  } catch {
+    throw new OperationalError("invalid-request", "Invalid wait time");
+  }
+  return ms <= 0 ? defaultQueryTimeMs : Math.min(ms, maxQueryTimeMs);
+}
+
+/** @param discovery `discovery_max_stale` in milliseconds where it applies, or else 0. */
+function consistencyOf(query: QueryString, discovery: number): Pick<QueryOptions, "consistency" | "maxStaleMs"> {
+  const stale = query.has("stale");
+  const consistent = query.has("consistent");
+  if (stale && consistent)
+    throw new OperationalError("invalid-request", "Cannot specify ?stale with ?consistent, conflicting semantics.");
+  if (consistent && query.has("cached"))
+    throw new OperationalError("invalid-request", "Cannot specify ?cached with ?consistent, conflicting semantics.");
+  const maxStaleMs = maxStale(query.get("max_stale"));
+  if (consistent) return { consistency: "consistent" };
+  if (maxStaleMs > 0) return { consistency: "stale", maxStaleMs };
+  if (stale) return { consistency: "stale" };
+  if (query.has("leader")) return { consistency: "default" };
+  return discovery > 0 ? { consistency: "stale", maxStaleMs: discovery } : { consistency: "default" };
+}
+
+/** Parses `max_stale` into milliseconds, or 0 if absent. @throws OperationalError with Consul's message. */
+function maxStale(value: string | null): number {
+  if (value === null || value === "") return 0;
+  try {
+    return parseDuration(value) / nsPerMs;
+  } catch {
+    throw new OperationalError("invalid-request", `Invalid max_stale value ${JSON.stringify(value)}`);
+  }
+}
+
+/** Parses `index`. Values above 2^53 are clamped, since no real index gets that high. */
+export function parseIndex(value: string | null): number {
+  if (value === null || value === "") return 0;
+  if (!/^\d{1,20}$/.test(value)) throw new OperationalError("invalid-request", "Invalid index");
+  return Math.min(Number(value), Number.MAX_SAFE_INTEGER);
+}

@@ -1,0 +1,35 @@
+// Actions: endpoints that work on an agent rather than on the store, such as firing an event or saving a snapshot. They
+// are defined in `agent/actions`.
+import type { Guarded } from "../endpoint/endpoint.ts";
+import type { Peer, PeerClient } from "./peer-door.ts";
+import type { RpcRequest } from "./request.ts";
+
+/** An action that runs on an agent of type `S`. */
+export interface ActionEndpoint<A, R, S = unknown> extends Guarded<A, R, S> {
+  readonly kind: "action";
+  /**
+   * Where it runs.
+   * - `agent`: on the agent that was asked, whatever the datacenter. Other agents cannot call it.
+   * - `datacenter`: on any agent of the requested datacenter.
+   * - `server`: on any of its servers.
+   * - `leader`: on its leader.
+   */
+  readonly at: "agent" | "datacenter" | "server" | "leader";
+  /** A write is retried only if it certainly did not arrive. A read is authorized again after it has waited. */
+  readonly isWrite: boolean;
+  /** How long a forwarded call may take. By default as long as a command. */
+  readonly timeoutMs?: number;
+  /** Converts a result that is not plain data for a call between agents. */
+  readonly wire?: {
+    pack(value: R, agent: S): unknown;
+    unpack(packed: unknown, from: Callee): R;
+  };
+  /** @param request its asker must be passed on to every request that the action makes. */
+  run(agent: S, args: A, request: RpcRequest<unknown, A>): R | Promise<R>;
+}
+
+/** The agent that a call goes to, and the client that reaches it. */
+export interface Callee {
+  readonly client: PeerClient;
+  readonly peer: Peer;
+}

@@ -1,0 +1,83 @@
+// How a query is read, and what its answer holds.
+import type { Rights } from "../acl/rights.ts";
+import type { Read } from "../state/read.ts";
+
+/** https://developer.hashicorp.com/consul/api-docs/features/consistency */
+export type Consistency = "default" | "stale" | "consistent";
+
+/** The read options of a request. */
+export interface QueryOptions {
+  readonly consistency: Consistency;
+  /** Block until the answer's index is higher than this. With 0 the query does not block. */
+  readonly index: number;
+  /** How long to block if nothing changes, before jitter. */
+  readonly waitMs: number;
+  /** A stale read is repeated as a default read if its server has not heard from the leader for longer than this. */
+  readonly maxStaleMs?: number;
+  /** Registers a function that ends the wait when the client disconnects. Returns a function that removes it. */
+  readonly onGone?: (gone: () => void) => () => void;
+  /** Set if a cached answer, which may be out of date, is acceptable. */
+  readonly cache?: CacheUse;
+  /** How long to look for a server that answers. The default is `rpc_hold_timeout`. */
+  readonly holdMs?: number;
+}
+
+/** The limits of `Cache-Control`: https://developer.hashicorp.com/consul/api-docs/features/caching */
+export interface CacheUse {
+  /** The maximum age of an answer that is not refreshed in the background. */
+  readonly maxAgeMs: number;
+  /** The maximum age of an answer while the servers cannot be reached. */
+  readonly staleIfErrorMs: number;
+}
+
+/** Accepts a cached answer of any age. */
+export const ANY_AGE: CacheUse = { maxAgeMs: Infinity, staleIfErrorMs: Infinity };
+
+/** The result of a query. Equal requests share it until the data changes. */
+export interface SharedRead<R> {
+  readonly read: Read<R>;
+  /** True while it may be reused for the same request by the same asker. */
+  readonly fresh: boolean;
+  /** Its approximate size, in small answers. The default is 1. */
+  readonly weight?: number;
+  /** Its encodings by form, such as `pretty`. Each is made once, on first use. */
+  readonly encodings: Map<string, unknown>;
+  /** The store was restored, or the asker's rights changed, during the wait. The query ends whatever its index is. */
+  readonly replaced?: boolean;
+  /** The rights that this agent filtered it for. */
+  readonly rights?: Rights;
+  /** Something was left out because the asker may not see it. */
+  readonly isFiltered?: boolean;
+}
+
+/** A result that is never reused, because nothing reports when it changes. */
+export const unshared = <R>(read: Read<R>, isFiltered = false): SharedRead<R> => ({
+  read,
+  fresh: false,
+  encodings: new Map(),
+  isFiltered,
+});
+
+/** A copy that is marked as `replaced`. */
+export const asReplaced = <R>({ read, isFiltered }: SharedRead<R>): SharedRead<R> => ({
+  ...unshared(read, isFiltered),
+  replaced: true,
+});
+
+/** A result, with the facts that the `X-Consul-` headers report. */
+export interface Answer<R> {
+  readonly shared: SharedRead<R>;
+  /** The value of `X-Consul-Index`. It is never 0. */
+  readonly index: number;
+  readonly knownLeader: boolean;
+  readonly lastContactMs: number;
+  /** The consistency that was used, if it is not the requested one. */
+  readonly consistency?: Consistency;
+  /** The age of a cached answer. */
+  readonly ageMs?: number;
+}
+
+/** An answer from the leader, or one that is just as current. */
+export function currentAnswer<R>(shared: SharedRead<R>): Answer<R> {
+  return { shared, index: Math.max(1, shared.read.index), knownLeader: true, lastContactMs: 0 };
+}

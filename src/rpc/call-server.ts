@@ -1,0 +1,120 @@
+// Answers the requests that other agents forward to this server. Each call becomes a request with the caller's asker,
+// and is then routed like one of this agent's own.
+import { decode, encode } from "../codec/value.ts";
+import { valueForm } from "../endpoint/registry.ts";
+import { OperationalError } from "../types/error.ts";
+import { fromNewerVersion, LEVELS } from "../version.ts";
+import type { Answer } from "./answer.ts";
+import type { Authority } from "./authority.ts";
+import { FORWARD_PATH, PING_PATH, unknownEndpoint, type WireReply, type WireRequest } from "./call.ts";
+import { notLeader } from "./errors.ts";
+import { LEGACY_CALLS, LEGACY_LEADER_PATH, malformedCall } from "./legacy-calls.ts";
+import type { PeerDoor } from "./peer-door.ts";
+import { isRequestId, isWriteName, type RequestOutcomes } from "./request-ids.ts";
+import {
+  type ActionRequest,
+  type AnyEndpoint,
+  type AnyRequest,
+  type CommandRequest,
+  type QueryRequest,
+  READ_NOW,
+  READ_STALE,
+} from "./request.ts";
+import type { Route } from "./route.ts";
+
+/** Runs requests. */
+export interface Answerer {
+  query<A, R>(request: QueryRequest<A, R>): Answer<R> | Promise<Answer<R>>;
+  command<A, R>(request: CommandRequest<A, R>): R | Promise<R>;
+}
+
+/** The dependencies of `serveCalls`. */
+export interface CallServer {
+  readonly route: Route;
+  readonly server: Authority;
+  /** The agent that actions run on. */
+  readonly agent: unknown;
+  /** The endpoints that other agents may call, by name. */
+  readonly endpoints: ReadonlyMap<string, AnyEndpoint>;
+  readonly outcomes: RequestOutcomes;
+  /** Restricts the requests further. */
+  admits?(request: AnyRequest): boolean;
+}
+
+/** Serves forwarded requests and pings. */
+export function serveCalls(door: PeerDoor, host: CallServer): void {
+  door.serve(PING_PATH, () => new Uint8Array(0));
+  door.serve(FORWARD_PATH, (_from, body) => answerCall(host, readCall(body), encode));
+  door.serve(LEGACY_LEADER_PATH, (_from, body) => answerCall(host, { ...readCall(body), leaderOnly: true }, encode));
+  for (const { path, name, leaderOnly, read } of LEGACY_CALLS)
+    door.serve(path, (_from, body) => answerCall(host, { name, leaderOnly, ...read(body) }, legacyReply));
+}
+
+const legacyReply = ({ value }: WireReply): Uint8Array => (value === null ? new Uint8Array(0) : encode(value));
+
+async function answerCall(
+  host: CallServer,
+  call: WireRequest,
+  write: (reply: WireReply) => Uint8Array,
+): Promise<Uint8Array> {
+  const { route, server, outcomes } = host;
+  const { name, id } = call;
+  if (call.leaderOnly === true && !server.leading) throw notLeader();
+  const answerer: Answerer = call.leaderOnly === true ? server : route;
+  const request = requestOf(host, call);
+  const { endpoint } = request;
+  if (endpoint.kind === "action") {
+    const act = (): unknown => route.act(request as ActionRequest<unknown, unknown>);
+    const value = await (isRequestId(id) ? outcomes.once(id, act) : act());
+    return write({ value: endpoint.wire === undefined ? (value ?? null) : endpoint.wire.pack(value, host.agent) });
+  }
+  const { pack } = valueForm(name);
+  if (endpoint.kind === "command") {
+    const run = (): unknown => answerer.command(request as CommandRequest<unknown, unknown>);
+    if (call.local === true) return write({ value: pack(await run()) });
+    if (!isRequestId(id)) throw new OperationalError("invalid-request", `${name} was called without an id`);
+    return write({ value: pack(await outcomes.once(id, run)) });
+  }
+  const { shared, index, knownLeader, lastContactMs } = await answerer.query(request as QueryRequest<unknown, unknown>);
+  const reply: WireReply = { value: pack(shared.read.value), index, knownLeader, lastContactMs };
+  if (shared.replaced === true) reply.replaced = true;
+  if (shared.isFiltered === true) reply.filtered = true;
+  return write(reply);
+}
+
+/** @throws OperationalError if the call is incomplete, or its endpoint is not available to the caller. */
+function requestOf({ endpoints, admits }: CallServer, call: WireRequest): AnyRequest {
+  const { name, args, token = "", datacenter = "", hops = 0, write = null, options, level = 1 } = call;
+  const endpoint = endpoints.get(name);
+  if (endpoint === undefined)
+    throw level > LEVELS.max ? fromNewerVersion(`the request ${name}`) : unknownEndpoint(name);
+  if (write !== null && !isWriteName(write))
+    throw new OperationalError("invalid-request", `${name} was called with a malformed write name`);
+  let read = call.local === true ? READ_STALE : READ_NOW;
+  if (endpoint.kind === "query") {
+    if (options === undefined) throw new OperationalError("invalid-request", `${name} was called without options`);
+    read = { consistency: options.consistency, index: options.index, waitMs: options.waitMs };
+  }
+  const request = { endpoint, args, asker: token, datacenter, hops, read, write };
+  if (admits?.(request) === false) throw new OperationalError("refused", `${name} cannot be called through a gateway`);
+  return request;
+}
+
+/** Checks everything but the arguments, which the endpoint checks. @throws OperationalError `invalid-request`. */
+function readCall(body: Uint8Array): WireRequest {
+  const value = decode(body);
+  const call = (typeof value === "object" && value !== null ? value : {}) as Partial<WireRequest>;
+  const { name, options, token = "", datacenter = "", hops = 0 } = call;
+  const hasOrigin =
+    typeof token === "string" && typeof datacenter === "string" && Number.isSafeInteger(hops) && hops >= 0;
+  if (typeof name === "string" && hasOrigin && (options === undefined || isOptions(options)))
+    return call as WireRequest;
+  throw malformedCall();
+}
+
+function isOptions(options: unknown): boolean {
+  if (typeof options !== "object" || options === null) return false;
+  const { consistency, index, waitMs } = options as Record<string, unknown>;
+  if (consistency !== "default" && consistency !== "stale" && consistency !== "consistent") return false;
+  return Number.isSafeInteger(index) && (index as number) >= 0 && Number.isFinite(waitMs) && (waitMs as number) >= 0;
+}

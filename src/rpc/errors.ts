@@ -1,0 +1,19 @@
+// The errors of routing that clients match on. Their texts are Consul's.
+import { OperationalError } from "../types/error.ts";
+
+/** @param advice why there is no leader and what to do, if that is known. */
+export const noLeader = (advice = ""): OperationalError =>
+  new OperationalError("no-leader", advice === "" ? "No cluster leader" : `No cluster leader: ${advice}`);
+
+/** A request for the leader reached another server. Nothing was done. */
+export const notLeader = (): OperationalError => new OperationalError("not-leader", "node is not the leader");
+
+/** A client agent has no server to forward to. */
+export const noServers = (): OperationalError =>
+  new OperationalError(
+    "no-leader",
+    "No known Consul servers: none is a member of the datacenter, or none can be reached",
+  );
+
+/** The requested datacenter is unknown. */
+export const noPath = (): OperationalError => new OperationalError("no-path-to-datacenter", "No path to datacenter");

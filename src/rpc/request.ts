@@ -1,0 +1,66 @@
+// A request as one value. HTTP, DNS, the agent's own work and calls from other agents all build one and give it to
+// `route.ts`, which carries it to its endpoint.
+import type { Asker } from "../acl/rights.ts";
+import type { CommandEndpoint, QueryEndpoint } from "../endpoint/endpoint.ts";
+import type { WriteName } from "../state/command.ts";
+import type { ActionEndpoint } from "./action.ts";
+import type { QueryOptions } from "./answer.ts";
+
+/** Who asks, and which datacenter is asked. */
+export interface Origin {
+  readonly asker: Asker;
+  /** Empty for the agent's own datacenter. */
+  readonly datacenter: string;
+}
+
+/** A request for an endpoint of type `E`. */
+export interface RpcRequest<E, A> extends Origin {
+  readonly endpoint: E;
+  readonly args: A;
+  /** How often it has been forwarded to another datacenter. */
+  readonly hops: number;
+  /** How to read. With `stale`, any server answers a command that needs no log entry. */
+  readonly read: QueryOptions;
+  /** The name of a write. Null until the write is first forwarded, because it cannot arrive twice before that. */
+  readonly write: WriteName | null;
+}
+
+/** A request for a query. */
+export type QueryRequest<A, R> = RpcRequest<QueryEndpoint<A, R>, A>;
+/** A request for a command. */
+export type CommandRequest<A, R> = RpcRequest<CommandEndpoint<A, R>, A>;
+/** A request for an action. */
+export type ActionRequest<A, R> = RpcRequest<ActionEndpoint<A, R>, A>;
+/** An endpoint of any kind. */
+export type AnyEndpoint =
+  | QueryEndpoint<unknown, unknown>
+  | CommandEndpoint<unknown, unknown>
+  | ActionEndpoint<unknown, unknown>;
+/** A request of any kind. */
+export type AnyRequest = RpcRequest<AnyEndpoint, unknown>;
+
+/** A default read that does not block. */
+export const READ_NOW: QueryOptions = { consistency: "default", index: 0, waitMs: 0 };
+/** A stale read that does not block. */
+export const READ_STALE: QueryOptions = { consistency: "stale", index: 0, waitMs: 0 };
+
+/** The origin of a request to the agent's own datacenter. */
+export const askedBy = (asker: Asker): Origin => ({ asker, datacenter: "" });
+
+/** Builds a request that starts at this agent. */
+export function newRequest<E, A>(
+  endpoint: E,
+  args: A,
+  { asker, datacenter }: Origin,
+  read: QueryOptions = READ_NOW,
+): RpcRequest<E, A> {
+  return { endpoint, args, asker, datacenter, hops: 0, read, write: null };
+}
+
+/** The `onGone` of a request that an abort signal ends. */
+export function onAbort(signal: AbortSignal | undefined): (gone: () => void) => () => void {
+  return (gone) => {
+    signal?.addEventListener("abort", gone, { once: true });
+    return () => signal?.removeEventListener("abort", gone);
+  };
+}

@@ -1,0 +1,69 @@
+// The one retry loop. A request is tried until a server answers, a retry would be unsafe, or `rpc_hold_timeout` is over.
+// A link supplies the servers: `upstream-link.ts` those of this datacenter, `datacenter-router.ts` those of another.
+import { OperationalError } from "../types/error.ts";
+import type { Peer } from "./peer-door.ts";
+
+/** A request to deliver. */
+export interface Delivery<T> {
+  /** A write is retried only if it certainly was not carried out. */
+  readonly isWrite: boolean;
+  /** A blocking query, which can take long without any fault. */
+  readonly isBlocking: boolean;
+  /** How long to keep trying after the first failure. */
+  readonly holdMs: number;
+  send(peer: Peer): T | Promise<T>;
+}
+
+/** The servers that one delivery can try. */
+export interface RetryLink<T> {
+  /** True if a server there reports "no leader" only after it has waited for one itself. */
+  readonly waitsForLeader: boolean;
+  /** Makes one attempt. Returns `NO_SERVER` if there is no server to try. */
+  attempt(): T | Promise<T> | typeof NO_SERVER;
+  /** Records that the attempt failed. @throws OperationalError if the request must not be retried. */
+  failed(error: OperationalError): void;
+  /** Waits until the next attempt is worthwhile, for `leftMs` at most. */
+  pause?(leftMs: number, hasFailed: boolean): Promise<void>;
+  /** The error to report when time is up. */
+  exhausted(failure: OperationalError | null): OperationalError;
+}
+
+/** See `RetryLink.attempt`. */
+export const NO_SERVER: unique symbol = Symbol("no server");
+
+/** Delivers a request over a link. @throws OperationalError from the server, or from the link. */
+export async function retry<T>(link: RetryLink<T>, { isBlocking, holdMs }: Delivery<T>, now: () => number): Promise<T> {
+  let until: number | null = null;
+  for (;;) {
+    const startedMs = now();
+    let failure: OperationalError | null = null;
+    try {
+      const result = link.attempt();
+      if (result !== NO_SERVER) return await result;
+    } catch (error) {
+      if (!(error instanceof OperationalError)) throw error;
+      link.failed(error);
+      failure = error;
+    }
+    // Time that a query spent blocking does not count. A timeout does, or the request would be retried forever.
+    const hasBlocked = isBlocking && failure?.code !== "timeout" && now() - startedMs > holdMs;
+    if (link.waitsForLeader && failure?.code === "no-leader") until ??= startedMs + holdMs;
+    else if (until === null || hasBlocked) until = now() + holdMs;
+    const leftMs = until - now();
+    if (leftMs <= 0) throw link.exhausted(failure);
+    if (link.pause !== undefined) await link.pause(leftMs, failure !== null);
+  }
+}
+
+/**
+ * Waits for a call unless its server is found to be lost. A frozen or partitioned server never replies.
+ * @param watch starts watching the server, and returns a function that stops it.
+ */
+export function unlessLost<T>(
+  call: Promise<T>,
+  watch: (giveUp: (error: OperationalError) => void) => () => void,
+): Promise<T> {
+  return new Promise((resolve, reject) => {
+    call.then(resolve, reject).finally(watch(reject));
+  });
+}

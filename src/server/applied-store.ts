@@ -1,0 +1,151 @@
+// The store behind a server's log. It applies committed entries, and is replaced by snapshots and restores.
+import { decode } from "../codec/value.ts";
+import type { LoadedLog, Platform } from "../platform.ts";
+import { reconcileLog } from "../raft/options.ts";
+import type { Entry, SnapshotPoint } from "../raft/types.ts";
+import type { Change } from "../state/change.ts";
+import type { CommandResult } from "../state/command.ts";
+import { StateStore } from "../state/store.ts";
+import type { PendingWrite } from "./consensus/pending-write.ts";
+import { refused } from "./consensus/proposal-errors.ts";
+import type { ServerInstruments } from "./server-metrics.ts";
+import { type LoggedCommand, type RestorePart, RestoreReader } from "./snapshots/restore-through-log.ts";
+import { startingState, StoredState } from "./stored-state.ts";
+
+/** A write of this server that waits for its entry to be applied. */
+export type OwnWrite = PendingWrite<LoggedCommand, CommandResult>;
+
+/** The server around the store. */
+export interface AppliedStoreHost {
+  readonly platform: Platform;
+  readonly instruments: ServerInstruments;
+  pointAt(logIndex: number): SnapshotPoint;
+  /** A command has changed rows. `index` is the store's index. */
+  changed(changes: readonly Change[], topics: readonly string[], index: number): void;
+  /** An entry has been applied to the same store as the one before it. */
+  applied(logIndex: number): void;
+  /** A command of this size has been applied and answered. */
+  commandDone(bytes: number): void;
+  /** Any other entry has been applied and answered. */
+  otherDone(): void;
+  /** Another store has taken the place of the old one. */
+  replaced(logIndex: number): void;
+  /** That store came from an operator's restore. */
+  restored(): void;
+}
+
+/** The applied state of one server. */
+export class AppliedStore {
+  readonly #host: AppliedStoreHost;
+  readonly #restoring = new RestoreReader();
+  /** Null if the store lives in memory only. */
+  readonly #stored: StoredState | null;
+  #state = new StateStore();
+  /** The store's index minus the log's. A store restored from elsewhere can be ahead of this log. */
+  #indexOffset = 0;
+  #applied = 0;
+
+  constructor(host: AppliedStoreHost) {
+    this.#host = host;
+    this.#stored = StoredState.of(host.platform);
+  }
+
+  get state(): StateStore {
+    return this.#state;
+  }
+
+  /** The log index that was applied last. */
+  get appliedIndex(): number {
+    return this.#applied;
+  }
+
+  /** True if the platform keeps the store's tables on storage. */
+  get isStored(): boolean {
+    return this.#stored !== null;
+  }
+
+  get isRestoring(): boolean {
+    return this.#restoring.isUnderWay;
+  }
+
+  /** Loads the store and the log that follows it. @throws OperationalError if they are damaged. */
+  async load(
+    damaged: Parameters<typeof startingState>[2],
+  ): Promise<{ loaded: LoadedLog; snapshot: SnapshotPoint | null }> {
+    const { log, blobs } = this.#host.platform;
+    const { point, store } = await startingState(this.#stored, blobs, damaged);
+    const stored = await log.load();
+    const { base, entries, reset } = reconcileLog(stored, point);
+    if (reset) await log.reset(base.index, base.term);
+    if (point === null) this.#state = store;
+    else this.#replace(store, point.index);
+    return { loaded: { hardState: stored.hardState, base, entries: [...entries] }, snapshot: point };
+  }
+
+  /** Applies a committed entry. */
+  apply(entry: Entry, pending: OwnWrite | null): void {
+    if (this.#stored === null) this.#applyEntry(entry, pending);
+    else this.#atomically(() => this.#applyEntry(entry, pending));
+  }
+
+  /** Replaces the store with a snapshot from the leader. */
+  install(store: StateStore, point: SnapshotPoint): void {
+    this.#atomically(() => this.#replace(this.#stored?.fill(store) ?? store, point.index), point);
+  }
+
+  /** @param point the log position after the change. The default is the last applied entry. */
+  #atomically(change: () => void, point?: SnapshotPoint): void {
+    if (this.#stored === null) change();
+    else this.#stored.apply(change, () => ({ store: this.#state, point: point ?? this.#host.pointAt(this.#applied) }));
+  }
+
+  #applyEntry(entry: Entry, pending: OwnWrite | null): void {
+    const host = this.#host;
+    const { platform, instruments } = host;
+    this.#applied = entry.index;
+    this.#restoring.passed(entry);
+    const command = entry.kind === "command" ? ((pending?.command ?? decode(entry.data)) as LoggedCommand) : null;
+    if (command === null || command.type === "server.restore") return this.#applyOther(command, entry, pending);
+    const index = entry.index + this.#indexOffset;
+    const committedMs = platform.now();
+    const { result, changes, topics } = this.#state.apply(index, command);
+    const appliedMs = platform.now();
+    instruments.applied(command.type, appliedMs - committedMs);
+    if (pending !== null) {
+      instruments.commitTime.add(committedMs - pending.startedMs);
+      pending.sample?.add(appliedMs - pending.startedMs);
+    }
+    host.applied(entry.index);
+    if (topics.length > 0) host.changed(changes, topics, index);
+    if (result.ok || result.error.code !== "outcome-unknown") pending?.settle(result);
+    else pending?.failed(refused(result.error));
+    host.commandDone(entry.data.length);
+  }
+
+  /** Applies a part of a restore, or one of Raft's own entries. */
+  #applyOther(part: RestorePart | null, entry: Entry, pending: OwnWrite | null): void {
+    const index = entry.index + this.#indexOffset;
+    const taken = part === null || this.#restoring.take(entry, part);
+    if (typeof taken === "boolean") {
+      this.#state.skip(index);
+      this.#host.applied(entry.index);
+    } else {
+      const lasting = this.#state.lasting();
+      const store = this.#stored?.fill(taken) ?? taken;
+      // The index never goes back. The restored store gets this entry's index, or keeps its own if that is higher.
+      store.restored(index, lasting);
+      this.#replace(store, entry.index);
+      this.#host.restored();
+    }
+    pending?.settle({ ok: true, value: taken !== false });
+    this.#host.otherDone();
+  }
+
+  #replace(store: StateStore, logIndex: number): void {
+    this.#state = store;
+    this.#restoring.forget();
+    this.#applied = logIndex;
+    this.#indexOffset = store.lastIndex - logIndex;
+    this.#host.replaced(logIndex);
+  }
+}

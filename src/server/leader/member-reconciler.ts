@@ -1,0 +1,99 @@
+// The leader keeps the catalog in line with the LAN pool, and removes nodes that have been gone for too long.
+// `reconcile.ts` decides what to write for one member.
+import type { AgentConfig } from "../../config/config-types.ts";
+import type { Timer, Timers } from "../../host/timers.ts";
+import type { Platform } from "../../platform.ts";
+import type { Command } from "../../state/command.ts";
+import type { Server } from "../server.ts";
+import { absentMembers, type Member, reconcileMember } from "./reconcile.ts";
+
+/** How often a leader compares all members with the catalog (Consul's `ReconcileInterval`). */
+const RECONCILE_MS = 60_000;
+
+/** The dependencies of `MemberReconciler`. */
+export interface MemberReconcilerOptions {
+  readonly server: Pick<Server, "state" | "leading" | "write">;
+  readonly config: Pick<AgentConfig, "datacenter" | "gossipLan">;
+  readonly platform: Pick<Platform, "now">;
+  readonly timers: Timers;
+  members(): readonly Member[];
+  /** A pass over all members has ended. */
+  passed(tookMs: number): void;
+  failed(member: Member, error: unknown): void;
+}
+
+/** Reconciles members while this server leads. */
+export class MemberReconciler {
+  readonly #options: MemberReconcilerOptions;
+  readonly #server: MemberReconcilerOptions["server"];
+  /** The latest state of each member for which a write is in progress, by name. */
+  readonly #writing = new Map<string, Member>();
+  /** When this leader first missed each catalog node in the pool. */
+  #absentSinceMs = new Map<string, number>();
+  #timer: Timer | null = null;
+
+  constructor(options: MemberReconcilerOptions) {
+    this.#options = options;
+    this.#server = options.server;
+  }
+
+  /** Reconciles all members, now and then periodically, because clients can remove any node from the catalog. */
+  reconcileAll(): void {
+    const { members, platform, timers, passed } = this.#options;
+    const startedMs = platform.now();
+    const all = members();
+    for (const member of all) this.reconcile(member);
+    this.#reconcileAbsent(all);
+    passed(platform.now() - startedMs);
+    timers.cancel(this.#timer);
+    this.#timer = timers.after(RECONCILE_MS, () => this.reconcileAll());
+  }
+
+  stop(): void {
+    this.#options.timers.cancel(this.#timer);
+    this.#absentSinceMs.clear();
+  }
+
+  /**
+   * Whom the pool does not know is given time to come back, since agents may all be starting; then it counts as failed, and
+   * after the time for which the pool remembers failed members it is forgotten.
+   */
+  #reconcileAbsent(members: readonly Member[]): void {
+    const { platform, config } = this.#options;
+    const now = platform.now();
+    const { state } = this.#server;
+    const absent = absentMembers(members, config.datacenter, state);
+    const known = this.#absentSinceMs;
+    this.#absentSinceMs = new Map(absent.map(({ name }) => [name, known.get(name) ?? now]));
+    for (const member of absent) {
+      const absentMs = now - (this.#absentSinceMs.get(member.name) as number);
+      if (absentMs >= config.gossipLan.reconnectTimeoutMs) this.reconcile({ ...member, status: "left" });
+      else if (absentMs >= RECONCILE_MS) this.reconcile(member);
+    }
+  }
+
+  reconcile(member: Member): void {
+    // What is on its way is not in the catalog yet: the member is compared with that when it is.
+    if (this.#writing.has(member.name)) return void this.#writing.set(member.name, member);
+    const command = reconcileMember(member, this.#server.state);
+    if (command !== null) void this.#write(member, command);
+  }
+
+  async #write(member: Member, command: Command): Promise<void> {
+    this.#writing.set(member.name, member);
+    try {
+      await this.#server.write(command);
+      // Whoever had the member's name before is out of the way now.
+      if (command.type !== "catalog.register" || command.node.ID === member.id) return;
+      const next = reconcileMember(member, this.#server.state);
+      if (next !== null && this.#server.leading) await this.#server.write(next);
+    } catch (error) {
+      // Who leads next sees to it.
+      if (this.#server.leading) this.#options.failed(member, error);
+    } finally {
+      const latest = this.#writing.get(member.name) as Member;
+      this.#writing.delete(member.name);
+      if (latest !== member && this.#server.leading) this.reconcile(latest);
+    }
+  }
+}

@@ -1,0 +1,111 @@
+// Turns commands into entries of the log: it runs the endpoint's `prepare`, checks the result and proposes it.
+import { encode } from "../codec/value.ts";
+import type { PrepareContext } from "../endpoint/endpoint.ts";
+import type { ForPrimary } from "../endpoint/federation.ts";
+import type { ConfigurationChange } from "../raft/types.ts";
+import { notLeader } from "../rpc/errors.ts";
+import type { CommandRequest } from "../rpc/request.ts";
+import { checkCommand } from "../state/command-form.ts";
+import type { CommandResult } from "../state/command.ts";
+import { andThen } from "../util/and-then.ts";
+import { uuid } from "../util/bytes.ts";
+import type { Sample } from "../util/instrument.ts";
+import type { AppliedStore, OwnWrite } from "./applied-store.ts";
+import type { Consensus } from "./consensus/consensus.ts";
+import { PendingWrite } from "./consensus/pending-write.ts";
+import type { Federation } from "./federation/federation.ts";
+import type { RaftMembers } from "./group/raft-members.ts";
+import type { LeaderDuties } from "./leader/leader-duties.ts";
+import type { ServerInstruments } from "./server-metrics.ts";
+import type { ServerOptions } from "./server-options.ts";
+import type { LoggedCommand } from "./snapshots/restore-through-log.ts";
+
+/** The server that writes. */
+export interface WritesHost extends Pick<ServerOptions, "platform" | "datacenter" | "sessionTtlMinMs"> {
+  readonly store: AppliedStore;
+  readonly group: RaftMembers;
+  readonly federation: Federation;
+  readonly duties: LeaderDuties;
+  readonly instruments: ServerInstruments;
+  consensus(): Consensus;
+}
+
+const NOTHING = new Uint8Array(0);
+
+/** The writes of one server. Nothing here checks permissions: requests arrive through `Server.command`. */
+export class Writes {
+  readonly #host: WritesHost;
+  readonly #context: PrepareContext;
+
+  constructor(host: WritesHost) {
+    this.#host = host;
+    this.#context = prepareContext(host);
+  }
+
+  /** Runs a command on the leader. */
+  run<A, R>({ endpoint, args, write }: Pick<CommandRequest<A, R>, "endpoint" | "args" | "write">): R | Promise<R> {
+    const { platform, instruments, federation } = this.#host;
+    const sample = instruments.commands.get(endpoint.name) ?? null;
+    const startedMs = platform.now();
+    if (endpoint.isForPrimary === true) federation.admit(args as ForPrimary);
+    const prepared = endpoint.prepare(this.#context, args);
+    if ("answer" in prepared) {
+      sample?.add(platform.now() - startedMs);
+      return prepared.answer;
+    }
+    const command = write === null ? prepared.command : { ...prepared.command, once: write };
+    return andThen(this.propose(command, startedMs, sample), prepared.reply);
+  }
+
+  /** Runs a command that needs no log entry, on any server. @throws OperationalError `not-leader` if it needs one. */
+  answer<A, R>({ endpoint, args }: CommandRequest<A, R>): R | Promise<R> {
+    const prepared = endpoint.prepare(this.#context, args);
+    if ("answer" in prepared) return prepared.answer;
+    throw notLeader();
+  }
+
+  /** @param sample records the time from `startedMs` until the command is applied. */
+  propose(
+    command: LoggedCommand,
+    startedMs: number = this.#host.platform.now(),
+    sample: Sample | null = null,
+  ): CommandResult | Promise<CommandResult> {
+    const { store, platform, instruments, consensus } = this.#host;
+    const { state } = store;
+    // Parts of the command may have come from another agent or datacenter.
+    if (command.type !== "server.restore") checkCommand(command, state.level);
+    // If several datacenters write the same keys, the time decides between concurrent writes.
+    const logged =
+      state.stamping && command.type !== "server.restore" ? { ...command, atMs: platform.wall() } : command;
+    const pending: OwnWrite = new PendingWrite(encode(logged), logged, startedMs, sample);
+    instruments.proposals.add(1);
+    consensus().propose(pending);
+    return pending.outcome();
+  }
+
+  /** Proposes a change to the servers of the group. */
+  changeGroup(change: ConfigurationChange): CommandResult | Promise<CommandResult> {
+    const pending = new PendingWrite<LoggedCommand, CommandResult>(NOTHING, null, this.#host.platform.now(), null);
+    this.#host.consensus().change(change, pending);
+    return pending.outcome();
+  }
+}
+
+function prepareContext(host: WritesHost): PrepareContext {
+  const { store, platform, duties, datacenter, group, federation, sessionTtlMinMs } = host;
+  return {
+    get state() {
+      return store.state;
+    },
+    get wallMs() {
+      return platform.wall();
+    },
+    newId: () => uuid(platform.random(16)),
+    lockDelayed: (key) => duties.lockDelays.delayed(key, platform.now()),
+    renewSession: (session) => duties.sessions.renew(session),
+    datacenter,
+    group,
+    federation,
+    sessionTtlMinMs,
+  };
+}
