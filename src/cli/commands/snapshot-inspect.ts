@@ -1,5 +1,5 @@
 // `snapshot inspect`: summarises a snapshot file without contacting a cluster.
-import type { SnapshotRecord } from "../../state/snapshot.ts";
+import { TABLES } from "../../state/schema.ts";
 import { stringifyJson } from "../../util/json.ts";
 import type { Command } from "../command.ts";
 import { CliError } from "../command.ts";
@@ -10,24 +10,11 @@ import { isPlace, localPath, readPlace } from "../snapshot-place.ts";
 import { wideColumns } from "../table.ts";
 
 /** Maps our tables to Consul's record type names. */
-const typeNames: Readonly<Record<SnapshotRecord["table"], string | null>> = {
-  header: null,
-  kv: "KVS",
-  nodes: "Node",
-  services: "Service",
-  checks: "Check",
-  sessions: "Session",
-  queries: "PreparedQuery",
-  config: "ConfigEntry",
-  coordinates: "Coordinate",
-  autopilot: "Autopilot",
-  federation: "Federation",
-  links: "ReplicationLink",
-  stamps: "KVStamp",
-  tombstones: "Tombstone",
-  topics: "Index",
-  end: null,
-};
+const typeNames: ReadonlyMap<string, string> = new Map([
+  ...TABLES.map(({ name, label }): [string, string] => [name, label]),
+  ["tombstones", "Tombstone"],
+  ["topics", "Index"],
+]);
 
 interface Sum {
   Name: string;
@@ -63,8 +50,8 @@ standard input.
     try {
       const file = path === "-" ? await io.stdin() : await (isPlace(path) ? readPlace(io, path) : io.readFile(path));
       content = await readSnapshot(file, (record, bytes) => {
-        const name = typeNames[record.table];
-        if (name !== null) add(types, name, bytes);
+        const name = typeNames.get(record.table);
+        if (name !== undefined) add(types, name, bytes);
         if (record.table === "kv" && record.record.Key.startsWith(kvFilter))
           add(keys, record.record.Key.split("/").slice(0, kvDepth).join("/"), bytes);
       });
