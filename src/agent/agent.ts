@@ -45,13 +45,13 @@ import { AgentTokens } from "./tokens.ts";
 import { ORIGIN, Wan } from "./wan/wan.ts";
 import { ConfiguredWatches } from "./watch/watches.ts";
 
-/** What an agent is made with. */
+/** The options of `createAgent`. */
 export interface AgentOptions {
   config: AgentConfig;
   platform: Platform;
-  /** The servers of a new group, this one among them and the same on each; absent: what the configuration says. */
+  /** The servers of a new group, including this one. It must be the same on each. The default is the configuration. */
   bootstrap?: Configuration;
-  /** The agent has stopped by itself and cannot go on: the process should end with `exitCode`. */
+  /** Called when the agent has stopped by itself. The process should exit with `exitCode`. */
   stopped(exitCode: number): void;
 }
 
@@ -198,7 +198,7 @@ export class Agent implements Topology {
       serverMember: (id) => serverWithId(this.lan.pool.members, id),
       servers: () => serversOf(this.lan.pool.members, this.datacenter).filter(({ id }) => id !== this.config.nodeId),
       seek: (addresses) => this.lan.seek(addresses),
-      // The pools end together with the agent.
+      // This fails only while the agent is stopping.
       tagsChanged: (tags) => void Promise.all([this.lan.pool.setTags(tags), this.wan?.setTags(tags)]).catch(() => {}),
       leaderFound: () => this.local.serverUp(),
       failed: (error) => this.#failed(error),
@@ -240,11 +240,11 @@ export class Agent implements Topology {
     return this.wan?.router.datacenters() ?? [this.datacenter];
   }
 
-  /** Reads what is stored and takes part. @throws OperationalError that says what is wrong with it and what to do. */
+  /** Loads the stored data and joins the datacenter. @throws OperationalError if the data is unusable. */
   async start(): Promise<void> {
     await discardStaleBackups(this.platform.blobs);
     await this.encryption.start();
-    // A leader asks the pool at once who is there: this agent must be.
+    // The pool starts first, because a new leader asks it for the members at once.
     await this.lan.pool.start(await this.#role.loadTags());
     await this.#role.start();
     await this.wan?.start(this.#serverRole?.tags);
@@ -260,20 +260,17 @@ export class Agent implements Topology {
     return this.#dns.handle(packet, transport, from);
   }
 
-  /** Answers a call of another agent, from an IP address. Errors are answers too: it never rejects. */
+  /** Answers a call from another agent. `from` is its IP address. Errors become replies, so it never rejects. */
   peer(path: string, bytes: Uint8Array, from: string): Promise<Uint8Array> {
     return this.encryption.peer(path, bytes, from);
   }
 
-  /** Reads the configuration anew; the runtime, which knows the files, sets it. @throws OperationalError when it is faulty. */
+  /** Reloads the configuration files. The runtime sets it. @throws OperationalError if they are invalid. */
   onReload: () => void = () => {
-    throw new OperationalError(
-      "unsupported",
-      "This agent was given its configuration by a program and cannot read it anew",
-    );
+    throw new OperationalError("unsupported", "This agent was configured by a program and has no files to reload");
   };
 
-  /** Takes over what a reload may change. @throws OperationalError for what cannot be; all is as it was then. */
+  /** Applies the reloadable settings. @throws OperationalError if they are invalid. Nothing has changed then. */
   reload(config: AgentConfig): void {
     this.local.reload(config);
     const warning = restartWarning(diffReloadable(this.config, config));
@@ -287,12 +284,12 @@ export class Agent implements Topology {
     this.#watches.set(config.watches);
   }
 
-  /** Has another server lead, if this one does, so that nobody need wait for an election when it ends. */
+  /** Transfers leadership if this server leads, so that stopping it causes no election. */
   async handOver(): Promise<void> {
     await this.#serverRole?.handOver();
   }
 
-  /** Leaves the datacenter: hands leadership over, tells the pool, and answers until others have heard. */
+  /** Leaves the datacenter: transfers leadership and waits until the pools have been told. */
   async leave(): Promise<void> {
     this.log.info("leaving the datacenter");
     await this.local.leave();
@@ -300,28 +297,28 @@ export class Agent implements Topology {
     await Promise.all([this.lan.pool.leave(), this.wan?.leave()]);
   }
 
-  /** Leaves, and tells the runtime to end, a moment later: who asked for it is answered when others know. */
+  /** Leaves, and stops the agent a moment later, so that the request to leave still gets its reply. */
   async leaveAndStop(): Promise<void> {
     const stop = (code: number) => (): void => void this.timers.after(LAST_ANSWERS_MS, () => this.#stopped(code));
     await this.leave().then(stop(0), stop(1));
   }
 
-  /** Joins the pool of the agent at an address. @throws OperationalError that says why there was no joining. */
+  /** Joins a pool through the agent at an address. @throws OperationalError with the reason if that fails. */
   join(address: string, wan: boolean): Promise<void> {
     return joinThrough(address, wan ? this.wan : this.lan.pool);
   }
 
-  /** Takes a failed member for left, in both pools or in the WAN pool alone. @throws OperationalError when there is none. */
+  /** Marks a failed member as left, in both pools or only the WAN pool. @throws OperationalError if it is unknown. */
   forceLeave(node: string, prune: boolean, wan: boolean): Promise<void> {
     return forceLeave(node, prune, wan ? null : this.lan.pool, this.wan, this.datacenter);
   }
 
-  /** The members of the LAN pool; or of the WAN pool, which are the servers of all datacenters: a client knows none. */
+  /** The members of the LAN pool or the WAN pool. A client agent knows no WAN members. */
   members(wan: boolean): AgentMember[] {
     return wan ? (this.wan?.members ?? []) : this.lan.pool.members.map(shownMember);
   }
 
-  /** This agent's place in the network. */
+  /** This agent's network coordinate. */
   get coordinate(): Coordinate {
     return (this.lan.pool.coordinate as Coordinate | null) ?? ORIGIN;
   }
@@ -343,10 +340,10 @@ export class Agent implements Topology {
     });
   }
 
-  /** The platform's one timer has gone off. */
+  /** Called when the platform's timer fires. */
   wake(): void {
     const due = this.timers.next;
-    // A timer that goes off early is not late by less than nothing.
+    // A timer can fire early.
     if (due !== null) {
       const lateMs = Math.max(0, this.platform.now() - due);
       this.#instruments.loopDelay.add(lateMs);
@@ -356,7 +353,7 @@ export class Agent implements Topology {
     this.timers.wake();
   }
 
-  /** Ends everything at once; what was acknowledged is durable. */
+  /** Stops everything at once. Acknowledged writes are durable. */
   async stop(): Promise<void> {
     this.metrics.stop();
     this.#watches.stop();

@@ -11,36 +11,36 @@ import { noPath } from "./errors.ts";
 import type { Peer, PeerClient } from "./peer-door.ts";
 import { type Delivery, retry, type RetryLink, unlessLost } from "./retry.ts";
 
-/** A datacenter as it is known. */
+/** Another datacenter and its servers. */
 export interface KnownDatacenter {
   readonly name: string;
   readonly servers: readonly KnownServer[];
 }
 
-/** What it works with. */
+/** The dependencies of `DatacenterRouter`. */
 export interface RouterOptions {
-  /** This server's own datacenter, and its name for people. */
+  /** This server's own datacenter. */
   readonly datacenter: string;
   readonly client: PeerClient;
   readonly timers: Timers;
   readonly random: Random;
   /** Monotonic milliseconds. */
   now(): number;
-  /** A request for another datacenter has been answered, or there was no answer. */
+  /** Reports whether a request to another datacenter got a reply. */
   asked(datacenter: string, isAnswered: boolean): void;
-  /** All other datacenters as they are known now. */
+  /** All other known datacenters. */
   others(): readonly KnownDatacenter[];
 }
 
-/** After this long without an answer it is looked at whether who was asked is there still, and again and again. */
+/** If a server has not replied after this long, check that it is alive. The check is repeated. */
 const DOUBT_MS = 500;
 const DOUBT_AGAIN_MS = 3000;
 const PING_TIMEOUT_MS = 1500;
 const NOTHING = new Uint8Array(0);
 
-/** There was no answer. */
+/** These errors mean that there was no reply. */
 const SILENT: ReadonlySet<ErrorCode> = new Set(["unreachable", "timeout", "outcome-unknown", "refused"]);
-/** Said by a server there that cannot serve: it has done nothing, and another may. */
+/** The server replied that it cannot serve the request. Another one may be able to. */
 const UNFIT: ReadonlySet<ErrorCode> = new Set(["unreachable", "shutting-down", "no-leader"]);
 
 /** The other datacenters, as one server knows them. */
@@ -62,12 +62,12 @@ export class DatacenterRouter implements Topology {
     return [this.datacenter, ...others.map(({ name }) => name)];
   }
 
-  /** None of its servers has answered lately: who can do without need not wait for it. */
+  /** True if none of its servers has replied recently. */
   isSilent(datacenter: string): boolean {
     return this.#servers.get(datacenter)?.isSilent ?? false;
   }
 
-  /** What is known of them has changed. */
+  /** Call this when the known datacenters or their servers have changed. */
   changed(): void {
     const known = new Set(this.#options.others().map(({ name }) => name));
     for (const name of this.#servers.keys()) if (!known.has(name)) this.#servers.delete(name);
@@ -117,7 +117,7 @@ export class DatacenterRouter implements Topology {
     return servers;
   }
 
-  /** Demotes who gave no answer. @throws OperationalError when the request may not be tried again. */
+  /** Demotes a server that failed. @throws OperationalError if the request must not be retried. */
   #judge({ datacenter, servers, peer, isWrite, askedMs }: Asked, error: OperationalError): void {
     const { code, message, isAnswer } = error;
     if (isAnswer) {
@@ -159,7 +159,7 @@ export class DatacenterRouter implements Topology {
     });
   }
 
-  /** Consul's words, and what it does not say: which link, and what to do. */
+  /** Consul's error text, followed by the link that failed and what to check. */
   #unreachable(datacenter: string, error: unknown): OperationalError {
     if (
       error instanceof OperationalError &&
@@ -179,7 +179,7 @@ export class DatacenterRouter implements Topology {
 
   #advice(datacenter: string): string {
     const servers = this.#options.others().find(({ name }) => name === datacenter)?.servers ?? [];
-    // Who is behind one address has no id here.
+    // A gateway has no server id.
     return servers.some(({ peer }) => peer.id !== "")
       ? "Check that the server ports of its servers can be reached from the servers here; `members -wan` shows what is known of them"
       : "Check its address and token in remote_datacenters of the servers here, and what answers at that address";
@@ -195,7 +195,7 @@ export class DatacenterRouter implements Topology {
   }
 }
 
-/** A request on its way to a server of another datacenter. */
+/** One attempt at a server of another datacenter. */
 interface Asked {
   datacenter: string;
   servers: DatacenterServers;
@@ -204,7 +204,7 @@ interface Asked {
   askedMs: number;
 }
 
-/** The median round trip to servers, as Consul sorts by; infinite when nobody has measured enough of them. */
+/** The median round-trip time, by which Consul sorts datacenters. Infinite if too few servers have been measured. */
 function median(servers: readonly KnownServer[]): number {
   const distances = servers.map(({ distanceMs }) => distanceMs ?? Infinity).sort((a, b) => a - b);
   return distances[Math.floor(distances.length / 2)] ?? Infinity;

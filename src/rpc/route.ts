@@ -275,6 +275,6 @@ export class Route {
 const primaryNotReached = (datacenter: string, cause: OperationalError): OperationalError =>
   new OperationalError(
     cause.code,
-    `this is written in the primary datacenter, '${datacenter}', and there is no way to it; what is stored here can still be read: ${cause.message}`,
+    `this write belongs in the primary datacenter, '${datacenter}', which cannot be reached; reads still work here: ${cause.message}`,
     { cause },
   );

@@ -124,10 +124,7 @@ test("a secondary whose primary is away: reads go on, writes say so, and all is 
     const put = await ask(cluster, here, "PUT", "/v1/config", defaults("lost"));
     assert.equal(put.status, 500);
     const again = await ask(cluster, here, "PUT", "/v1/config", defaults("lost"));
-    assert.match(
-      again.text,
-      /primary datacenter, 'dc1', and there is no way to it; what is stored here can still be read/,
-    );
+    assert.match(again.text, /primary datacenter, 'dc1', which cannot be reached; reads still work here/);
     assert.equal((await ask(cluster, here, "GET", "/v1/config/service-defaults/a")).status, 200);
     await ask(cluster, leader(cluster, "dc1"), "PUT", "/v1/config", defaults("b"));
     await ask(cluster, leader(cluster, "dc1"), "DELETE", "/v1/config/service-defaults/a");

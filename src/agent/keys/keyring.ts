@@ -1,6 +1,6 @@
-// The gossip keys of all datacenters, as one asks for them and changes them at any agent (/v1/operator/keyring): a server has its own
-// LAN pool and the WAN pool do it, and one server of each other datacenter that one's LAN pool; a client has its server do so. What
-// cannot be reached is in the report, by name; the others have done it.
+// Lists and changes the gossip keys of all datacenters (/v1/operator/keyring). A server runs the operation in its LAN
+// pool and the WAN pool, and asks one server of each other datacenter to run it there. The report names every member
+// that could not be reached.
 import type { Asker } from "../../acl/rights.ts";
 import type { AgentConfig } from "../../config/config-types.ts";
 import { faultList } from "../../config/definitions/definition-decoder.ts";
@@ -14,7 +14,7 @@ import { keyringInAllPools, keyringInLanPool } from "../actions/keyring.ts";
 import { checkedKey, type Encryption } from "./encryption.ts";
 import { KeyringPool, type KeyringPoolOptions, type KeyringQuestion, type KeyringReport } from "./keyring-pool.ts";
 
-/** What it works with. */
+/** The dependencies of `Keyring`. */
 export interface KeyringOptions {
   readonly config: Pick<AgentConfig, "datacenter" | "encryptVerifyIncoming" | "encryptVerifyOutgoing">;
   readonly encryption: Encryption;
@@ -23,11 +23,11 @@ export interface KeyringOptions {
   readonly random: Random;
   readonly route: Pick<Route, "act" | "topology">;
   readonly lan: KeyringPoolOptions["pool"];
-  /** Null where there is no WAN pool. */
+  /** Null if the agent is not in a WAN pool. */
   readonly wan: KeyringPoolOptions["pool"] | null;
 }
 
-/** The keys, seen from one agent. */
+/** The keyring operations of one agent. */
 export class Keyring {
   readonly #options: KeyringOptions;
   readonly #lan: KeyringPool;
@@ -42,12 +42,12 @@ export class Keyring {
     this.#wan = wan === null ? null : new KeyringPool({ ...shared, pool: wan, scope: { kind: "wan", datacenter } });
   }
 
-  /** Answers a query of another member of a pool; null for what is none. Never rejects. */
+  /** Answers another member's keyring query. Returns null for any other message. Never rejects. */
   answer(path: string, bytes: Uint8Array, isSealed: boolean): Promise<Uint8Array> | null {
     return this.#lan.answer(path, bytes, isSealed) ?? this.#wan?.answer(path, bytes, isSealed) ?? null;
   }
 
-  /** An event of the LAN pool. */
+  /** Handles a keyring event from the LAN pool. */
   heard(payload: Uint8Array): void {
     void this.#lan.heard(payload, this.#options.config.encryptVerifyIncoming);
   }
@@ -72,18 +72,18 @@ export class Keyring {
     return this.#all(question, asker);
   }
 
-  /** The same, where what was not done is an error that says what was, and where. @throws OperationalError */
+  /** Changes the keys everywhere. @throws OperationalError that lists where it failed and where it succeeded. */
   async change(question: KeyringQuestion, asker: Asker): Promise<void> {
     this.#refuseWithout();
     const reports = await this.#askServer({ ...question, key: checkedKey(question.key) }, asker);
     const faults = reports.flatMap((report) => (report.Error === "" ? [] : faultsOf(report)));
     if (faults.length === 0) return;
     const done = reports.flatMap((report) => (report.Error === "" && report.NumNodes > 0 ? [nameOf(report)] : []));
-    const where = done.length === 0 ? "Nowhere was it done by all." : `Done in ${done.join(", ")}.`;
+    const where = done.length === 0 ? "No pool completed it." : `Done in ${done.join(", ")}.`;
     throw new OperationalError("refused", `${faultList(faults)}${where} It can be repeated`);
   }
 
-  /** This datacenter's LAN pool, for whoever may ask. One without a key has nothing to do: it is reached by a gateway. */
+  /** Runs an operation in this datacenter's LAN pool. A datacenter behind a gateway may have no key at all. */
   async inLanPool(question: KeyringQuestion): Promise<KeyringReport> {
     const { encryption, config } = this.#options;
     if (!encryption.enabled) return without(config.datacenter, "", "this datacenter's agents have no `encrypt` key");
@@ -117,18 +117,18 @@ export class Keyring {
       throw new OperationalError("refused", "keyring is not enabled: the agent has no gossip encryption key (encrypt)");
   }
 
-  /** Between servers keys go as everything does. */
+  /** Keys travel in ordinary calls, so those must be encrypted. */
   #refuseInTheClear(): void {
     const { encryptVerifyIncoming, encryptVerifyOutgoing } = this.#options.config;
     if (!encryptVerifyIncoming || !encryptVerifyOutgoing)
       throw new OperationalError(
         "refused",
-        "keys are told, and changed, only when encrypt_verify_incoming and encrypt_verify_outgoing are on: they would go in the clear",
+        "keys can be listed or changed only when encrypt_verify_incoming and encrypt_verify_outgoing are on: otherwise they would be sent in the clear",
       );
   }
 }
 
-/** The report of a datacenter that has given none. */
+/** A report for a datacenter that did not send one. */
 const without = (Datacenter: string, Error: string, message: string): KeyringReport => ({
   WAN: false,
   Datacenter,
@@ -147,7 +147,7 @@ const faultsOf = (report: KeyringReport): string[] => [
   ...Object.entries(report.Messages).map(([node, message]) => `${nameOf(report)} ${node}: ${message}`),
 ];
 
-/** A member that encrypts with a key that the others have no longer would be cut off. */
+/** A member would be cut off if the others removed the key that it encrypts with. */
 function refuseInUse(reports: readonly KeyringReport[], key: string): void {
   const users = reports.flatMap((report) => {
     const count = report.PrimaryKeys[key] ?? 0;

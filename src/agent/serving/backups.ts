@@ -101,17 +101,17 @@ export class Backups {
       if (pulled === undefined) return;
       this.#pulled.delete(id);
       timers.cancel(pulled.timer);
-      // Whoever read half of the file would hold it open, and its room on the disk, until the agent ends.
+      // A half-read archive would keep its file open, and its disk space in use, until the agent stops.
       Promise.all([archive.return(undefined), discard()]).catch(failed);
     };
     this.#pulled.set(id, { archive, end, timer: timers.after(IDLE_MS, end) });
   }
 
-  /** The next bytes; none at the end. */
+  /** The next part. It is empty at the end. */
   async #part(id: string): Promise<Uint8Array> {
     const pulled = this.#pulled.get(id);
     if (pulled === undefined)
-      throw new OperationalError("not-found", "the snapshot is not kept any more: it was not fetched for a minute");
+      throw new OperationalError("not-found", "the snapshot was discarded because it was not fetched for a minute");
     const { timers } = this.#options;
     timers.cancel(pulled.timer);
     const pieces: Uint8Array[] = [];

@@ -7,12 +7,12 @@ import { OperationalError } from "../../types/error.ts";
 import { nsPerMs } from "../../util/duration.ts";
 import type { Logger } from "../telemetry/logs.ts";
 
-/** @throws OperationalError that says which one is wrong */
+/** Parses and validates the entries. @throws OperationalError that names the invalid one. */
 export function bootstrapEntries({ configEntries }: AgentConfig): ConfigEntryInput[] {
   return configEntries.map((entry, at) => {
     try {
       const read = readConfigEntry(entry);
-      // What is filled in while it is judged is no part of what is written.
+      // Validation fills in defaults, which are discarded here.
       judgedConfigEntry(read);
       return read;
     } catch (error) {

@@ -1,19 +1,19 @@
-// The level at which the servers of a datacenter work together: the highest that each of them speaks (`LEVELS` in version.ts). It rises by
-// an entry in the log, after which a server that does not speak it can take part no more.
+// Raises the level of a group to one that all its servers support (`LEVELS` in version.ts). An entry in the log does
+// that. After it, a server that does not support the level can no longer take part.
 import type { Server } from "../../server/server.ts";
 import { LEVELS, type Levels } from "../../version.ts";
 
-/** What a server says of its version when it introduces itself. Version 0.1.0 says nothing, and speaks level 1. */
+/** The levels that a server reports. Version 0.1.0 reports none, and supports level 1. */
 export interface SpokenLevels extends Levels {
-  /** Of the process: another one after each start, which may be of another version. */
+  /** Identifies the run. After a restart the server may have another version. */
   life: string;
-  /** At which its group works. */
+  /** The current level of its group. */
   group: number;
 }
 
 const RELEASED: SpokenLevels = { min: 1, max: 1, life: "", group: 1 };
 
-/** What it said, or what its silence means. */
+/** Reads a server's report. A missing or malformed one means version 0.1.0. */
 export function spokenLevels(said: unknown): SpokenLevels {
   if (typeof said !== "object" || said === null) return RELEASED;
   const { min, max, life, group } = said as Partial<SpokenLevels>;
@@ -26,9 +26,9 @@ export class GroupLevel {
   readonly #server: Server;
   readonly #life: string;
   readonly #log: (message: string, fields: Record<string, unknown>) => void;
-  /** By server, the life in which it answered in the last round. */
+  /** The run in which each server answered the last round. */
   #lives: ReadonlyMap<string, string> = new Map();
-  /** The highest that was proposed: who joins must speak it, though it may not be applied yet. */
+  /** The highest level proposed. A joining server must support it, even if it is not applied yet. */
   #proposed = 1;
 
   constructor(server: Server, life: string, log: (message: string, fields: Record<string, unknown>) => void) {
@@ -37,29 +37,29 @@ export class GroupLevel {
     this.#log = log;
   }
 
-  /** What this server says of itself. */
+  /** This server's own report. */
   get own(): SpokenLevels {
     return { ...LEVELS, life: this.#life, group: this.#server.state.level };
   }
 
-  /** What a server must speak to join the group. */
+  /** The level that a server must support to join the group. */
   get needed(): number {
     return Math.max(this.#proposed, this.#server.state.level);
   }
 
   /**
-   * Every server was asked: this is what those said that answered. The level rises when all of them have spoken the higher one in two rounds,
-   * each in one life: then they all ran at one moment, and none of them was about to go back to an older version.
+   * Takes the reports of one round. The level rises when every server has reported the higher level twice within one
+   * run. That proves that they all supported it at the same moment.
    */
   async heard(answers: ReadonlyMap<string, SpokenLevels>): Promise<void> {
     const before = this.#lives;
     this.#lives = new Map([...answers].map(([id, { life }]) => [id, life]));
     const { raft, leading, state, group } = this.#server;
-    // After a recovery the leader is alone until the survivors are back, whose versions nobody has asked for.
+    // After a recovery the leader is alone until the survivors rejoin, and their versions are unknown.
     if (!leading || group.recovery.isReadmitting) return;
     let level = LEVELS.max;
     for (const { id, witness } of raft.configuration.servers) {
-      // A witness stores what it does not read.
+      // A witness stores entries without reading them.
       if (witness === true || id === raft.id) continue;
       const answer = answers.get(id);
       if (answer === undefined || before.get(id) !== answer.life) return;
@@ -68,8 +68,11 @@ export class GroupLevel {
     if (level <= state.level) return;
     this.#proposed = level;
     await this.#server.write({ type: "level.set", level });
-    this.#log("all servers run a newer version now: none of them can go back to one that does not speak this level", {
-      level,
-    });
+    this.#log(
+      "the group has moved to a higher level: its servers can no longer be downgraded to a version without it",
+      {
+        level,
+      },
+    );
   }
 }

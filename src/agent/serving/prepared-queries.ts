@@ -1,6 +1,5 @@
-// Prepared queries across datacenters: a query is run in the datacenter where it is asked; when that has nothing that fits, one of
-// its servers asks the datacenters that the query names, one after the other. A link that hangs costs a moment, not the
-// answer: the next one is asked meanwhile, and the first that has instances is it.
+// Runs prepared queries, with failover. If the requested datacenter has no matching instance, one of its servers tries
+// the query's other datacenters in order. A slow one does not block the next. The first answer with instances wins.
 import type { Asker } from "../../acl/rights.ts";
 import { catalogNodeByAddress } from "../../endpoint/catalog.ts";
 import { keyOf } from "../../endpoint/endpoint.ts";
@@ -17,17 +16,17 @@ import { andThen } from "../../util/and-then.ts";
 import { queryFailover } from "../actions/query-failover.ts";
 import type { Logger } from "../telemetry/logs.ts";
 
-/** How long a datacenter is waited for before the next one is asked as well. */
+/** How long to wait for a datacenter before also asking the next one. */
 const HEAD_START_MS = 500;
-/** How long all of them are waited for: those who ask by DNS do not wait longer. */
+/** How long to wait for all of them. DNS resolvers do not wait much longer. */
 const LIMIT_MS = 4000;
 
 type ExecuteRequest = QueryRequest<ExecuteArgs, QueryExecution>;
 type Execution = Answer<QueryExecution>;
 
 /**
- * Runs a query in a datacenter, "" for this agent's own, and elsewhere when there is nothing.
- * @param from the address of who asks, for a query that is near to `_ip`; "" when it is not known.
+ * Runs a query, and fails over if it finds nothing.
+ * @param from the client's address, for `Near: "_ip"`. Empty if it is unknown.
  * @throws OperationalError as `Route.query` does.
  */
 export function executeQuery(route: Route, request: ExecuteRequest, from: string): Execution | Promise<Execution> {
@@ -55,7 +54,7 @@ export function executeQuery(route: Route, request: ExecuteRequest, from: string
   );
 }
 
-/** The answer nearest first from the node that has an address; in any order when none has it. It is nobody else's. */
+/** Sorts the answer by distance from the node with this address, if there is one. The result is not shared. */
 async function nearAddress(
   route: Route,
   request: ExecuteRequest,
@@ -68,7 +67,7 @@ async function nearAddress(
   return { ...answer, shared: unshared(answer.shared.read, answer.shared.isFiltered) };
 }
 
-/** The same answer with what another datacenter had. Nobody here is told when that changes. */
+/** The answer with another datacenter's instances. It is not shared, because changes there are not reported here. */
 function withResult(answer: Execution, { nodes, datacenter, failovers }: FailoverResult): Execution {
   const { read, isFiltered } = answer.shared;
   const value: QueryExecution = { ...read.value, nodes, sorted: false, elsewhere: { datacenter, failovers } };
@@ -78,16 +77,16 @@ function withResult(answer: Execution, { nodes, datacenter, failovers }: Failove
 /** Runs a query in other datacenters. It never rejects: an unreachable datacenter counts as one without instances. */
 export type Failover = (args: FailoverArgs, asker: Asker) => Promise<FailoverResult>;
 
-/** What it works with. */
+/** The dependencies of `failoverOf`. */
 export interface FailoverOptions {
-  /** The way to other datacenters. */
+  /** Knows the other datacenters. */
   readonly router: Pick<DatacenterRouter, "datacenter" | "datacenters" | "isSilent">;
   route(): Pick<Route, "query">;
   readonly timers: Timers;
   readonly logger: Pick<Logger, "warn">;
 }
 
-/** A server's way to other datacenters. */
+/** Builds the failover of one server. */
 export function failoverOf({ router, route, timers, logger }: FailoverOptions): Failover {
   return ({ query, connect, stale }, asker) => {
     const own = router.datacenter;
@@ -107,16 +106,13 @@ export function failoverOf({ router, route, timers, logger }: FailoverOptions): 
   };
 }
 
-/** A walk through datacenters. */
+/** One search through the datacenters. */
 interface Walk extends Pick<FailoverOptions, "router" | "timers"> {
   readonly order: readonly string[];
   ask(datacenter: string): Promise<readonly InstanceHealth[]>;
 }
 
-/**
- * Asks in this order, each with a head start before the next, which one that was silent before does not get; whoever first has
- * instances gives the answer.
- */
+/** Asks the datacenters in order. Each gets a head start on the next, unless it has recently been unreachable. */
 function firstFound({ router, timers, order, ask }: Walk): Promise<FailoverResult> {
   const own = router.datacenter;
   return new Promise((resolve) => {

@@ -1,7 +1,9 @@
-// Moving the primary to another datacenter, which Consul cannot: first a plan, which any agent can make, then the move as
-// the plan says. The old primary steps down in its log; the new one hears of it, takes over what it had, and is the primary from then on.
-// In between nobody is. Without the old primary only force makes a new one: its epoch is higher, so the old one gives way as
-// soon as it hears of it, and what only the old one took meanwhile gives way too. docs/operating/replication.md
+// Moves the primary to another datacenter (docs/operating/replication.md). Any agent can make the plan and carry it
+// out. The old primary steps down in its log. The new one learns of that, copies its data and takes over. In between
+// there is no primary.
+//
+// If the old primary is unreachable, the move must be forced. The new primary then has a higher epoch, so the old one
+// yields when it learns of it, and loses the writes that it took in the meantime.
 import type { Asker } from "../../acl/rights.ts";
 import { configEntryList } from "../../endpoint/config-entry.ts";
 import { federationStatus, type FederationStatus, primarySeize, primaryStepDown } from "../../endpoint/federation.ts";
@@ -15,37 +17,37 @@ import { OperationalError } from "../../types/error.ts";
 import type { ConfigEntry, Primary } from "../../types/records.ts";
 import { datacenterList } from "../actions/datacenters.ts";
 
-/** A datacenter as it was seen for a plan. */
+/** The status of one datacenter when the plan was made. */
 export interface SeenDatacenter {
   name: string;
   status: FederationStatus | null;
-  /** Why it could not be asked. */
+  /** Why it could not be reached. */
   error: string;
 }
 
 /** What a move would do. */
 export interface PrimaryPlan {
   to: string;
-  /** The newest word of all that were asked. */
+  /** The newest primary record that any datacenter reported. */
   primary: Primary;
   seen: SeenDatacenter[];
-  /** How many configuration entries of the primary the target has not, or has otherwise; null when that is not known. */
+  /** How many configuration entries differ between the primary and the target. Null if that is unknown. */
   behind: number | null;
-  /** Why not, where force would do it all the same. */
+  /** Objections that force overrides. */
   refusals: string[];
-  /** Why not, whatever anybody wants. */
+  /** An objection that force does not override. */
   impossible: string;
 }
 
-/** What a move came to. */
+/** The result of a move. */
 export interface PrimaryMoved {
   plan: PrimaryPlan;
   epoch: number;
-  /** The target has taken over. When not, it does so as soon as it hears of it; until then nobody is the primary. */
+  /** True if the target has taken over. Otherwise there is no primary until the target learns of the move. */
   isTaken: boolean;
 }
 
-/** What a move needs of the agent that is asked for it. */
+/** The agent that coordinates a move. */
 export interface Mover {
   readonly route: Route;
   readonly timers: Timers;
@@ -58,7 +60,7 @@ export interface Mover {
 const TAKEN_MS = 15_000;
 const POLL_MS = 100;
 
-/** Asks all known datacenters who they take for the primary. */
+/** Asks every known datacenter which one it regards as the primary. */
 export async function seenDatacenters({ route, asker }: Mover): Promise<SeenDatacenter[]> {
   const { names } = await route.act(newRequest(datacenterList, null, askedBy(asker)));
   return Promise.all(
@@ -77,7 +79,7 @@ export async function seenDatacenters({ route, asker }: Mover): Promise<SeenData
   );
 }
 
-/** The newest word about the primary of the family that this agent's own datacenter is of. */
+/** The newest primary record in the federation of this agent's datacenter. */
 export function newestPrimary(seen: readonly SeenDatacenter[]): Primary {
   const own = seen[0]?.status;
   if (own === null || own === undefined) throw new OperationalError("no-leader", seen[0]?.error || "No cluster leader");
@@ -88,7 +90,7 @@ export function newestPrimary(seen: readonly SeenDatacenter[]): Primary {
   return newest;
 }
 
-/** What moving the primary to a datacenter would mean. Changes nothing. */
+/** Plans a move, and changes nothing. */
 export async function planPrimaryMove(agent: Mover, to: string): Promise<PrimaryPlan> {
   const { route } = agent;
   const seen = await seenDatacenters(agent);
@@ -109,7 +111,7 @@ export async function planPrimaryMove(agent: Mover, to: string): Promise<Primary
     return plan;
   }
   if (target.status.primary.Datacenter !== primary.Datacenter)
-    plan.refusals.push(`${to} still takes ${target.status.primary.Datacenter} for the primary: it is behind`);
+    plan.refusals.push(`${to} still regards ${target.status.primary.Datacenter} as the primary: it is behind`);
   if (source === undefined || source.status === null) {
     const link = target.status.links.find(({ kind }) => kind === "config-entries");
     if (link?.state === "following" && route.topology.datacenter !== to)
@@ -131,7 +133,7 @@ async function entriesOf({ route, asker }: Mover, datacenter: string): Promise<r
     .shared.read.value;
 }
 
-/** Moves the primary. @throws OperationalError `conflict` when the plan says no. */
+/** Moves the primary. @throws OperationalError `conflict` if the plan has objections. */
 export async function movePrimary(agent: Mover, to: string, isForced: boolean): Promise<PrimaryMoved> {
   const { route, timers, platform, asker } = agent;
   const plan = await planPrimaryMove(agent, to);
@@ -140,7 +142,7 @@ export async function movePrimary(agent: Mover, to: string, isForced: boolean): 
   if (refusals.length > 0 && !isForced)
     throw new OperationalError(
       "conflict",
-      `The primary is not moved: ${refusals.join("; ")}. Force does it all the same`,
+      `The primary is not moved: ${refusals.join("; ")}. Use force to move it anyway`,
     );
   const source = seen.find(({ name }) => name === primary.Datacenter);
   const known = seen.find(({ name }) => name === to)?.status?.primary ?? primary;

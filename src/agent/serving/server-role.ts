@@ -1,5 +1,4 @@
-// What a server agent has and a client has not: the replicated store with its Raft group, the doors by which other agents
-// reach it, and the work of a leader that needs to know the members of the LAN pool.
+// What only a server agent has: the server itself, and the parts that connect it to the LAN pool.
 import type { AgentConfig } from "../../config/config-types.ts";
 import type { MemberEventKind, MemberView, Tags } from "../../gossip/types.ts";
 import type { Timers } from "../../host/timers.ts";
@@ -37,7 +36,7 @@ import { GroupLevel } from "./group-level.ts";
 import { type Failover, failoverOf } from "./prepared-queries.ts";
 import { WitnessEnlistment } from "./witness-enlistment.ts";
 
-/** What it works with. */
+/** The dependencies of `ServerRole`. */
 export interface ServerRoleOptions {
   readonly config: AgentConfig;
   readonly platform: Platform;
@@ -48,36 +47,36 @@ export interface ServerRoleOptions {
   readonly tokens: AgentTokens;
   readonly metrics: Metrics;
   readonly logs: Logs;
-  /** Takes the times of the leader's look at all members. */
+  /** Records how long the leader takes to reconcile all members. */
   readonly reconciled: Pick<Sample, "add">;
-  /** The servers of a new group, this one among them and the same on each; absent: what the configuration says. */
+  /** See `AgentOptions.bootstrap`. */
   readonly bootstrap: Configuration | undefined;
-  /** The way to other datacenters. */
+  /** Reaches other datacenters. */
   readonly router: DatacenterRouter;
-  /** The door of requests, which is made after this. */
+  /** A function, because the route is built after the server. */
   readonly route: () => Route;
-  /** This agent, and everybody that the LAN pool knows, this agent among them. */
+  /** This agent as a member of the LAN pool. */
   self(): Member;
   members(): readonly Member[];
-  /** The one that is the server with this id; null when the pool knows none. */
+  /** The member with this server id, or null. */
   serverMember(id: string): Member | null;
   /** The other servers of the pool that can be called. */
   servers(): readonly Peer[];
-  /** Joins the pool through those of the addresses where it sees nobody. */
+  /** Joins the pool through those addresses that have no live member. */
   seek(addresses: readonly string[]): ReturnType<ServerSeekerOptions["seek"]>;
-  /** This server says this of itself from now on. */
+  /** This server's member tags have changed. */
   tagsChanged(tags: Tags): void;
-  /** There is a leader, maybe another one than before. */
+  /** A leader is known. It may be a new one. */
   leaderFound(): void;
   failed(error: unknown): void;
 }
 
-/** How long an agent that hands over, or has left, still answers what was asked of it before. */
+/** How long an agent keeps answering pending requests after it has handed over or left. */
 export const LAST_ANSWERS_MS = 200;
 
 const NO_META: UserMap = Object.freeze(userMap<string>()) as UserMap;
 
-/** The server's part of one agent. */
+/** The server part of one agent. */
 export class ServerRole {
   readonly server: Server;
   readonly backups: Backups;
@@ -140,7 +139,7 @@ export class ServerRole {
       remote: options.route,
       bootstrap: options.bootstrap ?? bootstrapConfiguration(config),
       client,
-      // After all of them have moved, no leader could bring the group's configuration up to date.
+      // If all servers change their addresses, no leader exists to update the group's configuration.
       address: (id) => this.#servers.addressOf(id),
       timings: raftTimings(config.raft),
       sessionTtlMinMs: config.sessionTtlMinMs,
@@ -201,16 +200,16 @@ export class ServerRole {
     });
   }
 
-  /** Where this server sends what only the leader answers. */
+  /** The leader, to which this server forwards writes. */
   get upstream(): Upstream {
     const { server } = this;
     return {
       get peer() {
         return server.leaderPeer;
       },
-      // While nobody leads the one who did may still answer.
+      // While there is no leader, the previous one may still reply.
       isLost: ({ id }) => server.leading || (server.leaderPeer !== null && server.leaderPeer.id !== id),
-      // Followers find out by themselves whether their leader is there.
+      // Raft already detects a failed leader.
       failed: () => {},
       doubt: () => {},
       onChange: (listener) => server.onChange(listener),
@@ -218,13 +217,13 @@ export class ServerRole {
     };
   }
 
-  /** This server leads, or the pool knows who does. */
+  /** True if this server leads, or the leader is a member of the pool. */
   get #isWithLeader(): boolean {
     const leader = this.server.leaderPeer;
     return this.server.leading || (leader !== null && this.#options.servers().some(({ id }) => id === leader.id));
   }
 
-  /** Where the servers of the group are: the pool's port is the same on all, as a rule. */
+  /** The hosts of the group's servers. They usually all use the same gossip port. */
   get #groupHosts(): string[] {
     const { servers } = this.server.raft.configuration;
     return servers.flatMap(({ address, witness }) => (witness === true ? [] : [splitHostPort(address).host]));
@@ -236,7 +235,7 @@ export class ServerRole {
     return this.tags;
   }
 
-  /** What this server says of itself. */
+  /** This server's member tags. */
   get tags(): Tags {
     const tags = memberTags(this.#options.config);
     if (this.#cluster.value !== "") tags[CLUSTER_TAG] = this.#cluster.value;
@@ -247,7 +246,7 @@ export class ServerRole {
     await this.#founders.load();
     await this.server.start();
     this.#servers.start();
-    // The name that `retry_join` gives may stand for this server alone, as long as the others are not up.
+    // Until the others are up, a DNS name in `retry_join` may resolve to this server only.
     if (!this.#isWithLeader) this.#seeker.lost();
   }
 
@@ -259,18 +258,18 @@ export class ServerRole {
     this.server.stop();
   }
 
-  /** Hands leadership over: nobody need wait for an election. */
+  /** Transfers leadership, which avoids an election. */
   async handOver(): Promise<void> {
     if (!this.server.leading || this.server.alone) return;
     const log = this.#options.logs.logger("agent.server");
     await this.server.group
       .transfer(null)
       .catch((error: unknown) => log.warn("failed to transfer leadership", { error }));
-    // What was asked of this server before is answered meanwhile.
+    // Pending requests are answered during this pause.
     await new Promise<void>((resolve) => void this.#options.timers.after(LAST_ANSWERS_MS, resolve));
   }
 
-  /** The pool says something new of a member: the leader has the catalog say so too. */
+  /** Handles a change in the LAN pool. The leader updates the catalog. */
   memberChanged(event: MemberEventKind, view: MemberView): void {
     // A failed member that is reaped has left for good. The name of one that had left may have been reused by now.
     if (event === "reap" && view.status !== "failed") return;
@@ -282,10 +281,10 @@ export class ServerRole {
     if (this.server.leading && member.status === "left") this.server.group.left();
   }
 
-  /** Puts the state of a snapshot in place of the present one, as the leader. @throws OperationalError when it is damaged. */
+  /** Replaces the store with a snapshot, on the leader. @throws OperationalError if the snapshot is damaged. */
   async restore(snapshot: Uint8Array): Promise<void> {
     await this.server.restores.write(snapshot);
-    // The state may be another cluster's: this one says again what it is.
+    // The snapshot may come from another cluster, so this cluster registers its members again.
     this.#reconciler.reconcileAll();
     writeFirstAutopilot(this.server, this.#options.config, this.#logger);
     this.#options.leaderFound();
@@ -317,19 +316,19 @@ export class ServerRole {
     }
   }
 
-  /** The member that a server of the Raft group is. */
+  /** The pool member for a server of the Raft group. */
   #serverMember(id: string): ServerMember | null {
     const { self, serverMember, config } = this.#options;
     const own = self();
     const member = id === own.id ? own : serverMember(id);
     if (member === null) return null;
     const meta = id === own.id ? config.nodeMeta : NO_META;
-    // What it says of itself: while servers are upgraded one after the other they are not of one version.
+    // Each server reports its own version, because versions differ during an upgrade.
     return { name: member.name, status: member.status, version: member.server?.meta["version"] ?? "", meta };
   }
 }
 
-/** `host:port` where a server takes the calls of other agents. */
+/** The `host:port` on which a server accepts calls from other agents. */
 export const serverAddress = ({ advertiseAddress, ports }: AgentConfig): string =>
   joinHostPort(advertiseAddress, ports.server);
 

@@ -55,8 +55,8 @@ export class MemberReconciler {
   }
 
   /**
-   * Whom the pool does not know is given time to come back, since agents may all be starting; then it counts as failed, and
-   * after the time for which the pool remembers failed members it is forgotten.
+   * Handles catalog nodes that the pool does not know. They get a grace period, because all agents may be starting.
+   * Then they count as failed. After `reconnect_timeout` (72 hours by default) they are removed.
    */
   #reconcileAbsent(members: readonly Member[]): void {
     const { platform, config } = this.#options;
@@ -73,7 +73,7 @@ export class MemberReconciler {
   }
 
   reconcile(member: Member): void {
-    // What is on its way is not in the catalog yet: the member is compared with that when it is.
+    // A write in progress is not in the catalog yet, so the member is compared again after it.
     if (this.#writing.has(member.name)) return void this.#writing.set(member.name, member);
     const command = reconcileMember(member, this.#server.state);
     if (command !== null) void this.#write(member, command);
@@ -83,12 +83,12 @@ export class MemberReconciler {
     this.#writing.set(member.name, member);
     try {
       await this.#server.write(command);
-      // Whoever had the member's name before is out of the way now.
+      // That write moved an older node with the same name out of the way. Now the member can be registered.
       if (command.type !== "catalog.register" || command.node.ID === member.id) return;
       const next = reconcileMember(member, this.#server.state);
       if (next !== null && this.#server.leading) await this.#server.write(next);
     } catch (error) {
-      // Who leads next sees to it.
+      // If leadership was lost, the next leader reconciles the member.
       if (this.#server.leading) this.#options.failed(member, error);
     } finally {
       const latest = this.#writing.get(member.name) as Member;

@@ -1,10 +1,9 @@
-// Default and consistent reads at a server that does not lead (thesis §6.4). It asks the leader for a read index, waits until
-// it has applied that, and answers from its own store, so that a follower's readers cost the leader one small call for many
-// of them. The leader answers out of its lease for `default`, and after a round to a quorum for `consistent`: both are
-// linearizable. Blocking queries wait on the watches here, and ask anew when they wake.
+// Default and consistent reads on a follower (Raft thesis §6.4). The follower asks the leader for a read index, waits
+// until it has applied that index, and answers from its own store. Many reads share one small call. The leader uses its
+// lease for `default` and a quorum for `consistent`. Both are linearizable.
 //
-// The index is asked for by a call and not by the machine's own message: a call has its answer by itself, so that none to an
-// earlier attempt can pass for it (etcd #20418), and it takes two messages less.
+// The index is fetched by a call, not by a Raft message. That saves two messages, and the reply to an earlier attempt
+// cannot be mistaken for the current one (etcd #20418).
 import { decode, encode } from "../../codec/value.ts";
 import type { Timer, Timers } from "../../host/timers.ts";
 import { type Answer, type Consistency, currentAnswer } from "../../rpc/answer.ts";
@@ -15,40 +14,40 @@ import type { QueryRequest } from "../../rpc/request.ts";
 import { OperationalError } from "../../types/error.ts";
 import { type Blocking, confirmAfterWait } from "./blocking.ts";
 
-/** The path by which a server asks the leader for a read index. */
+/** The path on which a follower asks the leader for a read index. */
 const READ_INDEX_PATH = "/rpc/1/read-index";
 
-/** A call that hangs holds up the reads behind it; they are asked again by the door of requests. */
+/** A call that hangs delays the reads behind it. After this timeout the route retries them. */
 const CALL_TIMEOUT_MAX_MS = 1000;
-/** How long a read waits until its index is applied here; then the leader answers it. */
+/** How long a read waits for its index to be applied here. After that it is forwarded to the leader. */
 const CATCH_UP_MS = 250;
-/** Without a leader for this many election timeouts who waits here is sent back to the door, which holds him for a while. */
+/** After this many election timeouts without a leader, blocking queries go back to the route, which holds them. */
 const LEADERLESS_TIMEOUTS = 4;
 
 interface ReadIndexCall {
-  /** Also true when clocks lie. */
+  /** Confirm with a quorum, which is safe even if clocks drift. */
   consistent: boolean;
 }
 
-/** What these reads need of the server. */
+/** What follower reads need from the server. */
 export interface FollowerReadsHost {
   readonly timers: Timers;
   readonly client: PeerClient;
   readonly blocking: Blocking;
   readonly electionTimeoutMs: number;
   leaderPeer(): Peer | null;
-  /** The log index applied last. */
+  /** The log index that was applied last. */
   appliedIndex(): number;
-  /** As the leader: an index that makes a read linearizable once it is applied. @throws OperationalError `not-leader`. */
+  /** On the leader: the index that makes a read linearizable. @throws OperationalError `not-leader`. */
   readIndex(consistent: boolean): number | Promise<number>;
 }
 
-/** The reads of one server that it answers as a follower. */
+/** The reads that one server answers as a follower. */
 export class FollowerReads {
   readonly #host: FollowerReadsHost;
   readonly #indexes: { default: ReadIndexes; consistent: ReadIndexes };
   readonly #applied = new AppliedWaiters();
-  /** What is under way at the leader, to be given up when another leads. */
+  /** Fails the reads that were forwarded to the leader, when the leader changes. */
   readonly #forwarded = new Set<(error: OperationalError) => void>();
   #leaderless: Timer | null = null;
   #stopped = false;
@@ -63,7 +62,7 @@ export class FollowerReads {
     };
   }
 
-  /** Takes the other servers' questions. */
+  /** Serves the other servers' read index calls. */
   serve(door: PeerDoor): void {
     door.serve(READ_INDEX_PATH, async (_from, body) => {
       const { consistent } = decode(body) as ReadIndexCall;
@@ -71,10 +70,7 @@ export class FollowerReads {
     });
   }
 
-  /**
-   * Answers linearizably.
-   * @throws OperationalError `no-leader` or `not-leader`, or what calls throw: the read may be asked again.
-   */
+  /** Answers linearizably. @throws OperationalError `no-leader`, `not-leader` or a call's error. A retry is safe. */
   async query<A, R>(request: QueryRequest<A, R>): Promise<Answer<R>> {
     if (!(await this.isCurrent(request.read.consistency))) return await this.#atLeader(request);
     const shared = this.#host.blocking.query(request);
@@ -84,22 +80,19 @@ export class FollowerReads {
   }
 
   /**
-   * True once this store holds all that was acknowledged before the call; false when it lags.
+   * Waits until the store holds every write acknowledged before the call. Returns false if it lags too far.
    * @throws OperationalError as `query`.
    */
   isCurrent(consistency: Consistency): Promise<boolean> {
     return this.#indexes[consistency === "consistent" ? "consistent" : "default"].reached();
   }
 
-  /** An entry, or a snapshot, was applied. */
+  /** Called for every applied entry and snapshot. */
   applied(index: number): void {
     if (index >= this.#applied.lowest) this.#applied.tell(index);
   }
 
-  /**
-   * Who leads has changed.
-   * @param isKnown somebody leads, perhaps this server.
-   */
+  /** @param isKnown there is a leader, which may be this server. */
   leaderChanged(isKnown: boolean): void {
     const { timers, electionTimeoutMs, blocking } = this.#host;
     const error = new OperationalError("not-leader", "leadership changed while a read was under way");
@@ -111,14 +104,14 @@ export class FollowerReads {
     this.#leaderless = isKnown ? null : timers.after(LEADERLESS_TIMEOUTS * electionTimeoutMs, () => blocking.abandon());
   }
 
-  /** Whoever waits is answered with what there is. */
+  /** From now on, waiting queries are answered without confirmation. */
   stop(): void {
     this.#stopped = true;
     this.#host.timers.cancel(this.#leaderless);
     this.#leaderless = null;
   }
 
-  /** This store lags behind: the leader answers from its own. */
+  /** Forwards a read to the leader, because this store lags. */
   async #atLeader<A, R>(request: QueryRequest<A, R>): Promise<Answer<R>> {
     const { client } = this.#host;
     const leaderPeer = this.#host.leaderPeer();
@@ -136,7 +129,7 @@ export class FollowerReads {
   }
 }
 
-/** Readers that share one call: told whether this store holds all that was acknowledged before the call was sent. */
+/** The reads that share one call. It resolves to whether the store has reached the read index. */
 interface Batch {
   readonly promise: Promise<boolean>;
   resolve(isReached: boolean | Promise<boolean>): void;
@@ -153,7 +146,7 @@ function newBatch(): Batch {
   return { promise, resolve, reject };
 }
 
-/** Read indexes of one kind: one call under way, for all who came before it was sent; who comes later waits for the next. */
+/** Fetches read indexes, one call at a time. A read that arrives after a call was sent waits for the next call. */
 class ReadIndexes {
   readonly #host: FollowerReadsHost;
   readonly #call: Uint8Array;
@@ -161,7 +154,7 @@ class ReadIndexes {
   #waiting: Batch | null = null;
   #underWay: Batch | null = null;
 
-  /** @param reached whether an index is applied here, once that is known. */
+  /** @param reached waits for an index to be applied here, and reports whether it was. */
   constructor(host: FollowerReadsHost, consistent: boolean, reached: (index: number) => boolean | Promise<boolean>) {
     this.#host = host;
     const call: ReadIndexCall = { consistent };
@@ -169,10 +162,7 @@ class ReadIndexes {
     this.#reached = reached;
   }
 
-  /**
-   * True once this store holds all that was acknowledged before this call; false when it lags too far behind.
-   * @throws OperationalError when the leader cannot be asked.
-   */
+  /** See `FollowerReads.isCurrent`. */
   reached(): Promise<boolean> {
     if (this.#waiting !== null) return this.#waiting.promise;
     const batch = newBatch();
@@ -181,7 +171,7 @@ class ReadIndexes {
     return batch.promise;
   }
 
-  /** Gives up what is under way, whatever its answer will be, and what waits. */
+  /** Fails the batch in flight and the waiting batch. */
   fail(error: OperationalError): void {
     const [underWay, waiting] = [this.#underWay, this.#waiting];
     this.#underWay = null;
@@ -205,20 +195,20 @@ class ReadIndexes {
     } catch (error) {
       batch.reject(error);
     }
-    // Another chain may have begun when this one was given up.
+    // If this batch was failed, another call may be in flight already.
     if (this.#underWay !== batch) return;
     this.#underWay = null;
     void this.#send();
   }
 }
 
-/** Who waits until an index is applied. */
+/** The reads that wait for an index to be applied. */
 class AppliedWaiters {
   #waiting: { index: number; done(isApplied: boolean): void }[] = [];
-  /** The lowest index that somebody waits for. */
+  /** The lowest index that a read waits for. */
   lowest: number = Number.POSITIVE_INFINITY;
 
-  /** True once it is applied; false when that takes too long. */
+  /** Resolves to true when the index is applied, or to false after a timeout. */
   until(index: number, timers: Timers): Promise<boolean> {
     return new Promise((resolve) => {
       const waiter = {

@@ -1,5 +1,5 @@
-// Answers of query endpoints, kept and shared by all who ask the same until a change touches what they show. A thousand
-// clients that wait for one service cost one run of its query and one encoding for each change of it.
+// Caches the unfiltered answers of queries until their data changes. A thousand clients that watch one service cost one
+// query and one encoding for each change. `rpc/gate.ts` filters the answers for each asker.
 import type { QueryEndpoint } from "../../endpoint/endpoint.ts";
 import { answerWeight } from "../../rpc/answer-weight.ts";
 import { type SharedRead, unshared } from "../../rpc/answer.ts";
@@ -20,7 +20,7 @@ class CachedRead<R> implements SharedRead<R> {
     this.weight = answerWeight(read.value);
   }
 
-  /** Ends its life: from now on nobody may give this answer as the present one. */
+  /** Marks the answer as out of date. */
   drop(): void {
     this.fresh = false;
     this.handle?.cancel();
@@ -32,7 +32,7 @@ export class ReadCache {
   readonly #watches: Watches;
   readonly #kept: TwoGenerationCache<string, CachedRead<unknown>>;
 
-  /** @param answersMax how many answers are kept, of long lists and large values fewer; the least recently used goes first. */
+  /** @param answersMax the capacity, in small answers. The least recently used are evicted first. */
   constructor(watches: Watches, answersMax: number) {
     this.#watches = watches;
     this.#kept = new TwoGenerationCache(
@@ -42,10 +42,10 @@ export class ReadCache {
     );
   }
 
-  /** The answer as of now: a kept one while it is fresh, else a new one. */
+  /** Returns the cached answer if it is fresh, or else runs the query. */
   run<A, R>(state: StateStore, endpoint: QueryEndpoint<A, R>, args: A): SharedRead<R> {
     const key = endpoint.key(args);
-    // Nobody follows what it was read from, so nobody may give it a second time.
+    // Nothing watches its topics, so it must not be reused.
     if (key === null) return unshared(endpoint.run(state, args));
     const found = this.#kept.get(key) as CachedRead<R> | undefined;
     if (found?.fresh) return found;
@@ -55,7 +55,7 @@ export class ReadCache {
     return kept;
   }
 
-  /** Forgets everything: the store was replaced, or this server may no longer vouch for what it says. */
+  /** Drops all answers, because the store was replaced or leadership has changed. */
   clear(): void {
     this.#kept.clear();
   }

@@ -1,6 +1,5 @@
-// How a server answers queries: as its store is for `stale`; as the leader out of its lease, or after asking a quorum
-// whether it still leads (thesis §6.4); and as a follower by follower-reads.ts. Whatever waited is looked at again before it
-// is given out: another server may lead by then.
+// Answers queries with the requested consistency. A stale read uses the store as it is. The leader relies on its lease,
+// or confirms its leadership with a quorum (Raft thesis §6.4). A follower uses follower-reads.ts.
 import type { Platform } from "../../platform.ts";
 import type { Answer, Consistency, SharedRead } from "../../rpc/answer.ts";
 import { notLeader } from "../../rpc/errors.ts";
@@ -11,18 +10,18 @@ import type { Consensus } from "../consensus/consensus.ts";
 import { confirmAfterWait } from "./blocking.ts";
 import { FollowerReads, type FollowerReadsHost } from "./follower-reads.ts";
 
-/** What Consul says of a leader that was never heard: the longest time that Go knows. */
+/** Consul's last contact for a server that has never heard from a leader: Go's longest duration. */
 const NEVER_MS = 9_223_372_036_854;
 
-/** What reads need of the server. */
+/** What reads need from the server. */
 export interface ReadsHost extends Omit<FollowerReadsHost, "leaderPeer" | "appliedIndex" | "readIndex"> {
   readonly server: {
-    /** It leads, and everything before its term is applied. */
+    /** It leads and has applied everything from earlier terms. */
     readonly leading: boolean;
     readonly readable: boolean;
-    /** What is done here now is linearizable. */
+    /** A request that runs here now is linearizable. */
     readonly sure: boolean;
-    /** It is the whole group. */
+    /** It is the only server in its group. */
     readonly alone: boolean;
     readonly leader: string | null;
     readonly leaderPeer: ReturnType<FollowerReadsHost["leaderPeer"]>;
@@ -30,7 +29,7 @@ export interface ReadsHost extends Omit<FollowerReadsHost, "leaderPeer" | "appli
     untilChange(timeoutMs: number): Promise<void>;
   };
   readonly platform: Pick<Platform, "now" | "barrier">;
-  /** @throws OperationalError `no-leader` before the start. */
+  /** @throws OperationalError `no-leader` before the server has started. */
   consensus(): Consensus;
 }
 
@@ -54,22 +53,22 @@ export class Reads {
     });
   }
 
-  /** Takes the other servers' questions. */
+  /** Serves the other servers' read index calls. */
   serve(door: PeerDoor): void {
     this.#follower.serve(door);
   }
 
-  /** An entry, or a snapshot, was applied: for every one of them, so it costs next to nothing. */
+  /** Called for every applied entry and snapshot, so it must be cheap. */
   applied(index: number): void {
     this.#follower.applied(index);
   }
 
-  /** @param isKnown somebody leads, perhaps this server. */
+  /** @param isKnown there is a leader, which may be this server. */
   leaderChanged(isKnown: boolean): void {
     this.#follower.leaderChanged(isKnown);
   }
 
-  /** Whatever waits is answered with what there is. */
+  /** From now on, waiting queries are answered without confirmation. */
   stop(): void {
     this.#stopped = true;
     this.#follower.stop();
@@ -91,31 +90,28 @@ export class Reads {
   }
 
   /**
-   * Does something once a quorum has said that this server leads still.
-   * @throws OperationalError `not-leader` or `no-leader` when it does not; nothing has been done then.
+   * Runs a request after a quorum has confirmed that this server still leads.
+   * @throws OperationalError `not-leader` or `no-leader` otherwise. The request has not run then.
    */
   async confirmed<T>(request: () => T | Promise<T>): Promise<T> {
     const { server, consensus, platform } = this.#host;
     if (!server.leading) throw notLeader();
-    // On a leader everything committed is applied in the same turn, so the confirmed index is always there already.
+    // A leader applies entries in the turn in which they commit, so there is no need to wait for the index.
     await consensus().readIndex();
     platform.barrier?.();
     return request();
   }
 
-  /** Milliseconds since the leader was heard. */
+  /** Milliseconds since this server heard from the leader. */
   get lastContactMs(): number {
     const { server, consensus, platform } = this.#host;
     return server.leading ? 0 : Math.min(NEVER_MS, consensus().raft.lastContact(platform.now()));
   }
 
-  /**
-   * True when the store here, as it is when that is known, may answer a read of this consistency; false when it may not, or
-   * nobody can tell. Never rejects.
-   */
+  /** Whether the store here can answer a read of this consistency. False if that is not certain. Never rejects. */
   isCurrent(consistency: Consistency): boolean | Promise<boolean> {
     const { server, platform } = this.#host;
-    // Without a leader a stale answer says so.
+    // Without a leader, a stale answer needs other headers.
     if (consistency === "stale") return server.leader !== null;
     if (!server.readable || (consistency === "consistent" && !server.alone)) return this.#becomesCurrent(consistency);
     if (consistency === "consistent") platform.barrier?.();
@@ -133,7 +129,7 @@ export class Reads {
     }
   }
 
-  /** True once the store here holds all that was acknowledged before the call; false when that is not known in time. */
+  /** Waits until the store holds every write acknowledged before the call. Returns false after `timeoutMs`. */
   async untilCurrent(timeoutMs: number): Promise<boolean> {
     const { server, platform } = this.#host;
     const until = platform.now() + timeoutMs;
@@ -160,11 +156,11 @@ export class Reads {
     return confirmAfterWait(request, shared, (again) => this.#consistent(again));
   }
 
-  /** The log index that a read of another server must wait for. */
+  /** The log index that a follower must apply before it answers a read. */
   #readIndex(consistent: boolean): number | Promise<number> {
     const { server, consensus } = this.#host;
     if (!server.leading) throw notLeader();
-    // The asker is about to wait until it has heard of this very commit.
+    // The follower is about to wait for this commit, so announce it now.
     consensus().notice();
     return !consistent && server.readable ? server.appliedIndex : consensus().readIndex();
   }
