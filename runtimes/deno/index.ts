@@ -2,6 +2,7 @@
 export {
   acquireDataDir,
   listenGossip,
+  loadClientOptions,
   NodePlatform,
   openBlobs,
   openLogStore,
@@ -11,6 +12,7 @@ export {
 } from "../node/index.ts";
 export type {
   AgentFlags,
+  ConnectionSettings,
   DataDirLock,
   DataDirOptions,
   DnsHandle,

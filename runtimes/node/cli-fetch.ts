@@ -4,6 +4,7 @@ import { request as httpRequest } from "node:http";
 import { request as httpsRequest } from "node:https";
 import { Readable } from "node:stream";
 import type { Fetch, TransportOptions } from "../../src/cli/io.ts";
+import { tlsOptions } from "./cli-tls.ts";
 
 /** The same limit as in the built-in `fetch`. */
 const REDIRECTS_MAX = 20;
@@ -31,6 +32,7 @@ export function cliFetch(options: TransportOptions): Fetch {
 }
 
 function sender(options: TransportOptions): Fetch {
+  const tls = tlsOptions(options);
   return (address, init = {}) =>
     new Promise((resolve, reject) => {
       const url = new URL(address);
@@ -40,11 +42,7 @@ function sender(options: TransportOptions): Fetch {
           method: init.method ?? "GET",
           headers: Object.fromEntries(new Headers(init.headers).entries()),
           ...(options.unixSocket === undefined ? {} : { socketPath: options.unixSocket }),
-          ...(options.ca === undefined ? {} : { ca: options.ca }),
-          ...(options.cert === undefined ? {} : { cert: options.cert }),
-          ...(options.key === undefined ? {} : { key: options.key }),
-          ...(options.serverName === undefined ? {} : { servername: options.serverName }),
-          rejectUnauthorized: options.insecure !== true,
+          ...(url.protocol === "https:" ? tls : {}),
           ...(init.signal ? { signal: init.signal } : {}),
         },
         (message) => {

@@ -6,6 +6,9 @@ import { hostname } from "node:os";
 import { dirname, join } from "node:path";
 import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
+import type { ConnectionIo, ConnectionSettings } from "../../src/cli/connection.ts";
+import { resolveConnection } from "../../src/cli/connection.ts";
+import type { ClientOptions } from "../../src/client/edge.ts";
 import { openStorage } from "../storage/unstorage.ts";
 import { cliFetch } from "./cli-fetch.ts";
 import { interfaceAddresses } from "./config-files.ts";
@@ -30,21 +33,15 @@ export function nodeCliIo(
 ): CliIo {
   endWithReader(args[0] === "agent");
   return {
+    ...connectionIo(),
     args,
-    env: process.env,
     version,
     stdout: (chunk) => void process.stdout.write(chunk),
     stderr: (text) => void process.stderr.write(text),
     stdin: readStdin,
-    readFile: (path) => readable(path, () => readFile(path)),
     writeFile: writeWhole,
     storage: (url) => openStorage(url, process.env),
-    listDir: (path) => readable(path, async () => (await readdir(path)).sort()),
-    stat: fileInfo,
     spawn: spawnChild,
-    // The built-in `fetch` blocks some ports and times out after five minutes of silence.
-    fetch: cliFetch({}),
-    transport: async (options) => cliFetch(options),
     machine: () => ({ hostname: hostname(), interfaces: interfaceAddresses() }),
     random: (length) => crypto.getRandomValues(new Uint8Array(length)),
     now: () => performance.now(),
@@ -71,6 +68,38 @@ export function nodeCliIo(
       };
     },
     runAgent,
+  };
+}
+
+/**
+ * Returns options for `createClient` that reach the agent as the command line does: from `settings`, then from the
+ * `CONSUL_*` variables in `env`. TLS settings apply if the address starts with `https://`, or if it has no scheme and
+ * `CONSUL_HTTP_SSL` is true. Files are read once.
+ *
+ * ```ts
+ * import { createClient } from "proconsul/client";
+ * import { loadClientOptions } from "proconsul/node"; // or "proconsul/bun", "proconsul/deno"
+ *
+ * const client = createClient(await loadClientOptions({ address: "https://127.0.0.1:8501", caFile: "ca.pem" }));
+ * ```
+ * @throws Error if an address, file or variable is invalid.
+ */
+export function loadClientOptions(
+  settings: ConnectionSettings = {},
+  env: ConnectionIo["env"] = process.env,
+): Promise<ClientOptions> {
+  return resolveConnection({ ...connectionIo(), env }, settings);
+}
+
+function connectionIo(): ConnectionIo {
+  return {
+    env: process.env,
+    readFile: (path) => readable(path, () => readFile(path)),
+    listDir: (path) => readable(path, async () => (await readdir(path)).sort()),
+    stat: fileInfo,
+    // The built-in `fetch` blocks some ports and times out after five minutes of silence.
+    fetch: cliFetch({}),
+    transport: async (options) => cliFetch(options),
   };
 }
 

@@ -2,6 +2,8 @@
 export { parseAgentFlags } from "../../src/config/agent-flags.ts";
 export type { AgentFlags } from "../../src/config/agent-flags.ts";
 export { openBlobs } from "./storage/blobs.ts";
+export type { ConnectionSettings } from "../../src/cli/connection.ts";
+export { loadClientOptions } from "./cli-io.ts";
 export { readConfig } from "./config-files.ts";
 export { acquireDataDir } from "./storage/data-dir-lock.ts";
 export type { DataDirLock, DataDirOptions } from "./storage/data-dir-lock.ts";

@@ -2,6 +2,7 @@
 // https://developer.hashicorp.com/consul/commands#environment-variables
 import type { Client } from "../client/client.ts";
 import { createClient } from "../client/client.ts";
+import type { ClientOptions } from "../client/edge.ts";
 import type { FlagSpec, FlagValues } from "../config/flags.ts";
 import { parseBool } from "../config/flags.ts";
 import { encodeBase64 } from "../util/base64.ts";
@@ -99,35 +100,54 @@ export const connectionFlags: readonly FlagSpec[] = [
   },
 ];
 
-/** How to reach an agent. */
-export interface Connection {
-  address: string;
-  token: string | undefined;
-  datacenter: string | undefined;
-  headers: Record<string, string>;
-  /** Options that plain `fetch` does not support, or null if none are needed. */
-  transport: TransportOptions | null;
+/** How to reach an agent. Each setting overrides the environment variable named with it. */
+export interface ConnectionSettings {
+  /** `host:port`, or a URL with `http://`, `https://` or `unix://`. CONSUL_HTTP_ADDR. */
+  address?: string;
+  /** CONSUL_HTTP_TOKEN. */
+  token?: string;
+  /** CONSUL_HTTP_TOKEN_FILE. */
+  tokenFile?: string;
+  datacenter?: string;
+  /** A PEM file of CA certificates to trust instead of the runtime's. CONSUL_CACERT. */
+  caFile?: string;
+  /** A directory of such files, used if there is no `caFile`. CONSUL_CAPATH. */
+  caPath?: string;
+  /** A PEM file with the certificate to present. CONSUL_CLIENT_CERT. */
+  certFile?: string;
+  /** A PEM file with that certificate's key. CONSUL_CLIENT_KEY. */
+  keyFile?: string;
+  /** The name that the agent's certificate must have, if not the address's host. CONSUL_TLS_SERVER_NAME. */
+  serverName?: string;
+  /** False accepts any certificate. CONSUL_HTTP_SSL_VERIFY. */
+  verify?: boolean;
+}
+
+/** What is needed to resolve the settings. */
+export type ConnectionIo = Pick<CliIo, "env" | "readFile" | "listDir" | "stat" | "fetch" | "transport">;
+
+/** Creates a command's client. @throws CliError as `resolveConnection` does. */
+export async function connect(io: CliIo, flags: FlagValues): Promise<Client> {
+  refuseTenancy("namespace", flags.string("namespace") || io.env.CONSUL_NAMESPACE);
+  refuseTenancy("partition", flags.string("partition") || io.env.CONSUL_PARTITION);
+  const options = await resolveConnection(io, {
+    address: flags.string("http-addr"),
+    token: flags.string("token"),
+    tokenFile: flags.string("token-file"),
+    datacenter: flags.string("datacenter"),
+    caFile: flags.string("ca-file"),
+    caPath: flags.string("ca-path"),
+    certFile: flags.string("client-cert"),
+    keyFile: flags.string("client-key"),
+    serverName: flags.string("tls-server-name"),
+  });
+  return createClient(options);
 }
 
 /** @throws CliError if an address, file or variable is invalid, or the runtime lacks the transport. */
-export async function connect(io: CliIo, flags: FlagValues): Promise<Client> {
-  const connection = await resolveConnection(io, flags);
-  let fetch: Fetch = io.fetch;
-  if (connection.transport !== null) {
-    const what = connection.transport.unixSocket === undefined ? "Custom certificates" : "Unix sockets";
-    if (io.transport === undefined)
-      throw new CliError(`${what} are unsupported: this runtime cannot make such connections`);
-    fetch = await io.transport(connection.transport);
-  }
-  return createClient({ ...connection, fetch });
-}
-
-/** @throws CliError as `connect` does. */
-async function resolveConnection(io: CliIo, flags: FlagValues): Promise<Connection> {
+export async function resolveConnection(io: ConnectionIo, settings: ConnectionSettings): Promise<ClientOptions> {
   const { env } = io;
-  refuseTenancy("namespace", flags.string("namespace") || env.CONSUL_NAMESPACE);
-  refuseTenancy("partition", flags.string("partition") || env.CONSUL_PARTITION);
-  const given = flags.string("http-addr") || env.CONSUL_HTTP_ADDR || "127.0.0.1:8500";
+  const given = settings.address || env.CONSUL_HTTP_ADDR || "127.0.0.1:8500";
   const ssl = envBool(env, "CONSUL_HTTP_SSL") ?? false;
   const scheme = /^([a-z][a-z0-9+.-]*):\/\//i.exec(given)?.[1]?.toLowerCase() ?? (ssl ? "https" : "http");
   const rest = given.replace(/^[^:/]*:\/\//, "");
@@ -135,7 +155,7 @@ async function resolveConnection(io: CliIo, flags: FlagValues): Promise<Connecti
     throw new CliError(`Error connecting to Consul agent: Unknown protocol scheme: ${scheme}`);
   const transport: TransportOptions = {};
   if (scheme === "unix") transport.unixSocket = rest;
-  if (scheme === "https") await readTls(io, flags, transport);
+  if (scheme === "https") await readTls(io, settings, transport);
   const headers: Record<string, string> = {};
   const auth = env.CONSUL_HTTP_AUTH;
   if (auth) headers.Authorization = `Basic ${encodeBase64(utf8(auth.includes(":") ? auth : `${auth}:`))}`;
@@ -143,11 +163,21 @@ async function resolveConnection(io: CliIo, flags: FlagValues): Promise<Connecti
   if (!URL.canParse(address)) throw new CliError(`Error connecting to Consul agent: bad address "${given}"`);
   return {
     address,
-    token: await resolveToken(io, flags),
-    datacenter: flags.string("datacenter") || undefined,
+    token: await resolveToken(io, settings),
+    datacenter: settings.datacenter || undefined,
     headers,
-    transport: Object.keys(transport).length === 0 ? null : transport,
+    fetch: await openTransport(io, transport),
   };
+}
+
+async function openTransport(io: ConnectionIo, options: TransportOptions): Promise<Fetch> {
+  if (Object.keys(options).length === 0) return io.fetch;
+  const what = options.unixSocket === undefined ? "Custom certificates" : "Unix sockets";
+  if (io.transport === undefined)
+    throw new CliError(`${what} are unsupported: this runtime cannot make such connections`);
+  return io.transport(options).catch((error: Error) => {
+    throw new CliError(`Error connecting to Consul agent: ${error.message}`, { cause: error });
+  });
 }
 
 /** Refuses any name but "default". Silently using the default instead would be worse. */
@@ -158,41 +188,45 @@ function refuseTenancy(what: string, name: string | undefined): void {
     );
 }
 
-/** Flags override the environment. Within each, a token file overrides a literal token. */
-async function resolveToken(io: CliIo, flags: FlagValues): Promise<string | undefined> {
-  const flagFile = flags.string("token-file");
-  const flagToken = flags.string("token");
-  const file = flagFile || (flagToken === "" ? io.env.CONSUL_HTTP_TOKEN_FILE : undefined);
+/** Settings override the environment. Within each, a token file overrides a literal token. */
+async function resolveToken(io: ConnectionIo, { token, tokenFile }: ConnectionSettings): Promise<string | undefined> {
+  const file = tokenFile || (token ? undefined : io.env.CONSUL_HTTP_TOKEN_FILE);
   if (file) return (await readText(io, file, "token file")).trim() || undefined;
-  return flagToken || io.env.CONSUL_HTTP_TOKEN || undefined;
+  return token || io.env.CONSUL_HTTP_TOKEN || undefined;
 }
 
-async function readTls(io: CliIo, flags: FlagValues, into: TransportOptions): Promise<void> {
+async function readTls(io: ConnectionIo, settings: ConnectionSettings, into: TransportOptions): Promise<void> {
   const { env } = io;
-  const caFile = flags.string("ca-file") || env.CONSUL_CACERT;
-  const caPath = flags.string("ca-path") || env.CONSUL_CAPATH;
-  const cert = flags.string("client-cert") || env.CONSUL_CLIENT_CERT;
-  const key = flags.string("client-key") || env.CONSUL_CLIENT_KEY;
-  const serverName = flags.string("tls-server-name") || env.CONSUL_TLS_SERVER_NAME;
+  const caFile = settings.caFile || env.CONSUL_CACERT;
+  const caPath = settings.caPath || env.CONSUL_CAPATH;
+  const cert = settings.certFile || env.CONSUL_CLIENT_CERT;
+  const key = settings.keyFile || env.CONSUL_CLIENT_KEY;
+  const serverName = settings.serverName || env.CONSUL_TLS_SERVER_NAME;
   if (caFile) into.ca = await readText(io, caFile, "CA file");
-  else if (caPath) {
-    const names = await io.listDir(caPath).catch((error: Error) => {
-      throw new CliError(`Error reading CA directory: ${error.message}`);
-    });
-    const texts: string[] = [];
-    for (const name of names) texts.push(await readText(io, `${caPath}/${name}`, "CA file"));
-    into.ca = texts.join("\n");
-  }
+  else if (caPath) into.ca = await readCaDirectory(io, caPath);
   if (Boolean(cert) !== Boolean(key)) throw new CliError("Both client cert and client key must be provided");
   if (cert && key) {
     into.cert = await readText(io, cert, "client certificate");
     into.key = await readText(io, key, "client key");
   }
   if (serverName) into.serverName = serverName;
-  if (envBool(env, "CONSUL_HTTP_SSL_VERIFY") === false) into.insecure = true;
+  if ((settings.verify ?? envBool(env, "CONSUL_HTTP_SSL_VERIFY")) === false) into.insecure = true;
 }
 
-async function readText(io: CliIo, path: string, what: string): Promise<string> {
+/** Joins all files in a directory and its subdirectories. */
+async function readCaDirectory(io: ConnectionIo, directory: string): Promise<string> {
+  const names = await io.listDir(directory).catch((error: Error) => {
+    throw new CliError(`Error reading CA directory: ${error.message}`);
+  });
+  const texts: string[] = [];
+  for (const path of names.map((name) => `${directory}/${name}`))
+    texts.push(
+      (await io.stat(path))?.isDirectory ? await readCaDirectory(io, path) : await readText(io, path, "CA file"),
+    );
+  return texts.join("\n");
+}
+
+async function readText(io: ConnectionIo, path: string, what: string): Promise<string> {
   try {
     return text(await io.readFile(path));
   } catch (error) {

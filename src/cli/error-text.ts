@@ -2,10 +2,11 @@
 // have to care.
 import { ClientError } from "../client/transport.ts";
 
+const RESET = "read: connection reset by peer";
 const reasons: readonly [RegExp, string][] = [
   [/ECONNREFUSED|ConnectionRefused|connection refused|Unable to connect/i, "connect: connection refused"],
   [/ENOTFOUND|EAI_AGAIN|FailedToResolve|failed to lookup address|dns error/i, "lookup: no such host"],
-  [/ECONNRESET|ConnectionClosed|connection reset|socket hang up|other side closed/i, "read: connection reset by peer"],
+  [/ECONNRESET|EPIPE|ConnectionClosed|connection reset|socket hang up|other side closed/i, RESET],
   [/EHOSTUNREACH|no route to host/i, "connect: no route to host"],
   [/ENOENT/, "connect: no such file or directory"],
   [/ETIMEDOUT|timed out|Timeout/i, "i/o timeout"],
@@ -13,6 +14,24 @@ const reasons: readonly [RegExp, string][] = [
 
 /** Matches each runtime's error for a TLS handshake with a server that does not speak TLS. */
 const PLAIN = /wrong[ _]version[ _]number|InvalidContentType|packet length too long/i;
+
+/** Failed handshakes, each with what to do about it. */
+const handshakes: readonly [RegExp, string][] = [
+  [/certificate[ _]?required/i, "tls: the agent requires a client certificate. Set -client-cert and -client-key."],
+  [
+    /alert.*(?:unknown[ _]?ca|certificate|decrypt[ _]?error)/i,
+    "tls: the agent did not accept the client certificate, or none was given. Check -client-cert and -client-key.",
+  ],
+  [
+    /CERT_HAS_EXPIRED|CERT_NOT_YET_VALID/,
+    "x509: certificate has expired or is not yet valid. Check the clock, or renew the agent's certificate.",
+  ],
+  [
+    // Deno reports an expired certificate this way too.
+    /UNABLE_TO_VERIFY_LEAF|UNABLE_TO_GET_ISSUER|SELF_SIGNED_CERT|CERT_SIGNATURE_FAILURE|UnknownIssuer/,
+    "x509: certificate signed by unknown authority. Set -ca-file or CONSUL_CACERT to the agent's CA, and check that neither certificate has expired.",
+  ],
+];
 
 /** Returns the message of any error. Connection failures use Go's wording. */
 export function errorText(error: unknown): string {
@@ -25,8 +44,15 @@ export function errorText(error: unknown): string {
   const detail = `${code ?? ""} ${inner ?? ""} ${error.message.slice(request.length + 2)}`;
   if (PLAIN.test(detail))
     return `${request}: http: server gave HTTP response to HTTPS client. Write http:// in the address.`;
+  if (code === "ERR_TLS_CERT_ALTNAME_INVALID")
+    return `${error.message}. Set -tls-server-name to a name in the agent's certificate.`;
+  const handshake = handshakes.find(([form]) => form.test(detail));
+  if (handshake !== undefined) return `${request}: ${handshake[1]}`;
   const found = reasons.find(([form]) => form.test(detail));
-  return found === undefined ? error.message : `${request}: dial tcp ${hostPort(url)}: ${found[1]}`;
+  if (found === undefined) return error.message;
+  // Some servers refuse a client certificate by closing the connection, without an alert.
+  const hint = url.startsWith("https:") && found[1] === RESET ? ". Check -client-cert and -client-key." : "";
+  return `${request}: dial tcp ${hostPort(url)}: ${found[1]}${hint}`;
 }
 
 function hostPort(url: string): string {
