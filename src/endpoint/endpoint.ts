@@ -1,6 +1,6 @@
 // The meaning of a request, however it arrived. A query reads the store, a command becomes one entry of the log, and an
 // action works on an agent. Each has a name, so that it can be forwarded, and declares the permissions that it needs.
-import type { Need, Rights } from "../acl/rights.ts";
+import type { Asker, Need, Rights } from "../acl/rights.ts";
 import type { Command, CommandResult } from "../state/command.ts";
 import type { Read } from "../state/read.ts";
 import type { StateStore } from "../state/store.ts";
@@ -35,6 +35,10 @@ export const everything = <R>(value: R): R => value;
 export interface QueryEndpoint<A, R> extends Guarded<A, R, StateStore> {
   readonly kind: "query";
   visible(value: R, rights: Rights, args: A, state: StateStore): R;
+  /** Whether the asker is told that results were left out. By default it is whenever `visible` returned a copy. */
+  isFiltered?(shown: R, whole: R): boolean;
+  /** A token from the store whose rights apply instead of the asker's, or "". Never take it from the arguments. */
+  storedToken?(args: A, state: StateStore): Asker;
   /** Runs on one consistent view. @throws OperationalError for invalid arguments. */
   run(state: StateStore, args: A): Read<R>;
   /** The cache key: requests with equal keys share one answer. Null if the answer should not be cached. */

@@ -47,13 +47,19 @@ export class Gate {
     return this.#resolver === null || endpoint.needs === noToken ? null : this.#resolver.load(asker);
   }
 
+  /** The request with the token whose rights apply to it. That is the asker's, unless the endpoint has a stored one. */
+  effective<A, R>(request: QueryRequest<A, R>, state: StateStore): QueryRequest<A, R> {
+    const asker = this.#resolver === null ? "" : (request.endpoint.storedToken?.(request.args, state) ?? "");
+    return asker === "" ? request : { ...request, asker };
+  }
+
   /**
    * Authorizes a query and answers it from the cache, which holds unfiltered answers.
    * @throws OperationalError `permission-denied`, or the endpoint's own.
    */
   read<A, R>(request: QueryRequest<A, R>, state: StateStore, cache: QueryRunner): SharedRead<R> {
     const { endpoint, args } = request;
-    const rights = this.#rightsOf(request);
+    const rights = this.#rightsOf(this.effective(request, state));
     if (rights === ALL_RIGHTS) return cache.run(state, endpoint, args);
     const denial = decide(request, rights, state);
     if (denial !== null) return { ...unshared({ value: denial.result, index: 1, topics: [] }), rights };
@@ -62,8 +68,10 @@ export class Gate {
     if (views === undefined) this.#views.set(shared, (views = { byRights: new WeakMap(), copies: 0 }));
     let view = views.byRights.get(rights) as AskerView<R> | undefined;
     if (view === undefined) {
-      view = new AskerView(shared, rights, endpoint.visible(shared.read.value, rights, args, state));
-      if (!view.isFiltered || views.copies++ < FILTERED_COPIES_MAX) views.byRights.set(rights, view);
+      const whole = shared.read.value;
+      const shown = endpoint.visible(whole, rights, args, state);
+      view = new AskerView(shared, rights, shown, shown !== whole && (endpoint.isFiltered?.(shown, whole) ?? true));
+      if (shown === whole || views.copies++ < FILTERED_COPIES_MAX) views.byRights.set(rights, view);
     }
     return view;
   }
@@ -141,13 +149,14 @@ class AskerView<R> implements SharedRead<R> {
   readonly weight: number;
   readonly #whole: SharedRead<R>;
 
-  constructor(whole: SharedRead<R>, rights: Rights, value: R) {
+  constructor(whole: SharedRead<R>, rights: Rights, value: R, isFiltered: boolean) {
     this.#whole = whole;
     this.rights = rights;
     this.weight = whole.weight ?? 1;
-    this.isFiltered = value !== whole.read.value;
-    this.read = this.isFiltered ? { ...whole.read, value } : whole.read;
-    this.encodings = this.isFiltered ? new Map() : whole.encodings;
+    this.isFiltered = isFiltered;
+    const isCopy = value !== whole.read.value;
+    this.read = isCopy ? { ...whole.read, value } : whole.read;
+    this.encodings = isCopy ? new Map() : whole.encodings;
   }
 
   get fresh(): boolean {

@@ -161,7 +161,8 @@ export class Server implements Authority, BlockingHost {
   query<A, R>(request: QueryRequest<A, R>): Answer<R> | Promise<Answer<R>> {
     this.#instruments.requests.add(1);
     this.#instruments.queries.add(1);
-    return this.gate.load(request)?.then(() => this.reads.query(request)) ?? this.reads.query(request);
+    const loading = this.gate.load(this.gate.effective(request, this.state));
+    return loading?.then(() => this.reads.query(request)) ?? this.reads.query(request);
   }
 
   command<A, R>(request: CommandRequest<A, R>): R | Promise<R> {
