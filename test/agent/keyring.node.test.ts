@@ -256,7 +256,7 @@ test("keyring: nothing is told or done in the clear", async () => {
     ] as const) {
       const reply = await ask(cluster, first, method, PATH, body);
       assert.equal(reply.status, 500);
-      assert.match(reply.text, /encrypt_verify_outgoing are on: they would go in the clear/);
+      assert.match(reply.text, /encrypt_verify_outgoing are on: otherwise they would be sent in the clear/);
     }
   });
 });
