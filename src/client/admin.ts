@@ -1,4 +1,6 @@
 // The `./client/admin` entry point: the client of `./client`, plus the operator APIs and semaphores.
+export type { AclArea, AclRecords } from "./acl.ts";
+export type * from "./acl-types.ts";
 export type { AgentAdminArea } from "./agent-admin.ts";
 export type { Client } from "./client.ts";
 export { createClient } from "./client.ts";

@@ -1,4 +1,6 @@
 // The full client, used by the command line. It adds the operator APIs to the client in `edge.ts`.
+import type { AclArea } from "./acl.ts";
+import { aclArea } from "./acl.ts";
 import type { AgentArea } from "./agent.ts";
 import type { AgentAdminArea } from "./agent-admin.ts";
 import { agentAdminArea } from "./agent-admin.ts";
@@ -22,6 +24,7 @@ import { snapshotArea } from "./snapshot.ts";
 export interface Client extends EdgeClient {
   readonly agent: AgentArea & AgentAdminArea;
   readonly query: QueryArea & QueryAdminArea;
+  readonly acl: AclArea;
   readonly event: EventArea;
   readonly config: ConfigArea;
   readonly operator: OperatorArea;
@@ -37,6 +40,7 @@ export function createClient(options: ClientOptions = {}): Client {
     ...client,
     agent: { ...client.agent, ...agentAdminArea(transport) },
     query: { ...client.query, ...queryAdminArea(transport) },
+    acl: aclArea(transport),
     event: eventArea(transport),
     config: configArea(transport),
     operator: operatorArea(transport),
