@@ -1,5 +1,6 @@
 // The table of all commands, used for dispatch and to generate help.
 import type { Command } from "./command.ts";
+import { aclCommands } from "./commands/acl/index.ts";
 import { agent } from "./commands/agent.ts";
 import { catalogDatacenters } from "./commands/catalog-datacenters.ts";
 import { catalogNodes } from "./commands/catalog-nodes.ts";
@@ -49,6 +50,7 @@ const groups: readonly Command[] = [
 
 export const commandTable: readonly Command[] = [
   ...groups,
+  ...aclCommands,
   agent,
   catalogDatacenters,
   catalogNodes,

@@ -110,6 +110,8 @@ test("an unknown flag or a bad value is an error, with the flag that may be mean
 
 /** How many operands each command takes, at least and at most; all others take none. */
 const OPERANDS: Record<string, readonly [min: number, max: number]> = {
+  "acl bootstrap": [0, 1],
+  "acl set-agent-token": [2, 2],
   "config write": [1, 1],
   event: [0, 1],
   exec: [1, Infinity],

@@ -3,12 +3,9 @@ import type { Command } from "../command.ts";
 import { CliError } from "../command.ts";
 
 const names: readonly [name: string, what: string][] = [
-  ["acl", "access control"],
   ["connect", "the service mesh"],
   ["debug", "diagnostic archives"],
   ["intention", "the service mesh"],
-  ["login", "auth methods"],
-  ["logout", "auth methods"],
   ["operator feature", "feature gates"],
   ["operator usage", "usage reports"],
   ["operator utilization", "usage reports"],

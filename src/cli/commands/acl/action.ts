@@ -1,0 +1,93 @@
+// What the `acl` commands share: the connection, -format and -meta, and the wording of failures.
+import type { AclArea } from "../../../client/acl.ts";
+import { ClientError } from "../../../client/transport.ts";
+import type { FlagSpec } from "../../../config/flags.ts";
+import { stringifyJson } from "../../../util/json.ts";
+import type { Command, Invocation } from "../../command.ts";
+import { CliError, UsageError } from "../../command.ts";
+import { readText } from "../../config-files.ts";
+import { errorText } from "../../error-text.ts";
+
+/** A result in both output formats. */
+export interface View {
+  json: unknown;
+  /** `meta` adds hashes and Raft indexes. */
+  lines(meta: boolean): string[];
+  /** The default is 0. */
+  exitCode?: number;
+}
+
+interface Action<Result> extends Omit<Command, "run" | "http"> {
+  /** Completes "Failed to" when the agent returns an error. */
+  goal: string;
+  act(call: Invocation, acl: AclArea): Promise<Result>;
+}
+
+const formatFlag: FlagSpec = { name: "format", type: "string", usage: '"pretty" (the default) or "json".' };
+
+/** The flag that `View.lines` follows. */
+export const metaFlag: FlagSpec = { name: "meta", type: "bool", usage: "Also show hashes and Raft indexes." };
+/** The flag that `kept` follows. */
+export const noMergeFlag: FlagSpec = {
+  name: "no-merge",
+  type: "bool",
+  usage: "Clear the fields that are not given, instead of keeping them.",
+};
+/** Every kind of record has a description. */
+export const descriptionFlag: FlagSpec = { name: "description", type: "string", usage: "A description for people." };
+
+/** A command that does its own printing. `act` may return an exit code. */
+export function action({ goal, act, ...command }: Action<number | void>): Command {
+  return {
+    ...command,
+    http: true,
+    async run(call) {
+      try {
+        return (await act(call, (await call.client()).acl)) ?? 0;
+      } catch (error) {
+        if (!(error instanceof ClientError)) throw error;
+        throw new CliError(`Failed to ${goal}: ${errorText(error)}`, { cause: error });
+      }
+    },
+  };
+}
+
+/** A command that prints its result as text or JSON. */
+export function formatted({ act, flags = [], ...command }: Action<View>): Command {
+  return action({
+    ...command,
+    flags: [...flags, formatFlag],
+    async act(call, acl) {
+      // Checked first, or a typo would lose the secret of a token that was just created.
+      const format = call.flags.string("format", "pretty");
+      if (format !== "pretty" && format !== "json")
+        throw new UsageError(`Unknown format "${format}": use "pretty" or "json"`);
+      const view = await act(call, acl);
+      if (format === "json") call.print(stringifyJson(view.json, true));
+      else {
+        const lines = view.lines(call.flags.bool("meta"));
+        if (lines.length > 0) call.print(`${lines.join("\n")}\n`);
+      }
+      return view.exitCode;
+    },
+  });
+}
+
+/** A flag that must be given. @throws UsageError */
+export function required({ flags }: Invocation, name: string): string {
+  const value = flags.string(name);
+  if (value === "") throw new UsageError(`Missing required '-${name}' flag`);
+  return value;
+}
+
+/** The part of a record that an update starts from: all of it, or nothing with -no-merge. */
+export function kept<T>({ flags }: Invocation, current: T): T | undefined {
+  return flags.bool("no-merge") ? undefined : current;
+}
+
+/** Reads a flag whose value is literal text, "@path" or "-". Undefined if it was not given. */
+export async function dataFlag(call: Invocation, name: string): Promise<string | undefined> {
+  if (!call.flags.has(name)) return undefined;
+  const value = call.flags.string(name);
+  return value === "-" || value.startsWith("@") ? readText(call, value.replace(/^@/, "")) : value;
+}

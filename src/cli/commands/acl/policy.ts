@@ -1,0 +1,96 @@
+// `acl policy`: https://developer.hashicorp.com/consul/commands/acl/policy
+import type { AclPolicy, AclPolicyInput } from "../../../client/acl-types.ts";
+import type { FlagSpec } from "../../../config/flags.ts";
+import type { Command, Invocation } from "../../command.ts";
+import type { View } from "./action.ts";
+import { action, dataFlag, descriptionFlag, formatted, kept, metaFlag, noMergeFlag, required } from "./action.ts";
+import { byName, fieldLines, listView, metaFields, pick, section } from "./layout.ts";
+import { found, idFlag, selectedId } from "./lookup.ts";
+
+const nameFlag: FlagSpec = { name: "name", type: "string", usage: "The policy's name." };
+const fieldFlags: readonly FlagSpec[] = [
+  nameFlag,
+  descriptionFlag,
+  { name: "rules", type: "string", usage: 'The rules in HCL or JSON. "@path" reads a file, "-" standard input.' },
+  { name: "valid-datacenter", type: "strings", usage: "Limit the policy to this datacenter. May be repeated." },
+];
+
+/** The `acl policy` commands. */
+export const policyCommands: readonly Command[] = [
+  { name: "acl policy", synopsis: "Manages policies, which are named sets of rules" },
+  formatted({
+    name: "acl policy create",
+    synopsis: "Creates a policy",
+    help: `Creates a policy, which tokens and roles can then link to.
+
+    $ proconsul acl policy create -name app -rules @app.hcl`,
+    goal: "create new policy",
+    flags: [...fieldFlags, metaFlag],
+    act: async (call, acl) => policyView(await acl.policy.create(await readPolicy(call))),
+  }),
+  formatted({
+    name: "acl policy read",
+    synopsis: "Shows a policy with its rules",
+    goal: "read policy",
+    flags: [idFlag, nameFlag, metaFlag],
+    async act(call, acl) {
+      const id = await selectedId(call, "policy");
+      return policyView(found(await acl.policy.read(id, call.reads), "policy", id));
+    },
+  }),
+  formatted({
+    name: "acl policy list",
+    synopsis: "Lists the policies",
+    goal: "retrieve the policy list",
+    flags: [metaFlag],
+    act: async (call, acl) => listView(byName((await acl.policy.list(call.reads)).value).map(policyView)),
+  }),
+  formatted({
+    name: "acl policy update",
+    synopsis: "Changes a policy",
+    help: `Changes the given fields of a policy. To rename it, give both -id and -name.
+
+    $ proconsul acl policy update -name app -rules @app.hcl`,
+    goal: "update policy",
+    flags: [idFlag, ...fieldFlags, noMergeFlag, metaFlag],
+    async act(call, acl) {
+      const id = await selectedId(call, "policy");
+      const current = found(await acl.policy.read(id), "policy", id);
+      return policyView(await acl.policy.update(id, await readPolicy(call, kept(call, current))));
+    },
+  }),
+  action({
+    name: "acl policy delete",
+    synopsis: "Deletes a policy and removes it from all tokens and roles",
+    goal: "delete policy",
+    flags: [idFlag, nameFlag],
+    async act(call, acl) {
+      const id = await selectedId(call, "policy");
+      await acl.policy.delete(id);
+      call.print(`Policy "${id}" deleted successfully`);
+    },
+  }),
+];
+
+async function readPolicy(call: Invocation, base?: AclPolicy): Promise<AclPolicyInput> {
+  const { flags } = call;
+  return {
+    Name: flags.string("name", base?.Name) || required(call, "name"),
+    Description: flags.string("description", base?.Description),
+    Rules: (await dataFlag(call, "rules")) ?? base?.Rules,
+    Datacenters: flags.has("valid-datacenter") ? [...flags.strings("valid-datacenter")] : base?.Datacenters,
+  };
+}
+
+/** Shows a policy. One without `Rules` is an entry of a list. */
+export function policyView(policy: Omit<AclPolicy, "Rules"> & { Rules?: string }): View {
+  const { ID, Name, Description, Rules, Datacenters = null } = policy;
+  return {
+    json: { ID, Name, Description, Rules, Datacenters, ...pick(policy, "Hash", "CreateIndex", "ModifyIndex") },
+    lines(meta) {
+      const rest = { Description, Datacenters: Datacenters?.join(", ") ?? "", ...metaFields(meta, policy) };
+      if (Rules === undefined) return section(Name, fieldLines({ ID, ...rest }));
+      return [...fieldLines({ ID, Name, ...rest }), "Rules:", Rules];
+    },
+  };
+}
