@@ -1,14 +1,14 @@
 // Builds an agent's configuration from files, flags and host information. All errors are collected, starting with the
 // one that Consul would report. Well-known messages keep Consul's wording.
 // https://developer.hashicorp.com/consul/docs/reference/agent/configuration-file
-import { anchorOf, withAnchor } from "./anchor.ts";
-import { kvReplicationOf } from "./kv-replication.ts";
 import { decodeBase64 } from "../util/base64.ts";
 import { isUuid } from "../util/bytes.ts";
 import { quote } from "../util/quote.ts";
 import { acceptedKeysWarning } from "./accepted-keys.ts";
+import type { InterfaceAddress } from "./address-template/network-interface.ts";
 import { AddressResolver, type AgentAddresses } from "./agent-addresses.ts";
 import type { AgentFlags } from "./agent-flags.ts";
+import { anchorOf, withAnchor } from "./anchor.ts";
 import {
   aclConfig,
   dnsConfig,
@@ -21,17 +21,18 @@ import {
   telemetryConfig,
   uiConfig,
 } from "./config-sections.ts";
-import type * as types from "./config-types.ts";
+import { connectConfig } from "./connect.ts";
 import { definitionsOf } from "./definitions/definitions.ts";
+import { kvReplicationOf } from "./kv-replication.ts";
 import { parseLogLevel } from "./log-level.ts";
 import { type ConfigSource, type EnterpriseKeys, mergeSources } from "./merge.ts";
-import type { InterfaceAddress } from "./address-template/network-interface.ts";
-import type { RawObject } from "./syntax/raw-value.ts";
 import { remoteDatacenters } from "./remote-datacenters.ts";
-import { witnessOf } from "./witness.ts";
 import { SettingReader } from "./setting-reader.ts";
+import type { RawObject } from "./syntax/raw-value.ts";
 import { tlsConfig } from "./tls-config.ts";
 import { validateConfig } from "./validate-config.ts";
+import { witnessOf } from "./witness.ts";
+import type * as types from "./config-types.ts";
 
 export type * from "./config-types.ts";
 export type { InterfaceAddress } from "./address-template/network-interface.ts";
@@ -202,6 +203,7 @@ function assemble({ reader, hostname, dev, ports, addresses: resolved, resolver,
     acl: aclConfig(reader),
     tls: tlsConfig(reader),
     serverName: reader.string("server_name"),
+    connect: connectConfig(reader),
     configEntries: [...reader.objects("config_entries.bootstrap")] as RawObject[],
     kvReplication: kvReplicationOf(reader.objects("kv_replication"), datacenter, reader.errors),
     timings: internalTimings(dev),

@@ -1,12 +1,13 @@
 // An agent's runtime configuration, with every setting resolved, typed and validated. Durations are in milliseconds and
 // may be fractional. Unless noted, a field's key is its name in snake case, in the block that the comment names.
-import type { LogLevel } from "./log-level.ts";
-import type { CheckDefinition, ServiceDefinition } from "./definitions/service-definition.ts";
-import type { IpNetwork } from "../util/ip-address.ts";
 import type { KVRuleInput, UserMap } from "../types/records.ts";
-import type { RawObject } from "./syntax/raw-value.ts";
-import type { Settings } from "./settings.ts";
+import type { IpNetwork } from "../util/ip-address.ts";
+import type { ConnectConfig } from "./connect.ts";
+import type { CheckDefinition, ServiceDefinition } from "./definitions/service-definition.ts";
 import type { WatchDefinition } from "./definitions/watch-definition.ts";
+import type { LogLevel } from "./log-level.ts";
+import type { Settings } from "./settings.ts";
+import type { RawObject } from "./syntax/raw-value.ts";
 
 /** Where to listen: a TCP (and for DNS also UDP) address, or a Unix socket. */
 export type ListenAddress = { type: "tcp"; host: string; port: number } | { type: "unix"; path: string };
@@ -343,6 +344,7 @@ export interface AgentConfig {
   acl: AclConfig;
   tls: { internalRpc: TlsListener; https: TlsListener; grpc: TlsListener };
   serverName: string;
+  connect: ConnectConfig;
 
   /** `config_entries.bootstrap` as plain data. The config entry endpoint interprets it. */
   configEntries: RawObject[];

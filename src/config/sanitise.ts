@@ -4,9 +4,10 @@
 import { formatDuration, nsPerMs } from "../util/duration.ts";
 import { formatCidr, joinHostPort } from "../util/ip-address.ts";
 import type { AgentConfig, GossipPoolConfig, ListenAddress, TlsListener } from "./config-types.ts";
+import { connectConfig } from "./connect.ts";
 import { checkDisplay, hidden, hideSecrets, isSecret, serviceDisplay } from "./definitions/definition-display.ts";
-import { plain, type RawObject } from "./syntax/raw-value.ts";
 import { SettingReader } from "./setting-reader.ts";
+import { plain, type RawObject } from "./syntax/raw-value.ts";
 
 /** The build information included in `DebugConfig`. */
 export interface BuildFacts {
@@ -419,7 +420,7 @@ function telemetryAndUi({ telemetry, uiConfig: ui }: AgentConfig, reader: Settin
 function mesh(reader: SettingReader): Record<string, unknown> {
   const caConfig = reader.settings.get("connect.ca_config") as RawObject | undefined;
   return {
-    ConnectEnabled: reader.bool("connect.enabled"),
+    ConnectEnabled: connectConfig(reader).enabled,
     ConnectCAProvider: reader.string("connect.ca_provider"),
     ConnectCAConfig: hideSecrets("ConnectCAConfig", plain(caConfig ?? {})),
     ConnectMeshGatewayWANFederationEnabled: reader.bool("connect.enable_mesh_gateway_wan_federation"),

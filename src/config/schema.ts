@@ -362,8 +362,8 @@ for (const listener of ["defaults", "internal_rpc", "https", "grpc"]) {
 add(tls, "", "string", { server_name: {} });
 
 // ---- Service mesh, peering, federation through gateways, automatic configuration
+add("supported", "connect.", "bool", { enabled: { dev: true } });
 add("accepted", "connect.", "bool", {
-  enabled: { default: true },
   enable_mesh_gateway_wan_federation: { default: false },
 });
 add("accepted", "connect.", "string", names("ca_provider virtual_ip_cidr_v4 virtual_ip_cidr_v6"));

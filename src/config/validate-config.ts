@@ -1,10 +1,10 @@
 // Validates settings against each other: required keys, conflicts, and combinations that deserve a warning.
-import { quote } from "../util/quote.ts";
 import { utf8 } from "../util/bytes.ts";
 import { parseCidr } from "../util/ip-address.ts";
+import { quote } from "../util/quote.ts";
+import { anchorRules } from "./anchor.ts";
 import type { AgentConfig } from "./config-types.ts";
 import { nodeMetadataFault } from "./metadata.ts";
-import { anchorRules } from "./anchor.ts";
 import { gatewayRules } from "./remote-datacenters.ts";
 import { witnessRules } from "./witness.ts";
 
@@ -230,7 +230,7 @@ function mesh(config: AgentConfig, errors: string[], warnings: string[]): void {
   const gateways = settings.get("primary_gateways");
   if (on("connect.enable_mesh_gateway_wan_federation")) {
     const key = "connect.enable_mesh_gateway_wan_federation";
-    if (!on("connect.enabled")) errors.push(`'${key}=true' requires 'connect.enabled=true'`);
+    if (settings.get("connect.enabled") === false) errors.push(`'${key}=true' requires 'connect.enabled=true'`);
     if (!server) errors.push(`'${key} = true' requires 'server = true'`);
     if (config.nodeName.includes("/")) {
       errors.push(`'${key} = true' requires that 'node_name' not contain '/' characters`);

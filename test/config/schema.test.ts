@@ -156,6 +156,7 @@ test("defaultSettings: -dev differs where Consul's does", () => {
   const changed = [...dev].filter(([path, value]) => usual.get(path) !== value);
   assert.deepEqual(Object.fromEntries(changed.sort(([a], [b]) => (a < b ? -1 : 1))), {
     bind_addr: "127.0.0.1",
+    "connect.enabled": true,
     disable_anonymous_signature: true,
     disable_keyring_file: true,
     enable_debug: true,
@@ -173,5 +174,6 @@ test("defaultSettings: -dev differs where Consul's does", () => {
     server: true,
     "ui_config.enabled": true,
   });
-  assert.equal(usual.size, dev.size);
+  // connect.enabled has no default outside -dev.
+  assert.equal(usual.size + 1, dev.size);
 });
