@@ -141,7 +141,7 @@ test("explain prints each decision, and exits with 2 if one is a denial", async 
     [`POST /v1/acl/explain?accessor=${ID}`]: [allowed, denied],
   });
   assert.deepEqual([both.code, JSON.parse(both.io.agent.asked[0]!.body)], [2, needs]);
-  assert.deepEqual(both.out.trimEnd().split("\n"), [
+  assert.deepEqual(both.out.slice(0, -1).split("\n"), [
     "Need          Decision  Source          Rule",
     'key:read:a:b  allow     policy "app"    key "a:b" { policy = "read" }',
     "acl:write     deny      default_policy",

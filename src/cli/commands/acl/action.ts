@@ -13,6 +13,8 @@ export interface View {
   json: unknown;
   /** `meta` adds hashes and Raft indexes. */
   lines(meta: boolean): string[];
+  /** Leaves out the blank line that Consul prints after most results. */
+  isCompact?: boolean;
   /** The default is 0. */
   exitCode?: number;
 }
@@ -66,7 +68,7 @@ export function formatted({ act, flags = [], ...command }: Action<View>): Comman
       if (format === "json") call.print(stringifyJson(view.json, true));
       else {
         const lines = view.lines(call.flags.bool("meta"));
-        if (lines.length > 0) call.print(`${lines.join("\n")}\n`);
+        if (lines.length > 0) call.print(lines.join("\n") + (view.isCompact ? "" : "\n"));
       }
       return view.exitCode;
     },

@@ -140,6 +140,7 @@ function methodView(method: Omit<AclAuthMethod, "Config"> & { Config?: Config })
       "CreateIndex",
       "ModifyIndex",
     ),
+    isCompact: true,
     lines(meta) {
       const indexes = metaFields(meta, method);
       if (Config === undefined) return section(Name, fieldLines({ Type, DisplayName, Description, ...indexes }));

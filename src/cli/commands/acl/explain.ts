@@ -40,6 +40,7 @@ Exits with 0 if all are allowed, 2 if any is denied, and 1 on an error.
     return {
       json: answers,
       lines: () => [columns([["Need", "Decision", "Source", "Rule"], ...answers.map(row)])],
+      isCompact: true,
       exitCode: answers.every(({ Allow }) => Allow) ? 0 : DENIED,
     };
   },

@@ -87,6 +87,7 @@ export function policyView(policy: Omit<AclPolicy, "Rules"> & { Rules?: string }
   const { ID, Name, Description, Rules, Datacenters = null } = policy;
   return {
     json: { ID, Name, Description, Rules, Datacenters, ...pick(policy, "Hash", "CreateIndex", "ModifyIndex") },
+    isCompact: true,
     lines(meta) {
       const rest = { Description, Datacenters: Datacenters?.join(", ") ?? "", ...metaFields(meta, policy) };
       if (Rules === undefined) return section(Name, fieldLines({ ID, ...rest }));
