@@ -1,17 +1,18 @@
 // Dispatches each command to the function that implements it.
 
-import { fromNewerVersion, readableLevel } from "../version.ts";
+import { readableLevel } from "../version.ts";
+import { applyAcl } from "./acl/apply.ts";
 import { deregister, register } from "./catalog.ts";
 import type { Command, CommandResult, Refusal } from "./command.ts";
 import { autopilotSet, configDelete, configSet } from "./config-entry.ts";
 import { coordinateUpdate } from "./coordinate.ts";
 import { federationSet, notPrimary, replicate } from "./federation.ts";
 import type { IndexTable } from "./index-table.ts";
-import { kvCas, kvDelete, kvDeleteCas, kvDeleteTree, kvLock, kvSet, kvUnlock } from "./kv.ts";
 import { kvForget, kvReplicate } from "./kv-replicate.ts";
+import { stampWrites } from "./kv-version-stamp.ts";
+import { kvCas, kvDelete, kvDeleteCas, kvDeleteTree, kvLock, kvSet, kvUnlock } from "./kv.ts";
 import { queryDelete, querySet } from "./prepared-query.ts";
 import { endSessions, sessionCreate, sessionDestroy } from "./session.ts";
-import { stampWrites } from "./kv-version-stamp.ts";
 import type { Transaction } from "./transaction.ts";
 import { runTxn } from "./txn.ts";
 
@@ -91,7 +92,7 @@ function dispatch(tx: Transaction, topics: IndexTable, command: Command): Comman
     case "level.set":
       return done(levelSet(tx, command.level));
     default:
-      throw fromNewerVersion("an entry of the log");
+      return applyAcl(tx, command);
   }
 }
 

@@ -20,6 +20,7 @@ import {
   text,
   uint64,
 } from "../util/shape-check.ts";
+import { ACL_COMMAND_FIELDS } from "./acl/command-form.ts";
 import type {
   Action,
   Command,
@@ -113,13 +114,16 @@ const form: Form<Action> = oneOf<Action, "type">("type", {
   },
   "kv.forget": { beforeMs: number },
   "level.set": { level: integer },
+  ...ACL_COMMAND_FIELDS,
 });
 
 /**
  * The level that introduced each command. Level 1 commands (version 0.1.0) are not listed. Neither is `level.set`,
  * which is proposed before the level rises.
  */
-export const SINCE: Map<Action["type"], number> = new Map();
+export const SINCE: Map<Action["type"], number> = new Map(
+  Object.keys(ACL_COMMAND_FIELDS).map((type) => [type as Action["type"], 2]),
+);
 
 /**
  * Checks that every server can apply a command.

@@ -19,6 +19,7 @@ import type {
   Uint64,
   UserMap,
 } from "../types/records.ts";
+import type { AclAction, AclReceipt } from "./acl/command.ts";
 
 /** A row without its indexes, which only the store sets. */
 export type Unindexed<T extends Indexed> = Omit<T, keyof Indexed>;
@@ -253,6 +254,7 @@ export type Action =
   | Replicate
   | KVReplicate
   | KVForget
+  | AclAction
   | LevelSet;
 
 export type Command = Action & CommandMetadata;
@@ -324,7 +326,7 @@ export interface TxnOutcome {
 }
 
 /** The result of each command that is not refused. */
-export interface CommandValues {
+export interface CommandValues extends Record<AclAction["type"], AclReceipt> {
   "kv.set": true;
   "kv.cas": boolean;
   "kv.lock": boolean;

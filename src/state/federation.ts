@@ -95,11 +95,16 @@ export function notPrimary({ tables }: Transaction): Refusal | null {
   return { code: "not-primary", message: `the primary datacenter was moved to ${primary}; nothing was written` };
 }
 
-/** Applies config entry changes replicated from the primary. */
-export function replicate(tx: Transaction, command: Replicate): CommandResult {
+/** True if changes that were read from the primary of `epoch` may still be applied. */
+export function followsEpoch(tx: Transaction, epoch: number): boolean {
   const known = tx.tables.federation.record?.Primary ?? null;
   const isOwn = known !== null && known.Datacenter === tx.tables.federation.record?.Datacenter;
-  if ((known?.Epoch ?? 0) !== command.epoch || isOwn) return { ok: true, value: false };
+  return (known?.Epoch ?? 0) === epoch && !isOwn;
+}
+
+/** Applies config entry changes replicated from the primary. */
+export function replicate(tx: Transaction, command: Replicate): CommandResult {
+  if (!followsEpoch(tx, command.epoch)) return { ok: true, value: false };
   for (const each of command.commands) {
     if (each.type === "config.delete") configDelete(tx, each.kind, each.name, null);
     else {

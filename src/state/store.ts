@@ -10,7 +10,7 @@ import type { Change } from "./change.ts";
 import type { Command, CommandResult, CommandValues, TxnOperation, TxnOutcome } from "./command.ts";
 import { federationRestored } from "./federation.ts";
 import type { Read, ResolvedQuery, Usage } from "./read.ts";
-import { FederationReads } from "./reads/federation.ts";
+import { AclReads } from "./reads/acl.ts";
 import { topicsOf } from "./schema.ts";
 import { SnapshotLoader, type SnapshotRecord, type StateSnapshot, takeSnapshot } from "./snapshot.ts";
 import type { Lasting, StateMark } from "./store-metadata.ts";
@@ -38,7 +38,7 @@ export interface Applied<V = CommandValues[Command["type"]]> {
 }
 
 /** The store of one datacenter. */
-export class StateStore extends FederationReads {
+export class StateStore extends AclReads {
   readonly #writes = new AppliedWrites();
 
   /**

@@ -1,9 +1,8 @@
 // When the servers of a datacenter work at a higher level: only once none of them could still be of an older version.
 import assert from "node:assert/strict";
-import { after, before, test } from "node:test";
+import { test } from "node:test";
 import { GroupLevel, spokenLevels } from "../../src/agent/serving/group-level.ts";
 import type { Server } from "../../src/server/server.ts";
-import { LEVELS } from "../../src/version.ts";
 
 interface Fake {
   leading: boolean;
@@ -12,9 +11,6 @@ interface Fake {
   raft: { id: string; configuration: { servers: { id: string; witness?: true }[] } };
   write(command: { level: number }): Promise<unknown>;
 }
-
-before(() => void (LEVELS.max = 2));
-after(() => void (LEVELS.max = 1));
 
 /** A leader "a" of the servers named, in a build that speaks levels 1 and 2. */
 function leaderOf(...ids: string[]): { level: GroupLevel; server: Fake } {
@@ -25,7 +21,7 @@ function leaderOf(...ids: string[]): { level: GroupLevel; server: Fake } {
     raft: { id: "a", configuration: { servers: ids.map((id) => ({ id })) } },
     write: async (command) => (server.state.level = command.level),
   };
-  return { server, level: new GroupLevel(server as unknown as Server, "life", () => {}) };
+  return { server, level: new GroupLevel(server as unknown as Server, 2, "life", () => {}) };
 }
 const says = (max: number, life: string): unknown => ({ min: 1, max, life, group: 1 });
 const round = (answers: Record<string, unknown>): ReadonlyMap<string, ReturnType<typeof spokenLevels>> =>
@@ -61,6 +57,12 @@ test("a server alone, or with a witness, needs nobody's word", async () => {
   server.raft.configuration.servers.push({ id: "w", witness: true });
   await level.heard(round({}));
   assert.equal(server.state.level, 2);
+});
+
+test("the level stays where the configuration needs no more", async () => {
+  const { server } = leaderOf("a");
+  await new GroupLevel(server as unknown as Server, 1, "life", () => {}).heard(round({}));
+  assert.equal(server.state.level, 1);
 });
 
 test("a server that recovered a lost quorum waits for the survivors, though it is alone", async () => {

@@ -89,7 +89,7 @@ const EVENTS_PER_BREATH = 50_000;
 export async function simulate(scenario: Scenario, options: SimulateOptions): Promise<Outcome> {
   const startedAt = performance.now();
   if (scenario.upgradeTo !== undefined) await prepareReleased();
-  LEVELS.max = scenario.upgradeTo ?? 1;
+  LEVELS.usual = scenario.upgradeTo ?? 1;
   const run = new Run(scenario, options);
   const violation = await run.toEnd();
   const { world, recoveryMs } = run;

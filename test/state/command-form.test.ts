@@ -1,7 +1,7 @@
 // Of every command, whatever field is missing or another thing: it is refused before it is proposed, with the name of the field, or
 // the store applies it, and all that comes after it, without a throw. What throws there stops every server of a datacenter.
 import assert from "node:assert/strict";
-import { after, before, test } from "node:test";
+import { test } from "node:test";
 import { inspect } from "node:util";
 import { decode, encode } from "../../src/codec/value.ts";
 import type { Command, CommandResult, TxnKVVerb, TxnOutcome } from "../../src/state/command.ts";
@@ -10,11 +10,8 @@ import { StateStore } from "../../src/state/store.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import type { PreparedQuery } from "../../src/types/records.ts";
 import { LEVELS } from "../../src/version.ts";
+import { ACL_COMMANDS } from "./acl-fixtures.ts";
 import { bytes, check, deregister, kv, node, op, query, register, service, session } from "./fixtures.ts";
-
-// All commands that the code has, though no level of this version may have them yet.
-before(() => void (LEVELS.max = 2));
-after(() => void (LEVELS.max = 1));
 
 const LINK = "dc2\u0000two/\u0000two/";
 const primary = { Datacenter: "dc2", Epoch: 3, From: "dc1", Family: "dc1" };
@@ -106,6 +103,7 @@ const VALID: { readonly [T in Command["type"]]: Extract<Command, { type: T }> } 
   },
   "kv.replicate": { type: "kv.replicate", link: LINK, on: 0, position, versions: [version] },
   "kv.forget": { type: "kv.forget", beforeMs: 3e12 },
+  ...ACL_COMMANDS,
   "level.set": { type: "level.set", level: 2 },
 };
 
@@ -131,13 +129,20 @@ const AFTER: readonly Command[] = [
   { type: "federation.set", datacenter: "dc1", rules: [] },
 ];
 
+function commandsBefore({ type }: Command): readonly Command[] {
+  const at = Object.keys(ACL_COMMANDS).indexOf(type);
+  if (at >= 0) return [VALID["level.set"], ...Object.values(ACL_COMMANDS).slice(0, at)];
+  return type === "replicate" ? [...BEFORE, ELSEWHERE] : BEFORE;
+}
+
 /** Gives what came of it. @throws what the store throws. */
 function apply(command: Command): CommandResult {
   const store = new StateStore();
-  const before = command.type === "replicate" ? [...BEFORE, ELSEWHERE] : BEFORE;
+  const before = commandsBefore(command);
   for (const [at, each] of before.entries()) assert.ok(store.apply(2 + at, each).result.ok);
-  const { result } = store.apply(INDEX, command);
-  for (const [at, each] of AFTER.entries()) store.apply(INDEX + 1 + at, each);
+  const index = Math.max(INDEX, store.lastIndex + 1);
+  const { result } = store.apply(index, command);
+  for (const [at, each] of AFTER.entries()) store.apply(index + 1 + at, each);
   return result;
 }
 
@@ -173,7 +178,7 @@ function* damaged(value: unknown, path: string[] = []): Generator<[path: string,
 
 for (const [type, valid] of Object.entries(VALID))
   test(`the form of ${type}: what is damaged is refused with the field's name, or applied`, () => {
-    checkCommand(valid, 1);
+    checkCommand(valid, 2);
     const result = apply(valid);
     assert.ok(result.ok && result.value !== false, JSON.stringify(result));
     if (type === "txn") assert.equal((result.value as TxnOutcome).Errors, null);
@@ -182,7 +187,7 @@ for (const [type, valid] of Object.entries(VALID))
       // As it comes from another agent.
       const command = decode(encode(value)) as Command;
       try {
-        checkCommand(command, 1);
+        checkCommand(command, 2);
       } catch (error) {
         assert.ok(error instanceof OperationalError && error.code === "invalid-request", String(error));
         assert.ok(error.message.includes(`field ${path}`), `${path}: ${error.message}`);

@@ -18,6 +18,7 @@ import { topicExists } from "../../src/state/topic-exists.ts";
 import { LEVELS } from "../../src/version.ts";
 import { loadRelease } from "../release/released.ts";
 import { FakeStorage } from "../runtimes/cloudflare/fake-storage.ts";
+import { ACL_COMMANDS } from "./acl-fixtures.ts";
 import { canonical, check, kv, Log, query, register, service, session } from "./fixtures.ts";
 
 const rule = { From: "dc2", Prefix: "a/", ToPrefix: "a/", Mode: "two-way" } as const;
@@ -54,7 +55,11 @@ const LEVEL_1: Command[] = [
   { type: "kv.delete", key: "a/gone" },
 ];
 /** Puts a row into every table. Append a command for each new table. */
-const COMMANDS: Command[] = [...LEVEL_1, { type: "level.set", level: LEVELS.max }];
+const COMMANDS: Command[] = [
+  ...LEVEL_1,
+  { type: "level.set", level: LEVELS.max },
+  ...Object.values(ACL_COMMANDS).filter(({ type }) => !type.endsWith("-delete")),
+];
 
 const log = new Log();
 const changes = COMMANDS.flatMap((command) => log.apply(command).changes);

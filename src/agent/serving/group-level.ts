@@ -1,5 +1,6 @@
-// Raises the level of a group to one that all its servers support (`LEVELS` in version.ts). An entry in the log does
-// that. After it, a server that does not support the level can no longer take part.
+// Raises the group's level (`LEVELS` in version.ts) to what the leader's configuration needs, once every server supports
+// it. The level rises through a log entry. After that, older servers can no longer take part.
+import type { AgentConfig } from "../../config/config-types.ts";
 import type { Server } from "../../server/server.ts";
 import { LEVELS, type Levels } from "../../version.ts";
 
@@ -21,9 +22,13 @@ export function spokenLevels(said: unknown): SpokenLevels {
   return isWhole ? (said as SpokenLevels) : RELEASED;
 }
 
+/** The level that a server's configuration needs. */
+export const wantedLevel = (config: AgentConfig): number => (config.acl.enabled ? 2 : LEVELS.usual);
+
 /** Raises the level while this server leads. */
 export class GroupLevel {
   readonly #server: Server;
+  readonly #wanted: number;
   readonly #life: string;
   readonly #log: (message: string, fields: Record<string, unknown>) => void;
   /** The run in which each server answered the last round. */
@@ -31,15 +36,21 @@ export class GroupLevel {
   /** The highest level proposed. A joining server must support it, even if it is not applied yet. */
   #proposed = 1;
 
-  constructor(server: Server, life: string, log: (message: string, fields: Record<string, unknown>) => void) {
+  constructor(
+    server: Server,
+    wanted: number,
+    life: string,
+    log: (message: string, fields: Record<string, unknown>) => void,
+  ) {
     this.#server = server;
+    this.#wanted = wanted;
     this.#life = life;
     this.#log = log;
   }
 
   /** This server's own report. */
   get own(): SpokenLevels {
-    return { ...LEVELS, life: this.#life, group: this.#server.state.level };
+    return { min: LEVELS.min, max: LEVELS.max, life: this.#life, group: this.#server.state.level };
   }
 
   /** The level that a server must support to join the group. */
@@ -57,7 +68,7 @@ export class GroupLevel {
     const { raft, leading, state, group } = this.#server;
     // After a recovery the leader is alone until the survivors rejoin, and their versions are unknown.
     if (!leading || group.recovery.isReadmitting) return;
-    let level = LEVELS.max;
+    let level = this.#wanted;
     for (const { id, witness } of raft.configuration.servers) {
       // A witness stores entries without reading them.
       if (witness === true || id === raft.id) continue;

@@ -32,7 +32,7 @@ import { Backups } from "./backups.ts";
 import { bootstrapEntries, writeBootstrapEntries, writeFirstAutopilot } from "./bootstrap-config-entries.ts";
 import { BootstrapDirectory } from "./bootstrap-directory.ts";
 import { Founders } from "./founders.ts";
-import { GroupLevel } from "./group-level.ts";
+import { GroupLevel, wantedLevel } from "./group-level.ts";
 import { type Failover, failoverOf } from "./prepared-queries.ts";
 import { WitnessEnlistment } from "./witness-enlistment.ts";
 
@@ -107,7 +107,9 @@ export class ServerRole {
       failed: (error) => logger.error("failed to write the cluster's id", { error }),
     }));
     this.#founders = new Founders(platform.raftFiles ?? platform.blobs);
-    this.#level = new GroupLevel(server, uuid(platform.random(16)), (message, fields) => logger.info(message, fields));
+    this.#level = new GroupLevel(server, wantedLevel(config), uuid(platform.random(16)), (message, fields) =>
+      logger.info(message, fields),
+    );
     this.#servers = this.#makeDirectory();
     const address = config.witness?.address ?? null;
     this.#witness = new WitnessEnlistment({ address, server, cluster, client, timers, log: this.#log });

@@ -1,5 +1,5 @@
 // The base of `StateStore`. Each file in this folder adds the reads of one noun by extending the previous class, so
-// callers see one flat interface: BaseReads, KVReads, CatalogReads, FederationReads, then StateStore.
+// callers see one flat interface: BaseReads, KVReads, CatalogReads, FederationReads, AclReads, then StateStore.
 
 import { IndexTable } from "../index-table.ts";
 import type { Read } from "../read.ts";

@@ -1,0 +1,34 @@
+// Writes and deletes the rows of the ACL tables.
+
+import type { Change } from "../change.ts";
+import type { Refusal, Unindexed } from "../command.ts";
+import { fold } from "../key.ts";
+import type { RowOf } from "../schema.ts";
+import type { Transaction } from "../transaction.ts";
+
+type AclTable = "aclTokens" | "aclPolicies" | "aclRoles" | "aclAuthMethods" | "aclBindingRules";
+
+/** Creates or replaces a row, and returns its ID. */
+export function putAclRow<T extends AclTable>(tx: Transaction, table: T, id: string, row: Unindexed<RowOf<T>>): string {
+  const before = tx.tables[table].get(id);
+  const after: object = { ...row, CreateIndex: before?.CreateIndex ?? tx.index, ModifyIndex: tx.index };
+  tx.write({ table, key: fold(id), before, after } as Change);
+  return id;
+}
+
+/** Deletes a row and returns its ID, or null if there is no such row. */
+export function dropAclRow(tx: Transaction, table: AclTable, id: string): string | null {
+  const before = tx.tables[table].get(id);
+  if (before === null) return null;
+  tx.write({ table, key: fold(id), before, after: null } as Change);
+  return id;
+}
+
+/** A refusal with status 500, which Consul uses for most invalid ACL writes. */
+export const aclRefusal = (message: string): Refusal => ({ code: "refused", message });
+
+/** The refusal to delete a row that does not exist. */
+export const nothingToDelete = (noun: string): Refusal => ({
+  code: "not-found",
+  message: `Cannot find ${noun} to delete`,
+});

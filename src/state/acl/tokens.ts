@@ -1,0 +1,63 @@
+// The commands that write tokens. Each returns the token's accessor or a refusal.
+
+import type { AclToken } from "../../types/acl.ts";
+import type { Refusal, Unindexed } from "../command.ts";
+import { notPrimary } from "../federation.ts";
+import type { Transaction } from "../transaction.ts";
+import { aclRefusal, dropAclRow, nothingToDelete, putAclRow } from "./rows.ts";
+
+/** What an asker without acl:write sees in place of a secret. */
+export const HIDDEN_SECRET = "<hidden>";
+
+/** False for values that would let anybody in if they were stored as a secret (CVE-2019-8336). */
+export const isStorableSecret = (secret: string): boolean => secret !== "" && secret !== HIDDEN_SECRET;
+
+/** Creates or updates a token. */
+export function tokenSet(tx: Transaction, token: Unindexed<AclToken>, isNew: boolean): string | Refusal {
+  const refusal = (token.Local ? null : notPrimary(tx)) ?? (isNew ? checkNew(tx, token) : checkUpdate(tx, token));
+  return refusal ?? putAclRow(tx, "aclTokens", token.AccessorID, token);
+}
+
+function checkNew({ tables: { aclTokens } }: Transaction, token: Unindexed<AclToken>): Refusal | null {
+  if (!isStorableSecret(token.SecretID)) return aclRefusal("Invalid Token: SecretID is not a valid UUID");
+  // Accessors are public, so none may equal a secret.
+  for (const field of ["AccessorID", "SecretID"] as const)
+    if ((aclTokens.get(token[field]) ?? aclTokens.withSecret(token[field])) !== null)
+      return aclRefusal(`Invalid Token: ${field} is already in use`);
+  return null;
+}
+
+function checkUpdate({ tables }: Transaction, token: Unindexed<AclToken>): Refusal | null {
+  const before = tables.aclTokens.get(token.AccessorID);
+  // The token may have been deleted, and even created again, since the leader read it.
+  const isSame =
+    before?.SecretID === token.SecretID && before.Local === token.Local && before.CreateTime === token.CreateTime;
+  return isSame ? null : aclRefusal(`Cannot find token "${token.AccessorID}"`);
+}
+
+/** Deletes a token. */
+export function tokenDelete(tx: Transaction, id: string): string | Refusal {
+  const refusal = tx.tables.aclTokens.get(id)?.Local === false ? notPrimary(tx) : null;
+  return refusal ?? dropAclRow(tx, "aclTokens", id) ?? nothingToDelete("token");
+}
+
+/** Creates the first management token, or another one after a reset. */
+export function tokenBootstrap(tx: Transaction, token: Unindexed<AclToken>, resetIndex: number): string | Refusal {
+  const expected = tx.tables.aclBootstrap.record?.ModifyIndex ?? 0;
+  if (expected !== 0 && resetIndex === 0)
+    return {
+      code: "permission-denied",
+      message: `Permission denied: ACL bootstrap no longer allowed (reset index: ${expected})`,
+    };
+  if (expected !== 0 && resetIndex !== expected)
+    return aclRefusal(`Invalid bootstrap reset index (specified ${resetIndex}, reset index: ${expected})`);
+  markBootstrapped(tx);
+  return tokenSet(tx, token, true);
+}
+
+/** Closes the bootstrap. This entry's index becomes the reset index. */
+export function markBootstrapped(tx: Transaction): void {
+  const before = tx.tables.aclBootstrap.record;
+  const after = { CreateIndex: before?.CreateIndex ?? tx.index, ModifyIndex: tx.index };
+  tx.write({ table: "aclBootstrap", key: "", before, after });
+}

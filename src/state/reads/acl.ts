@@ -1,0 +1,70 @@
+// The store's reads of ACL records. They return rows as stored: a token may have expired, and a link may point to a
+// policy or role that was renamed or deleted.
+
+import type { AclAuthMethod, AclBindingRule, AclPolicy, AclRole, AclToken } from "../../types/acl.ts";
+import type { Read } from "../read.ts";
+import { ACL_AUTH_METHODS_TOPIC, aclAuthMethodTopic } from "../tables/acl-auth-methods.ts";
+import { ACL_BINDING_RULES_TOPIC, aclBindingRuleTopic } from "../tables/acl-binding-rules.ts";
+import { ACL_POLICIES_TOPIC, aclPolicyTopic } from "../tables/acl-policies.ts";
+import { ACL_ROLES_TOPIC, aclRoleTopic } from "../tables/acl-roles.ts";
+import { ACL_TOKENS_TOPIC, aclTokenTopic } from "../tables/acl-tokens.ts";
+import { FederationReads } from "./federation.ts";
+
+/** The ACL reads of `StateStore`. */
+export class AclReads extends FederationReads {
+  aclToken(accessorId: string): Read<AclToken | null> {
+    return this.read(this.tables.aclTokens.get(accessorId), aclTokenTopic(accessorId));
+  }
+  aclTokens(): Read<readonly AclToken[]> {
+    return this.read(this.tables.aclTokens.all(), ACL_TOKENS_TOPIC);
+  }
+  /** Finds a token by the SHA-256 of its secret. If there is none, the topic is that of all tokens. */
+  aclTokenBySecret(secret: string): Read<AclToken | null> {
+    const token = this.tables.aclTokens.withSecret(secret);
+    return this.read(token, token === null ? ACL_TOKENS_TOPIC : aclTokenTopic(token.AccessorID));
+  }
+  /** The earliest ExpirationTime of any token, or null if no token expires. */
+  aclNextExpiry(): number | null {
+    return this.tables.aclTokens.expiring(1)[0]?.ExpirationTime ?? null;
+  }
+  /** The index of the last bootstrap, or 0 if there was none. */
+  aclResetIndex(): number {
+    return this.tables.aclBootstrap.record?.ModifyIndex ?? 0;
+  }
+
+  aclPolicy(id: string): Read<AclPolicy | null> {
+    return this.read(this.tables.aclPolicies.get(id), aclPolicyTopic(id));
+  }
+  aclPolicyNamed(name: string): Read<AclPolicy | null> {
+    return this.read(this.tables.aclPolicies.named(name), ACL_POLICIES_TOPIC);
+  }
+  aclPolicies(): Read<readonly AclPolicy[]> {
+    return this.read(this.tables.aclPolicies.all(), ACL_POLICIES_TOPIC);
+  }
+
+  aclRole(id: string): Read<AclRole | null> {
+    return this.read(this.tables.aclRoles.get(id), aclRoleTopic(id));
+  }
+  aclRoleNamed(name: string): Read<AclRole | null> {
+    return this.read(this.tables.aclRoles.named(name), ACL_ROLES_TOPIC);
+  }
+  aclRoles(): Read<readonly AclRole[]> {
+    return this.read(this.tables.aclRoles.all(), ACL_ROLES_TOPIC);
+  }
+
+  aclAuthMethod(name: string): Read<AclAuthMethod | null> {
+    return this.read(this.tables.aclAuthMethods.get(name), aclAuthMethodTopic(name));
+  }
+  aclAuthMethods(): Read<readonly AclAuthMethod[]> {
+    return this.read(this.tables.aclAuthMethods.all(), ACL_AUTH_METHODS_TOPIC);
+  }
+
+  aclBindingRule(id: string): Read<AclBindingRule | null> {
+    return this.read(this.tables.aclBindingRules.get(id), aclBindingRuleTopic(id));
+  }
+  /** The rules of one auth method, or all rules if `method` is empty. */
+  aclBindingRules(method: string): Read<readonly AclBindingRule[]> {
+    const rules = this.tables.aclBindingRules;
+    return this.read(method === "" ? rules.all() : rules.ofMethod(method), ACL_BINDING_RULES_TOPIC);
+  }
+}

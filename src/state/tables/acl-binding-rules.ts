@@ -1,0 +1,48 @@
+// The table of ACL binding rules, indexed by ID and auth method.
+
+import type { AclBindingRule } from "../../types/acl.ts";
+import { type Form, optional, record, text } from "../../util/shape-check.ts";
+import type { Unindexed } from "../command.ts";
+import { fold } from "../key.ts";
+import { RowTable } from "../row-table.ts";
+import { type TableDescriptor, withIndexes } from "../table-descriptor.ts";
+
+/** The whole table. */
+export const ACL_BINDING_RULES_TOPIC = "acl-binding-rules";
+/** One row, by its ID. */
+export const aclBindingRuleTopic = (key: string): string => `acl-binding-rule:${fold(key)}`;
+
+/** The form of a row in a command. */
+export const aclBindingRuleForm: Form<Unindexed<AclBindingRule>> = record<Unindexed<AclBindingRule>>({
+  ID: text,
+  Description: text,
+  AuthMethod: text,
+  Selector: text,
+  BindType: text,
+  BindName: text,
+  BindVars: optional(record({ name: text })),
+});
+
+class BindingRuleTable extends RowTable<AclBindingRule> {
+  readonly #byMethod = this.index((rule) => [fold(rule.AuthMethod)]);
+
+  get(id: string): AclBindingRule | null {
+    return this.records.get(fold(id)) ?? null;
+  }
+
+  ofMethod(name: string): AclBindingRule[] {
+    return this.#byMethod.list(fold(name));
+  }
+}
+
+/** The descriptor of the `aclBindingRules` table. */
+export const aclBindingRules: TableDescriptor<AclBindingRule, BindingRuleTable> = {
+  level: 2,
+  position: 17,
+  label: "ACLBindingRule",
+  form: withIndexes(aclBindingRuleForm),
+  key: (row) => fold(row.ID),
+  create: () => new BindingRuleTable(),
+  topics: ({ key }) => [ACL_BINDING_RULES_TOPIC, aclBindingRuleTopic(key)],
+  topicExists: { "acl-binding-rule": (table, key) => table.records.has(key) },
+};

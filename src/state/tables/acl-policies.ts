@@ -1,0 +1,47 @@
+// The table of ACL policies, indexed by ID and name.
+
+import type { AclPolicy } from "../../types/acl.ts";
+import { type Form, list, optional, record, text } from "../../util/shape-check.ts";
+import type { Unindexed } from "../command.ts";
+import { fold } from "../key.ts";
+import { RowTable } from "../row-table.ts";
+import { type TableDescriptor, withIndexes } from "../table-descriptor.ts";
+
+/** The whole table. */
+export const ACL_POLICIES_TOPIC = "acl-policies";
+/** One row, by its ID. */
+export const aclPolicyTopic = (key: string): string => `acl-policy:${fold(key)}`;
+
+/** The form of a row in a command. */
+export const aclPolicyForm: Form<Unindexed<AclPolicy>> = record<Unindexed<AclPolicy>>({
+  ID: text,
+  Name: text,
+  Description: text,
+  Rules: text,
+  Datacenters: optional(list(text)),
+  Hash: text,
+});
+
+class PolicyTable extends RowTable<AclPolicy> {
+  readonly #byName = this.index((row) => [fold(row.Name)]);
+
+  get(id: string): AclPolicy | null {
+    return this.records.get(fold(id)) ?? null;
+  }
+
+  named(name: string): AclPolicy | null {
+    return this.#byName.list(fold(name))[0] ?? null;
+  }
+}
+
+/** The descriptor of the `aclPolicies` table. */
+export const aclPolicies: TableDescriptor<AclPolicy, PolicyTable> = {
+  level: 2,
+  position: 14,
+  label: "ACLPolicy",
+  form: withIndexes(aclPolicyForm),
+  key: (row) => fold(row.ID),
+  create: () => new PolicyTable(),
+  topics: ({ key }) => [ACL_POLICIES_TOPIC, aclPolicyTopic(key)],
+  topicExists: { "acl-policy": (table, key) => table.records.has(key) },
+};
