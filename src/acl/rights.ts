@@ -40,6 +40,8 @@ export interface Need {
 export interface Rights {
   /** Identifies the token without revealing it. Empty while ACLs are off. */
   readonly accessorId: string;
+  /** Differs between tokens whose rules differ. It is the same on all servers. Absent while ACLs are off. */
+  readonly fingerprint?: string;
   /** False once the token has expired, or once it or its rules have changed. */
   readonly isCurrent: boolean;
   allows(resource: Resource, name: string, access: Access): boolean;

@@ -20,6 +20,8 @@ import { OperationalError } from "../types/error.ts";
 import type { Coordinate, UserMap } from "../types/records.ts";
 import { assert } from "../util/assert.ts";
 import { Random, seedOf } from "../util/random.ts";
+import { TokenResolver } from "./acl/resolver.ts";
+import { fetchToken } from "./actions/rights.ts";
 import { ClientRole } from "./client-role.ts";
 import { AgentDns } from "./dns/agent-dns.ts";
 import { Events, USER_EVENT } from "./events.ts";
@@ -65,6 +67,8 @@ export class Agent implements Topology {
   readonly metrics: Metrics;
   readonly random: Random;
   readonly tokens: AgentTokens;
+  /** Null while ACLs are off. */
+  readonly resolver: TokenResolver | null;
   readonly gate: Gate;
   readonly route: Route;
   readonly keyring: Keyring;
@@ -93,16 +97,18 @@ export class Agent implements Topology {
     this.logs = new Logs(platform);
     this.log = this.logs.logger("agent");
     this.random = new Random(seedOf(platform.random(4)));
-    this.tokens = new AgentTokens(config.acl.tokens);
+    this.tokens = new AgentTokens(config.acl, platform.blobs, this.log);
     const { timers, logs, log: logger, random, tokens } = this;
     this.metrics = new Metrics({ platform, timers, telemetry, hostname: platform.host?.hostname ?? "" });
     this.#instruments = agentInstruments(this.metrics);
     this.defaultQuery = { ...READ_NOW, waitMs };
-    this.gate = new Gate(null);
+    this.resolver = config.acl.enabled ? new TokenResolver(this, (...asked) => fetchToken(this.route, ...asked)) : null;
+    this.gate = new Gate(this.resolver);
     this.#network = new PeerNetwork({ config, platform, timers, logger, answerGossip: this.#answerGossip.bind(this) });
     this.lan = this.#makePools(ways);
     this.wan = config.server ? this.#makeWan(ways) : null;
     this.#role = this.wan === null ? this.#makeClientRole() : this.#makeServerRole(this.wan.router, bootstrap);
+    if (config.server) this.resolver?.useServer(this.server, () => this.local.serverUp());
     this.route = this.#makeRoute();
     if (config.server) this.#network.serveRequests(this);
     const { route, encryption } = this;
@@ -146,7 +152,9 @@ export class Agent implements Topology {
       listener: {
         member: (event, member) => {
           this.#role.memberChanged(event, member);
-          if (serverTags(member) !== null) this.wan?.lanChanged();
+          if (serverTags(member) === null) return;
+          this.wan?.lanChanged();
+          if (member.status === "alive" && member.tags.acls === "0") this.resolver?.warnings.inactive("");
         },
         userEvent: (event) => this.#userEvent(event),
         nameLost: () => this.#stopped(1),
@@ -243,6 +251,7 @@ export class Agent implements Topology {
   /** Loads the stored data and joins the datacenter. @throws OperationalError if the data is unusable. */
   async start(): Promise<void> {
     await discardStaleBackups(this.platform.blobs);
+    await this.tokens.start();
     await this.encryption.start();
     // The pool starts first, because a new leader asks it for the members at once.
     await this.lan.pool.start(await this.#role.loadTags());

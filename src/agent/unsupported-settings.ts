@@ -21,11 +21,6 @@ export function refuseUnsupported(config: AgentConfig): void {
         `this build does not support cloud auto-join (${provider.split(" ")[0]}); list the server addresses instead`,
       );
   }
-  if (config.acl.enabled)
-    refuse(
-      "acl.enabled",
-      "ACLs are not in this build, so every request would be allowed; remove it, and let only trusted clients reach the agent",
-    );
   const { https, internalRpc, grpc } = config.tls;
   if (config.ports.https > 0)
     refuse("ports.https", "HTTPS is not in this build; put a proxy that terminates TLS in front of the HTTP port");

@@ -329,8 +329,8 @@ add("accepted", "ui_config.", "string", names("metrics_provider_options_json met
 add("accepted", "ui_config.", "any-maps", { "metrics_proxy.add_headers": { reload } });
 add("accepted", "ui_config.", "string-map", { dashboard_url_templates: { reload } });
 
-// ---- ACLs (not implemented in this build)
-const acl: Support = "accepted";
+// ---- ACLs
+const acl: Support = "supported";
 add(acl, "acl.", "bool", {
   enabled: { default: false },
   enable_key_list_policy: { default: false },

@@ -32,7 +32,6 @@ const ROUTES: readonly (readonly [string, readonly Method[], string?])[] = [
   ["acl/templated-policies", ["GET"]],
   ["acl/templated-policy/name/*", ["GET"], "policy"],
   ["acl/templated-policy/preview/*", ["POST"], "policy"],
-  ["internal/acl/authorize", ["POST"]],
 ];
 
 export const aclRoutes: readonly RouteRow[] = ROUTES.flatMap(([path, methods, tail]) =>

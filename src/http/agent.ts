@@ -1,4 +1,7 @@
 // /v1/agent: https://developer.hashicorp.com/consul/api-docs/agent. The agent's details, membership and lifecycle.
+import { toWrite } from "../acl/rights.ts";
+import { authorize } from "../agent/actions/action.ts";
+import { aclsDisabled } from "../agent/actions/rights.ts";
 import {
   agentForceLeave,
   agentHost,
@@ -8,6 +11,7 @@ import {
   agentMembers,
   agentReload,
   agentSelf,
+  agentSetToken,
 } from "../agent/actions/self.ts";
 import { localMaintenance } from "../agent/actions/services.ts";
 import { formatJson, formatText } from "../agent/telemetry/logs.ts";
@@ -15,6 +19,7 @@ import { parseLogLevel } from "../config/log-level.ts";
 import { memberFields } from "../filter/fields.ts";
 import { OperationalError } from "../types/error.ts";
 import { utf8 } from "../util/bytes.ts";
+import { object, string } from "../util/decode.ts";
 import { CONSUL_VERSION, VERSION } from "../version.ts";
 import type { Context } from "./context.ts";
 import { filteredRows } from "./filtered-map.ts";
@@ -114,14 +119,21 @@ export const agentRoutes: readonly RouteRow[] = [
     tail: "kind",
     params: [],
     summary: "Sets one of the agent's ACL tokens",
-    handle: () => {
-      throw new OperationalError("permission-denied", "ACL support disabled", { status: 401 });
-    },
+    handle: setToken,
   },
 ];
 
 const isWan = ({ query }: Context): boolean =>
   query.has("wan") && query.get("wan") !== "0" && query.get("wan") !== "false";
+
+const tokenBody = object({ Token: string });
+
+async function setToken(c: Context): Promise<Reply> {
+  if (!c.agent.config.acl.enabled) throw aclsDisabled();
+  await c.act(authorize, [toWrite("agent", c.agent.config.nodeName)]);
+  const { Token } = await c.json(tokenBody);
+  return c.replyOf(agentSetToken, { name: c.tail, token: Token });
+}
 
 async function members(c: Context): Promise<Reply> {
   const segment = c.query.get("segment");
@@ -141,6 +153,7 @@ async function monitor(c: Context): Promise<Reply> {
   if (level === null) throw new OperationalError("invalid-request", `Unknown log level: ${name}`);
   const format = c.query.has("logjson") ? formatJson : formatText;
   let off: () => void = () => {};
+  let forget = off;
   const body = new ReadableStream<Uint8Array<ArrayBuffer>>(
     {
       start(controller) {
@@ -149,8 +162,15 @@ async function monitor(c: Context): Promise<Reply> {
           if ((controller.desiredSize ?? 0) > 0)
             controller.enqueue(utf8(`${format(event, wallMs)}\n`) as Uint8Array<ArrayBuffer>);
         });
+        forget = c.follow(agentLog, null, () => {
+          off();
+          controller.close();
+        });
       },
-      cancel: () => off(),
+      cancel() {
+        off();
+        forget();
+      },
     },
     { highWaterMark: MONITOR_LINES_MAX },
   );

@@ -16,6 +16,7 @@ import { type KeptReply, ReplyCache } from "./reply-cache.ts";
 import {
   agedReply,
   AgedReply,
+  denyingByDefault,
   headerValue,
   reply,
   type Reply,
@@ -37,6 +38,7 @@ export class HttpApp {
   #limit: RateLimit | null;
   /** `http_config.response_headers`, added to every reply. */
   readonly #headers: readonly string[];
+  readonly #deniesByDefault: boolean;
   readonly #cors: Cors;
   readonly #dressed = new WeakMap<Reply, Reply>();
 
@@ -46,6 +48,7 @@ export class HttpApp {
     this.#guard = new Guard(agent.config);
     this.#limit = this.#limitOf(agent.config);
     const { responseHeaders } = agent.config.httpConfig;
+    this.#deniesByDefault = agent.config.acl.defaultPolicy === "deny" && agent.gate.isOn;
     this.#cors = new Cors(responseHeaders);
     this.#headers = [...Object.entries(responseHeaders).flatMap(wireHeader), ...this.#cors.headers];
     this.#hono = new Hono({ getPath: (request) => pathOf((request as unknown as HttpRequest).target) });
@@ -150,7 +153,7 @@ export class HttpApp {
     const tailAt = path.length - 1;
     const allow = ["OPTIONS", ...methods.keys()].join(",");
     const served = new Map([...methods].map(([method, row]) => [method as string, { row, times: this.#times(row) }]));
-    const { platform } = this.#agent;
+    const { platform, resolver } = this.#agent;
     return (request) => {
       const found = served.get(request.method);
       if (found === undefined) {
@@ -172,6 +175,7 @@ export class HttpApp {
           tail,
         );
         refuseEnterprise(context);
+        if (resolver !== null && question >= 0 && context.query.has("token")) resolver.warnings.tokenInQuery();
         const answer = row.handle(context);
         if (answer instanceof Promise)
           return answer.then(
@@ -211,13 +215,14 @@ export class HttpApp {
     return this.#dress(answer);
   }
 
-  /** Adds the configured response headers. */
+  /** Adds the configured response headers and default policy. */
   #dress(answer: Reply): Reply {
-    if (this.#headers.length === 0) return answer;
+    if (this.#headers.length === 0 && !this.#deniesByDefault) return answer;
     if (answer instanceof AgedReply) return answer.on(this.#dress(answer.origin));
     let dressed = this.#dressed.get(answer);
     if (dressed === undefined) {
-      dressed = new SharedReply({ ...answer, headers: [...answer.headers, ...this.#headers] });
+      const own = this.#deniesByDefault ? denyingByDefault(answer.headers) : answer.headers;
+      dressed = new SharedReply({ ...answer, headers: [...own, ...this.#headers] });
       this.#dressed.set(answer, dressed);
     }
     return dressed;

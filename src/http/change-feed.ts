@@ -24,6 +24,8 @@ export type Feed = AsyncGenerator<FeedMessage, void, undefined>;
 export interface Place {
   readonly identity: string;
   readonly index: number;
+  /** Identifies the rights that the reader had. With other rights it needs a new state. Absent while ACLs are off. */
+  readonly fingerprint?: string | undefined;
 }
 
 /** The changes since a position, each as `{ Op, Key, … }` in JSON. `rows` is null if the full state must be resent. */
@@ -116,15 +118,17 @@ const message = (event: FeedEvent, id: string, body: string): FeedMessage => ({
 });
 
 /** Formats a position for clients. Returns "" if the history has no ID, to prevent resuming in a different one. */
-const placeText = ({ identity, index }: Place): string => (identity === "" ? "" : `${index}.${identity}`);
+const placeText = ({ identity, index, fingerprint }: Place): string =>
+  identity === "" ? "" : `${index}.${identity}${fingerprint === undefined ? "" : `.${fingerprint}`}`;
 
 /** Parses a position sent by a client. @throws OperationalError */
 export function parsePlace(text: string): Place {
-  const [, index, identity] = /^(\d{1,16})\.([0-9a-f-]{36}\.\d{1,16})$/.exec(text) ?? [];
+  const [, index, identity, fingerprint] =
+    /^(\d{1,16})\.([0-9a-f-]{36}\.\d{1,16})(?:\.([0-9a-f]{24}))?$/.exec(text) ?? [];
   if (index === undefined || identity === undefined || Number(index) > Number.MAX_SAFE_INTEGER)
     throw new OperationalError(
       "invalid-request",
       "Invalid Last-Event-ID (or ?since): use an ID from an earlier watch event",
     );
-  return { identity, index: Number(index) };
+  return { identity, index: Number(index), fingerprint };
 }

@@ -163,6 +163,11 @@ export class Context implements Origin {
     return this.agent.route.act(newRequest(endpoint, args, this, read));
   }
 
+  /** For a stream: calls `refused` once the asker may no longer run the action. Returns a function that cancels this. */
+  follow<A, R>(endpoint: ActionEndpoint<A, R>, args: A, refused: () => void): () => void {
+    return this.agent.route.follow(newRequest(endpoint, args, this), refused);
+  }
+
   /** Runs an action and replies with its result as JSON, or with an empty body if it has none. */
   replyOf<A, R>(endpoint: ActionEndpoint<A, R>, args: A): Reply | Promise<Reply> {
     return andThen(this.act(endpoint, args), (value) => (value === undefined ? emptyReply() : this.reply(value)));

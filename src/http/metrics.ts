@@ -44,6 +44,7 @@ const INTERVALS_MAX = 6;
 async function stream(c: Context): Promise<Reply> {
   const metrics = await c.act(agentMetrics, null);
   let off: () => void = () => {};
+  let forget = off;
   const body = new ReadableStream<Uint8Array<ArrayBuffer>>(
     {
       start(controller) {
@@ -51,8 +52,15 @@ async function stream(c: Context): Promise<Reply> {
           if ((controller.desiredSize ?? 0) <= 0) return;
           controller.enqueue(utf8(`${stringifyJson(metricsSummary(metrics, interval))}\n`) as Uint8Array<ArrayBuffer>);
         });
+        forget = c.follow(agentMetrics, null, () => {
+          off();
+          controller.close();
+        });
       },
-      cancel: () => off(),
+      cancel() {
+        off();
+        forget();
+      },
     },
     { highWaterMark: INTERVALS_MAX },
   );

@@ -40,14 +40,10 @@ export class ReplyCache {
   /** The reply for this target and token, if it is still fresh. */
   find(request: HttpRequest): KeptReply | null {
     const { gate, tokens } = this.#agent;
-    let key = request.target;
-    if (gate.isOn) {
-      const scope = gate.cacheScope(tokenOf(request, null) || tokens.default);
-      if (scope === null) return null;
-      key = `${scope} ${key}`;
-    }
-    const kept = this.#replies.get(key);
-    return kept?.shared.fresh === true ? kept : null;
+    const rights = gate.isOn ? gate.peek(tokenOf(request, null) || tokens.default) : undefined;
+    if (rights === null) return null;
+    const kept = this.#replies.get(rights === undefined ? request.target : `${rights.accessorId} ${request.target}`);
+    return kept?.shared.fresh === true && kept.shared.rights === rights ? kept : null;
   }
 
   add({ request: { method, target }, query }: Context, kept: KeptReply): void {

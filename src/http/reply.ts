@@ -97,8 +97,13 @@ export function headerValue(text: string): string {
   return value;
 }
 
-/** Sent with every `/v1` reply, as Consul does when ACLs are off. */
-const POLICY: readonly string[] = ["Vary", "Accept-Encoding", "X-Consul-Default-Acl-Policy", "allow"];
+const DEFAULT_POLICY = "X-Consul-Default-Acl-Policy";
+/** Sent with every `/v1` reply. */
+const POLICY: readonly string[] = ["Vary", "Accept-Encoding", DEFAULT_POLICY, "allow"];
+
+/** The headers of a reply from an agent whose default policy is `deny`. */
+export const denyingByDefault = (headers: readonly string[]): string[] =>
+  headers.map((value, at) => (at % 2 === 1 && headers[at - 1] === DEFAULT_POLICY ? "deny" : value));
 
 /** A reply with an already serialised JSON body. */
 export function jsonReply(body: string, headers: readonly string[] = [], status = 200): Reply {

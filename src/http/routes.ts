@@ -1,5 +1,6 @@
 // All API routes, grouped by area.
 import { aclRoutes } from "./acl.ts";
+import { aclRightsRoutes } from "./acl-rights.ts";
 import { agentRoutes } from "./agent.ts";
 import { agentCheckRoutes } from "./agent-checks.ts";
 import { agentServiceRoutes } from "./agent-services.ts";
@@ -43,5 +44,6 @@ export const routes: readonly RouteRow[] = [
   ...snapshotRoutes,
   ...internalRoutes,
   ...aclRoutes,
+  ...aclRightsRoutes,
   ...meshRoutes,
 ];

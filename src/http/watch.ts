@@ -1,13 +1,13 @@
 // Watches as change streams: /v1/watch/<path> follows the read at /v1/<path>. See docs/watching.md. Consul has no
 // equivalent: its clients repeat a blocking query, receive everything on each change, and must infer deletions.
 import { catalogNodes, catalogServices } from "../endpoint/catalog.ts";
-import type { QueryEndpoint } from "../endpoint/endpoint.ts";
+import { noToken, type QueryEndpoint } from "../endpoint/endpoint.ts";
 import { federationGet, federationIdentify } from "../endpoint/federation.ts";
 import { healthService, healthShape } from "../endpoint/health.ts";
 import { kvSince } from "../endpoint/kv-feed.ts";
 import type { Answer, QueryOptions } from "../rpc/answer.ts";
 import { onAbort } from "../rpc/request.ts";
-import { identityOf, type KVChange, type KVSince } from "../state/kv-since.ts";
+import { identityOf, type KVChange } from "../state/kv-since.ts";
 import type { InstanceHealth } from "../state/read.ts";
 import { OperationalError } from "../types/error.ts";
 import type { Node } from "../types/records.ts";
@@ -96,6 +96,8 @@ class Querier {
   readonly #options: Pick<QueryOptions, "consistency" | "maxStaleMs">;
   /** The last contact of the most recent answer. */
   lastContactMs = 0;
+  /** Identifies the rights that the most recent answer was filtered for. */
+  #fingerprint: string | undefined;
 
   /** @throws OperationalError */
   constructor(c: Context) {
@@ -105,9 +107,16 @@ class Querier {
   }
 
   async ask<A, R>(endpoint: QueryEndpoint<A, R>, args: A, index: number, signal: AbortSignal): Promise<Answer<R>> {
-    const read = { ...this.#options, index, waitMs: PROGRESS_MS, onGone: onAbort(signal) };
+    const read = {
+      ...this.#options,
+      index,
+      waitMs: PROGRESS_MS,
+      fingerprint: this.#fingerprint,
+      onGone: onAbort(signal),
+    };
     const answer = await this.#context.ask(endpoint, args, read);
     this.lastContactMs = answer.lastContactMs;
+    if (endpoint.needs !== noToken) this.#fingerprint = answer.shared.fingerprint;
     return answer;
   }
 }
@@ -123,6 +132,10 @@ async function ensureHistoryId(c: Context): Promise<boolean> {
   }
 }
 
+/** False if the store was replaced or the asker's rights have changed. Changes alone cannot express either. */
+const continues = ({ shared }: Answer<unknown>, place: Place): boolean =>
+  shared.replaced !== true && shared.fingerprint === place.fingerprint;
+
 function watchKeys(c: Context): Promise<Reply> {
   const recurse = c.query.has("recurse");
   const key = recurse ? c.tail : c.requireTail("Missing key name");
@@ -132,9 +145,9 @@ function watchKeys(c: Context): Promise<Reply> {
     const args = { key, recurse, index: place.index };
     const answer = await querier.ask(kvSince, args, wait ? place.index : 0, signal);
     const { Identity, Index, Known, Changes } = answer.shared.read.value;
-    const isKnown = Known && Identity === place.identity && answer.shared.replaced !== true;
+    const isKnown = Known && Identity === place.identity && continues(answer, place);
     return {
-      place: { identity: Identity, index: Math.max(Index, place.index) },
+      place: { ...place, index: Math.max(Index, place.index) },
       rows: isKnown ? Changes.map(changeRow) : null,
     };
   };
@@ -144,10 +157,14 @@ function watchKeys(c: Context): Promise<Reply> {
     },
     async state(signal) {
       const all = { key, recurse, index: 0 };
-      const asked = async (): Promise<KVSince> => (await querier.ask(kvSince, all, 0, signal)).shared.read.value;
-      let answer = await asked();
-      if (answer.Identity === "" && (await ensureHistoryId(c))) answer = await asked();
-      return { place: { identity: answer.Identity, index: answer.Index }, rows: answer.Changes.map(changeRow) };
+      let { shared } = await querier.ask(kvSince, all, 0, signal);
+      if (shared.read.value.Identity === "" && (await ensureHistoryId(c)))
+        ({ shared } = await querier.ask(kvSince, all, 0, signal));
+      const { Identity, Index, Changes } = shared.read.value;
+      return {
+        place: { identity: Identity, index: Index, fingerprint: shared.fingerprint },
+        rows: Changes.map(changeRow),
+      };
     },
     resume: (place, signal) => since(place, false, signal),
     next: (place, signal) => since(place, true, signal),
@@ -213,19 +230,22 @@ function list<A, R>(c: Context, endpoint: QueryEndpoint<A, R>, args: A, rowsOf: 
       if (name === "" && (await ensureHistoryId(c))) name = await identity(signal);
       const answer = await querier.ask(endpoint, args, 0, signal);
       sent = rows(answer);
-      return { place: { identity: name, index: answer.index }, rows: changesBetween(NOTHING, sent, answer.index) };
+      return {
+        place: { identity: name, index: answer.index, fingerprint: answer.shared.fingerprint },
+        rows: changesBetween(NOTHING, sent, answer.index),
+      };
     },
     async resume(place, signal) {
       if ((await identity(signal)) !== place.identity) return unknown(place);
       // Wait for a lagging server to catch up.
       const answer = await querier.ask(endpoint, args, Math.max(0, place.index - 1), signal);
-      if (answer.index !== place.index) return unknown(place);
+      if (answer.index !== place.index || !continues(answer, place)) return unknown(place);
       sent = rows(answer);
       return { place, rows: [] };
     },
     async next(place, signal) {
       const answer = await querier.ask(endpoint, args, place.index, signal);
-      if (answer.shared.replaced === true) return unknown(place);
+      if (!continues(answer, place)) return unknown(place);
       if (answer.index < place.index && (await identity(signal)) !== place.identity) return unknown(place);
       if (answer.index <= place.index) return { place, rows: [] };
       const before = sent;

@@ -1,6 +1,5 @@
 // An agent's cache of answers from the servers, for reads that accept an older answer (`?cached`,
-// `dns_config.use_cache`). Answers are cached unfiltered and shared by all askers. Filter the returned answer for each
-// asker, never the cached one.
+// `dns_config.use_cache`). The servers have filtered them, so the key of a question includes its asker.
 import type { Timer, Timers } from "../host/timers.ts";
 import { type Answer, ANY_AGE, type QueryOptions } from "./answer.ts";
 import { KeptAnswer, type Question } from "./kept-answer.ts";

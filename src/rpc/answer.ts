@@ -10,6 +10,8 @@ export interface QueryOptions {
   readonly consistency: Consistency;
   /** Block until the answer's index is higher than this. With 0 the query does not block. */
   readonly index: number;
+  /** The `fingerprint` of the previous answer. The query does not block if the asker's rights have changed since. */
+  readonly fingerprint?: string | undefined;
   /** How long to block if nothing changes, before jitter. */
   readonly waitMs: number;
   /** A stale read is repeated as a default read if its server has not heard from the leader for longer than this. */
@@ -46,6 +48,8 @@ export interface SharedRead<R> {
   readonly replaced?: boolean;
   /** The rights that this agent filtered it for. */
   readonly rights?: Rights;
+  /** Identifies the rights that it was filtered for, here or on another agent. */
+  readonly fingerprint?: string | undefined;
   /** Something was left out because the asker may not see it. */
   readonly isFiltered?: boolean;
 }
@@ -59,8 +63,9 @@ export const unshared = <R>(read: Read<R>, isFiltered = false): SharedRead<R> =>
 });
 
 /** A copy that is marked as `replaced`. */
-export const asReplaced = <R>({ read, isFiltered }: SharedRead<R>): SharedRead<R> => ({
+export const asReplaced = <R>({ read, isFiltered, fingerprint }: SharedRead<R>): SharedRead<R> => ({
   ...unshared(read, isFiltered),
+  fingerprint,
   replaced: true,
 });
 

@@ -79,6 +79,7 @@ async function answerCall(
   const reply: WireReply = { value: pack(shared.read.value), index, knownLeader, lastContactMs };
   if (shared.replaced === true) reply.replaced = true;
   if (shared.isFiltered === true) reply.filtered = true;
+  if (shared.fingerprint !== undefined) reply.fingerprint = shared.fingerprint;
   return write(reply);
 }
 
@@ -94,6 +95,7 @@ function requestOf({ endpoints, admits }: CallServer, call: WireRequest): AnyReq
   if (endpoint.kind === "query") {
     if (options === undefined) throw new OperationalError("invalid-request", `${name} was called without options`);
     read = { consistency: options.consistency, index: options.index, waitMs: options.waitMs };
+    if (typeof options.fingerprint === "string") read = { ...read, fingerprint: options.fingerprint };
   }
   const request = { endpoint, args, asker: token, datacenter, hops, read, write };
   if (admits?.(request) === false) throw new OperationalError("refused", `${name} cannot be called through a gateway`);

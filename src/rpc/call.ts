@@ -50,7 +50,7 @@ export interface WireRequest {
   id?: RequestId;
   write?: WriteName;
   /** The read options of a query. */
-  options?: Pick<QueryOptions, "consistency" | "index" | "waitMs">;
+  options?: Pick<QueryOptions, "consistency" | "index" | "waitMs" | "fingerprint">;
 }
 
 /** A reply on the wire. Only queries have more than a value. */
@@ -61,19 +61,22 @@ export interface WireReply {
   lastContactMs?: number;
   replaced?: boolean;
   filtered?: boolean;
+  fingerprint?: string;
 }
 
 /** Has another server answer a query. @throws as `PeerClient.call`. */
 export async function callQuery<A, R>(target: CallTarget, request: QueryRequest<A, R>): Promise<Answer<R>> {
-  const { consistency, index, waitMs } = request.read;
+  const { consistency, index, waitMs, fingerprint } = request.read;
   const call = onWire(target, request);
-  call.options = { consistency, index, waitMs };
+  call.options =
+    fingerprint === undefined ? { consistency, index, waitMs } : { consistency, index, waitMs, fingerprint };
   const bytes = await send(target, call, QUERY_TIMEOUT_MS + (index === 0 ? 0 : waitMs * (1 + JITTER_SHARE)));
   return readable(() => {
     const reply = decode(bytes) as WireReply;
     assert(Number.isSafeInteger(reply.index), "the answer to a query has an index");
     const read = { value: valueForm(call.name).unpack(reply.value) as R, index: reply.index as number, topics: [] };
-    const shared = unshared(read, reply.filtered === true);
+    let shared = unshared(read, reply.filtered === true);
+    if (typeof reply.fingerprint === "string") shared = { ...shared, fingerprint: reply.fingerprint };
     return {
       shared: reply.replaced === true ? asReplaced(shared) : shared,
       index: read.index,

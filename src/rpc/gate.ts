@@ -1,22 +1,31 @@
 // The one place where requests are authorized. The agent that runs an endpoint checks the declared needs against the
 // asker's rights first, and filters the result afterwards. An agent that only forwards a request decides nothing.
-import { ALL_RIGHTS, type Asker, type Rights } from "../acl/rights.ts";
+import { ALL_RIGHTS, type Asker, type Need, type Rights } from "../acl/rights.ts";
 import { type Guarded, noToken, type QueryEndpoint } from "../endpoint/endpoint.ts";
 import type { Read } from "../state/read.ts";
 import type { StateStore } from "../state/store.ts";
 import { type SharedRead, unshared } from "./answer.ts";
 import type { AnyRequest, QueryRequest, RpcRequest } from "./request.ts";
 
+/**
+ * What rights are loaded for.
+ * - `linearizable`: a read that waits for the store to be current anyway.
+ * - `cached`: something that must not cost a call each time, even with a time to live of 0.
+ */
+export type RightsUse = "decision" | "linearizable" | "cached";
+
 /** Turns tokens into rights. */
 export interface RightsResolver {
   /** Fetches the asker's rights from another agent if necessary. Null if `rightsOf` can answer now. */
-  load(asker: Asker): Promise<void> | null;
+  load(asker: Asker, use: RightsUse): Promise<void> | null;
   /** Returns the same object while it is current. @throws OperationalError `permission-denied` for an invalid token. */
   rightsOf(asker: Asker): Rights;
   /** The asker's rights if they are cached and current, or else null. */
   peek(asker: Asker): Rights | null;
   /** Calls `changed` once when these rights stop being current. Returns a function that cancels this. */
   watch(rights: Rights, changed: () => void): () => void;
+  /** Ends all rights that came from the server's previous store. */
+  storeReplaced(): void;
 }
 
 /** How many filtered copies of one answer are cached. Answers with nothing hidden are not copies. */
@@ -37,14 +46,38 @@ export class Gate {
     return this.#resolver !== null;
   }
 
-  /** Names the askers that may share cached replies with this one. Null if its token is invalid or not loaded. */
-  cacheScope(asker: Asker): string | null {
-    return this.#resolver === null ? "" : (this.#resolver.peek(asker)?.accessorId ?? null);
+  /** The asker's rights, for finding its cached replies. Null if its token is invalid or not loaded. */
+  peek(asker: Asker): Rights | null {
+    return this.#resolver === null ? ALL_RIGHTS : this.#resolver.peek(asker);
+  }
+
+  /** Like `peek`, but loads the token. Null if it is not valid in this datacenter. Never rejects. */
+  identify(asker: Asker): Rights | null | Promise<Rights | null> {
+    const resolver = this.#resolver;
+    if (resolver === null) return ALL_RIGHTS;
+    const loaded = (): Rights => resolver.rightsOf(asker);
+    try {
+      return (
+        resolver
+          .load(asker, "cached")
+          ?.then(loaded)
+          .catch(() => null) ?? loaded()
+      );
+    } catch {
+      return null;
+    }
   }
 
   /** Must settle before `read` or `run` is called for the request. Null if there is nothing to wait for. */
-  load({ endpoint, asker }: AnyRequest): Promise<void> | null {
-    return this.#resolver === null || endpoint.needs === noToken ? null : this.#resolver.load(asker);
+  load({ endpoint, asker, read }: AnyRequest): Promise<void> | null {
+    if (this.#resolver === null || endpoint.needs === noToken) return null;
+    const isLinearizable = endpoint.kind !== "action" && read.consistency !== "stale";
+    return this.#resolver.load(asker, isLinearizable ? "linearizable" : "decision");
+  }
+
+  /** Must be called before anything reads from a server's new store. */
+  storeReplaced(): void {
+    this.#resolver?.storeReplaced();
   }
 
   /** The request with the token whose rights apply to it. That is the asker's, unless the endpoint has a stored one. */
@@ -62,7 +95,8 @@ export class Gate {
     const rights = this.#rightsOf(this.effective(request, state));
     if (rights === ALL_RIGHTS) return cache.run(state, endpoint, args);
     const denial = decide(request, rights, state);
-    if (denial !== null) return { ...unshared({ value: denial.result, index: 1, topics: [] }), rights };
+    if (denial !== null)
+      return { ...unshared({ value: denial.result, index: 1, topics: [] }), rights, fingerprint: rights.fingerprint };
     const shared = cache.run(state, endpoint, args);
     let views = this.#views.get(shared);
     if (views === undefined) this.#views.set(shared, (views = { byRights: new WeakMap(), copies: 0 }));
@@ -96,11 +130,44 @@ export class Gate {
       endpoint.visible === undefined ? value : endpoint.visible(value, rights, args, subject);
     const result = execute();
     if (!(result instanceof Promise)) return filter(result);
-    return result.then(async (value) => {
-      if (!mayWait || rights.isCurrent) return filter(value);
-      await this.#resolver?.load(asker);
+    if (!mayWait) return result.then(filter);
+    const waited = new Promise<R>((resolve, reject) => {
+      const forget = request.read.waitMs > 0 ? this.follow(request, subject, reject) : undefined;
+      result.then(resolve, reject).finally(forget);
+    });
+    // Decide again even if the rights are the same, because the needs may have changed.
+    return waited.then(async (value) => {
+      await this.#resolver?.load(asker, "decision");
       return this.run(request, subject, () => value);
     });
+  }
+
+  /**
+   * Follows an authorized request that lasts, such as a stream. Returns a function that cancels this.
+   * @param refused called once if the asker loses a permission that the request needs.
+   */
+  follow<A, R, S>(request: GuardedRequest<A, R, S>, subject: S, refused: (error: unknown) => void): () => void {
+    const resolver = this.#resolver;
+    if (resolver === null) return () => {};
+    let isOver = false;
+    let forget: (() => void) | undefined;
+    const check = async (): Promise<void> => {
+      try {
+        await resolver.load(request.asker, "cached");
+        if (isOver) return;
+        const rights = resolver.rightsOf(request.asker);
+        const missing = missingNeed(request, rights, subject);
+        if (missing !== undefined) throw rights.refusal(missing);
+        forget = resolver.watch(rights, () => void check());
+      } catch (error) {
+        if (!isOver) refused(error);
+      }
+    };
+    void check();
+    return () => {
+      isOver = true;
+      forget?.();
+    };
   }
 
   /** Calls `changed` when the rights that an answer was made for change. Returns a function that cancels this. */
@@ -120,16 +187,21 @@ export interface QueryRunner {
   run<A, R>(state: StateStore, endpoint: QueryEndpoint<A, R>, args: A): SharedRead<R>;
 }
 
+function missingNeed<A, R, S>(
+  { endpoint, args }: GuardedRequest<A, R, S>,
+  rights: Rights,
+  subject: S,
+): Need | undefined {
+  return endpoint.needs(args, subject).find((need) => !rights.meets(need));
+}
+
 /**
  * Returns null if the request is allowed, or else the endpoint's own result for a denied request.
  * @throws OperationalError `permission-denied` if the endpoint has no such result.
  */
-function decide<A, R, S>(
-  { endpoint, args }: GuardedRequest<A, R, S>,
-  rights: Rights,
-  subject: S,
-): { result: R } | null {
-  const missing = endpoint.needs(args, subject).find((need) => !rights.meets(need));
+function decide<A, R, S>(request: GuardedRequest<A, R, S>, rights: Rights, subject: S): { result: R } | null {
+  const { endpoint, args } = request;
+  const missing = missingNeed(request, rights, subject);
   if (missing === undefined) return null;
   if (endpoint.denied === undefined) throw rights.refusal(missing);
   return { result: endpoint.denied(rights, args, subject) };
@@ -157,6 +229,10 @@ class AskerView<R> implements SharedRead<R> {
     const isCopy = value !== whole.read.value;
     this.read = isCopy ? { ...whole.read, value } : whole.read;
     this.encodings = isCopy ? new Map() : whole.encodings;
+  }
+
+  get fingerprint(): string | undefined {
+    return this.rights.fingerprint;
   }
 
   get fresh(): boolean {

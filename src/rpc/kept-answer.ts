@@ -7,7 +7,7 @@ import { type ErrorCode, OperationalError } from "../types/error.ts";
 import { answerWeight } from "./answer-weight.ts";
 import type { Answer, CacheUse, QueryOptions } from "./answer.ts";
 
-/** A cacheable query, independent of its asker. */
+/** A cacheable query of one asker. */
 export interface Question<R> {
   /** Identifies the question within a datacenter. */
   readonly key: string;
@@ -83,6 +83,8 @@ export class KeptAnswer<R> {
   #hasFailed = false;
   #asked: { readonly answer: Promise<Answer<R>>; readonly atMs: number } | null = null;
   #isDropped = false;
+  /** Why the servers refused the asker. Waiting requests fail with it. */
+  #refusal: unknown = null;
 
   /** @param canFollow whether a blocking query may keep the answer up to date. */
   constructor(question: Question<R>, canFollow: boolean, host: KeptAnswerHost) {
@@ -175,7 +177,10 @@ export class KeptAnswer<R> {
     while (!this.#isDropped && now() - this.#usedMs < FOLLOWED_MS) {
       try {
         const index = this.#hasFailed ? 0 : (this.#answer?.index ?? 0);
-        this.#take(await this.#question.ask({ consistency: "default", index, waitMs: WAIT_MS, holdMs: 0 }));
+        const fingerprint = this.#answer?.shared.fingerprint;
+        this.#take(
+          await this.#question.ask({ consistency: "default", index, fingerprint, waitMs: WAIT_MS, holdMs: 0 }),
+        );
         retryMs = RETRY_MIN_MS;
       } catch (error) {
         this.#failed(error);
@@ -201,7 +206,9 @@ export class KeptAnswer<R> {
     // The answer was current until now: the open blocking query would have reported a change.
     if (this.#isFollowed && !this.#hasFailed) this.#trueAtMs = this.#host.now();
     this.#hasFailed = true;
-    if (!isSilence(error)) this.#host.refused();
+    if (isSilence(error)) return;
+    if (error instanceof OperationalError && error.code === "permission-denied") this.#refusal = error;
+    this.#host.refused();
   }
 
   /** Returns the answer once it is newer than the request's index, or when the wait expires. */
@@ -209,7 +216,7 @@ export class KeptAnswer<R> {
     const seen = (this.#answer as Answer<R>).index;
     if (seen > index || this.#isDropped) return this.#shown;
     const { timers } = this.#host;
-    return new Promise((resolve) => {
+    return new Promise((resolve, reject) => {
       let timer: Timer | null = null;
       let forget: (() => void) | undefined;
       const waiting: Waiting = {
@@ -218,7 +225,8 @@ export class KeptAnswer<R> {
           timers.cancel(timer);
           forget?.();
           this.#waiting.delete(waiting);
-          resolve(this.#shown);
+          if (this.#refusal === null) resolve(this.#shown);
+          else reject(this.#refusal as Error);
         },
       };
       timer = timers.after(seen < index ? Math.min(waitMs, FOREIGN_INDEX_WAIT_MS) : waitMs, waiting.end);

@@ -105,10 +105,14 @@ export class Route {
     question: Omit<Question<R>, "datacenter">,
   ): Answer<R> | Promise<Answer<R>> {
     const { asker, datacenter, read } = request;
-    // Another agent has filtered these answers, so askers cannot share them.
-    if (this.#server === null || this.#isRemote(request))
-      return this.#cache.ask({ ...question, key: keyOf(asker, question.key), datacenter }, read);
     const { cache: _cache, ...options } = read;
+    if (this.#server === null || this.#isRemote(request))
+      return andThen(this.#options.gate.identify(asker), (rights) => {
+        // Only the agent that answers can refuse the token: it may be local to another datacenter.
+        if (rights === null) return question.ask(options);
+        // Another agent has filtered the answer, so it is valid only for this asker with these rights.
+        return this.#cache.ask({ ...question, key: keyOf(asker, rights.fingerprint, question.key), datacenter }, read);
+      });
     const stale = async (): Promise<Answer<R>> => {
       const answer = await question.ask({ ...options, consistency: "stale" });
       return { ...answer, consistency: "stale", ageMs: answer.lastContactMs };
@@ -144,6 +148,7 @@ export class Route {
     const { now } = this.#options;
     const { read } = request;
     const until = now() + read.waitMs;
+    let { fingerprint } = read;
     let isGone = false;
     const forget = read.onGone?.(() => {
       isGone = true;
@@ -152,7 +157,8 @@ export class Route {
       for (;;) {
         const leftMs = Math.max(0, until - now());
         const waitMs = this.#server?.leading === true && !this.#isRemote(request) ? leftMs : Math.min(leftMs, SLICE_MS);
-        const answer = await this.#read({ ...request, read: { ...read, waitMs } });
+        const answer = await this.#read({ ...request, read: { ...read, waitMs, fingerprint } });
+        ({ fingerprint } = answer.shared);
         if (isGone || answer.index > read.index || answer.shared.replaced === true || now() >= until) return answer;
       }
     } finally {
@@ -191,6 +197,11 @@ export class Route {
     const canRun = at === "datacenter" || (at === "server" && this.#server !== null);
     if (at === "agent" || (canRun && !this.#isRemote(request))) return here();
     return this.#deliver(request, { isWrite, here, call: callAction<A, R> });
+  }
+
+  /** Calls `refused` once the asker may no longer run a local action. Returns a function that cancels this. */
+  follow<A, R>(request: ActionRequest<A, R>, refused: () => void): () => void {
+    return this.#options.gate.follow(request, this.#options.agent, refused);
   }
 
   /** Gives the write a name when it is first forwarded. The name stays in use until the write has ended. */

@@ -300,6 +300,7 @@ export class Server implements Authority, BlockingHost {
       otherDone: () => this.#leadership.establish(),
       replaced: (logIndex) => {
         this.cache.clear();
+        this.gate.storeReplaced();
         this.#blocking.replaced();
         this.watches.notifyAll();
         this.reads.applied(logIndex);

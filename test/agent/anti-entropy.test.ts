@@ -33,7 +33,7 @@ class World {
   };
   readonly sync: AntiEntropy;
 
-  constructor(tokens: SyncTokens = { agent: "", user: "", configFile: "" }, seed = 1) {
+  constructor(tokens: SyncTokens = { agent: "", default: "", configFile: "" }, seed = 1) {
     this.sync = new AntiEntropy({
       local: this.local,
       identity: () => this.identity,
@@ -77,7 +77,7 @@ class World {
 }
 
 test("start: everything goes, a service with its checks, and is quiet then", async () => {
-  const world = new World({ agent: "a", user: "u", configFile: "" });
+  const world = new World({ agent: "a", default: "u", configFile: "" });
   world.local.addService(service({ Name: "web", Check: { TTL: "1s" } }));
   world.local.addCheck(check({ Name: "mem", TTL: "1s" }), "own", "remote");
   await world.started();
@@ -193,7 +193,7 @@ test("node: when an ACL forbids it, it is tried once for each comparison", async
   world.local.addService(service({ Name: "a" }));
   await settle();
   assert.deepEqual(world.catalog.taken(), ["services?", "checks?", "+ node", "+ a"]);
-  assert.ok(world.log.lines.includes("warn Node info update blocked by ACLs"));
+  assert.ok(world.log.lines.some((line) => line.startsWith("warn Node info update blocked by ACLs error=")));
 });
 
 test("tags: with EnableTagOverride the catalog's are taken over and kept", async () => {
@@ -276,7 +276,9 @@ test("ACL: what is forbidden is tried once for each comparison", async () => {
   world.local.addService(service({ Name: "b", Port: 1 }));
   await settle();
   assert.deepEqual(world.catalog.taken(), ["+ a", "+ b"]);
-  assert.ok(world.log.lines.includes("warn Service registration blocked by ACLs service=a"));
+  assert.ok(
+    world.log.lines.some((line) => line.startsWith("warn Service registration blocked by ACLs service=a error=")),
+  );
   await world.time.advance(120_000);
   assert.deepEqual(world.catalog.taken(), ["services?", "checks?", "+ a"]);
   world.local.removeService("a");

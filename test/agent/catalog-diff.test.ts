@@ -21,7 +21,7 @@ const identity: NodeIdentity = {
   TaggedAddresses: { lan: "127.0.0.1", wan: "127.0.0.1" },
   Meta: { rack: "r1" },
 };
-const tokens: SyncTokens = { agent: "agent", user: "user", configFile: "" };
+const tokens: SyncTokens = { agent: "agent", default: "user", configFile: "" };
 
 /** A state with a service, a check of it and one of the node. */
 function newState(): LocalState {

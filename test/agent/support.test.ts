@@ -15,7 +15,6 @@ const REFUSED: readonly [name: string, flags: readonly string[], settings: Recor
     {},
     /^retry_join_wan:/,
   ],
-  ["access control", SERVER, { acl: { enabled: true, default_policy: "deny" } }, /^acl.enabled:/],
   ["HTTPS", SERVER, { ports: { https: 8501 } }, /^ports.https:/],
   ["verifying who calls", SERVER, { verify_incoming: true }, /^tls.verify_incoming:/],
   ["verifying servers", CLIENT, { verify_outgoing: true }, /^tls.verify_outgoing: .+ encrypt key/],
@@ -51,10 +50,7 @@ for (const [name, flags, settings, says] of REFUSED)
   });
 
 test("what is refused is refused with a group of servers handed in, too", async () => {
-  for (const [settings, says] of [
-    [{ acl: { enabled: true } }, /^acl.enabled:/],
-    [{ verify_incoming: true }, /^tls.verify_incoming:/],
-  ] as const) {
+  for (const [settings, says] of [[{ verify_incoming: true }, /^tls.verify_incoming:/]] as const) {
     const config = testConfig({ settings });
     const made = createAgent({ config, platform: new TestPlatform({}), bootstrap: { servers: [] }, stopped: () => {} });
     await assert.rejects(made, unsupported(says));

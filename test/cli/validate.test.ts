@@ -43,10 +43,10 @@ const rows: Record<string, Row> = {
     err: /bootstrap/,
   },
   "what an agent refuses to start with": {
-    files: { "acl.json": '{"data_dir":"x","acl":{"enabled":true}}' },
-    line: "validate acl.json",
+    files: { "join.json": '{"data_dir":"x","retry_join":["provider=aws"]}' },
+    line: "validate join.json",
     code: 1,
-    err: /^Config validation failed: acl.enabled: ACLs are not in this build/,
+    err: /^Config validation failed: retry_join: this build does not support cloud auto-join/,
   },
   "an entry that a new datacenter cannot begin with": {
     files: { "c.json": '{"data_dir":"x","server":true,"config_entries":{"bootstrap":[{"name":"global"}]}}' },

@@ -7,6 +7,7 @@ import type { CheckStatus } from "../../types/records.ts";
 import type { Agent } from "../agent.ts";
 import { agentChecks } from "../local/local-view.ts";
 import { type AgentAction, type Listing, LOCAL_READ, LOCAL_WRITE, visibleRows } from "./action.ts";
+import { checkIdNeeds, tokenToStore } from "./registration-needs.ts";
 import { localServiceNeeds } from "./services.ts";
 
 type ShownCheck = ReturnType<typeof agentChecks>[string];
@@ -32,9 +33,10 @@ export const localCheckRegister: AgentAction<CheckDefinition, void> = {
   name: "agent.check-register",
   needs: ({ id, name, serviceId }, agent) => [
     ...(serviceId === "" ? [toWrite("node", agent.config.nodeName)] : localServiceNeeds(agent, serviceId, "write")),
-    ...writesCheck(id || name, agent),
+    ...checkIdNeeds(agent, id || name),
   ],
-  run: ({ local }, definition) => local.registerCheck(definition),
+  run: (agent, definition, { asker }) =>
+    agent.local.registerCheck({ ...definition, token: tokenToStore(agent, asker) || definition.token }),
 };
 
 /** Removes a check. */

@@ -14,6 +14,10 @@ export const eventFire: AgentAction<Omit<ReceivedEvent, "LTime">, void> = {
   isWrite: true,
   name: "event.fire",
   needs: ({ Name }) => [toWrite("event", Name)],
+  denied() {
+    // Consul names no permission here.
+    throw new OperationalError("permission-denied", "Permission denied");
+  },
   run({ lan }, event) {
     // The event may come from another agent.
     const checked = decodeEvent(encode(event), 0);

@@ -5,6 +5,7 @@ import { datacenterList } from "./datacenters.ts";
 import { eventFire } from "./events.ts";
 import { keyringInAllPools, keyringInLanPool } from "./keyring.ts";
 import { queryFailover } from "./query-failover.ts";
+import { rightsCheck, rightsExplain, tokenResolve, tokenRules } from "./rights.ts";
 import { snapshotRestore, snapshotSave } from "./snapshots.ts";
 
 const FORWARDED_ACTIONS: readonly AnyEndpoint[] = [
@@ -13,8 +14,12 @@ const FORWARDED_ACTIONS: readonly AnyEndpoint[] = [
   keyringInAllPools,
   keyringInLanPool,
   queryFailover,
+  rightsCheck,
+  rightsExplain,
   snapshotRestore,
   snapshotSave,
+  tokenResolve,
+  tokenRules,
 ];
 
 /** All queries and commands, and the actions that can be forwarded, by name. */

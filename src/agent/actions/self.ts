@@ -4,11 +4,13 @@ import type { AgentMember } from "../../client/types.ts";
 import { anyToken } from "../../endpoint/endpoint.ts";
 import { seesNode } from "../../endpoint/visible.ts";
 import { OperationalError } from "../../types/error.ts";
+import { quote } from "../../util/quote.ts";
 import type { Agent } from "../agent.ts";
 import { shownMember } from "../pool/member-tags.ts";
 import type { Logs } from "../telemetry/logs.ts";
 import type { Metrics } from "../telemetry/metrics.ts";
 import { describeAgent } from "../telemetry/self.ts";
+import { tokenKind } from "../tokens.ts";
 import { type AgentAction, type Listing, LOCAL_READ, LOCAL_WRITE, visibleRows } from "./action.ts";
 
 const readsAgent = (_args: unknown, { config }: Agent): Need[] => [toRead("agent", config.nodeName)];
@@ -69,6 +71,18 @@ export const agentReload: AgentAction<null, void> = {
   name: "agent.reload",
   needs: writesAgent,
   run: (agent) => agent.onReload(),
+};
+
+/** Sets one of the agent's own tokens. */
+export const agentSetToken: AgentAction<{ name: string; token: string }, void> = {
+  ...LOCAL_WRITE,
+  name: "agent.set-token",
+  needs: writesAgent,
+  run({ tokens }, { name, token }) {
+    const kind = tokenKind(name);
+    if (kind === undefined) throw new OperationalError("not-found", `Token ${quote(name)} is unknown`);
+    return tokens.set(kind, token);
+  },
 };
 
 /** Joins a pool through the agent at an address. */

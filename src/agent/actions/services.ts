@@ -3,11 +3,13 @@ import { type Access, type Need, toRead, toWrite } from "../../acl/rights.ts";
 import type { ServiceDefinition } from "../../config/definitions/service-definition.ts";
 import { anyToken } from "../../endpoint/endpoint.ts";
 import { seesService } from "../../endpoint/visible.ts";
+import { askedBy, newRequest } from "../../rpc/request.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { Agent } from "../agent.ts";
 import { agentServices, hashedAgentService, serviceHealth, serviceHealthByName } from "../local/local-view.ts";
 import { type AgentAction, type Listing, LOCAL_READ, LOCAL_WRITE, visibleRows } from "./action.ts";
 import { untilChanged } from "./local-wait.ts";
+import { definitionNeeds, sidecarNeeds, tokenToStore } from "./registration-needs.ts";
 
 type ShownService = ReturnType<typeof agentServices>[string];
 type HashedService = ReturnType<typeof hashedAgentService>;
@@ -61,15 +63,36 @@ export const localHealthByName: AgentAction<string, InstancesHealth> = {
   run: ({ local, datacenter }, name) => serviceHealthByName(local.state, name, datacenter),
 };
 
-/** Registers a service with its checks. */
-export const localServiceRegister: AgentAction<{ definition: ServiceDefinition; replaceChecks: boolean }, void> = {
+interface Registering {
+  readonly definition: ServiceDefinition;
+  readonly replaceChecks: boolean;
+}
+
+const sidecarToken = ({ connect }: ServiceDefinition): string => connect?.sidecarService?.token ?? "";
+
+/** The second step of a registration, which the sidecar's token must allow. */
+const registerWithSidecar: AgentAction<Registering, void> = {
+  ...LOCAL_WRITE,
+  name: "agent.sidecar-register",
+  needs: ({ definition }, agent) => sidecarNeeds(agent, definition),
+  run: ({ local }, { definition, replaceChecks }) => local.registerService(definition, replaceChecks),
+};
+
+/** Registers a service with its checks. They are synced with the asker's token. A sidecar can have its own. */
+export const localServiceRegister: AgentAction<Registering, void> = {
   ...LOCAL_WRITE,
   name: "agent.service-register",
-  needs: ({ definition: { id, name } }, agent) => [
-    toWrite("service", name),
-    ...localServiceNeeds(agent, id || name, "write"),
+  needs: ({ definition }, agent) => [
+    ...definitionNeeds(agent, definition),
+    ...(sidecarToken(definition) === "" ? sidecarNeeds(agent, definition) : []),
   ],
-  run: ({ local }, { definition, replaceChecks }) => local.registerService(definition, replaceChecks),
+  run(agent, { definition: given, replaceChecks }, { asker }) {
+    const definition = { ...given, token: tokenToStore(agent, asker) || given.token };
+    if (sidecarToken(given) === "") return agent.local.registerService(definition, replaceChecks);
+    return agent.route.act(
+      newRequest(registerWithSidecar, { definition, replaceChecks }, askedBy(sidecarToken(given))),
+    );
+  },
 };
 
 /** Removes a service. */
@@ -89,8 +112,9 @@ export const localMaintenance: AgentAction<{ id: string; enable: boolean; reason
   name: "agent.maintenance",
   needs: ({ id }, agent) =>
     id === "" ? [toWrite("node", agent.config.nodeName)] : localServiceNeeds(agent, id, "write"),
-  run({ local }, { id, enable, reason }) {
-    if (enable) return local.enableMaintenance(id, reason);
+  run(agent, { id, enable, reason }, { asker }) {
+    const { local } = agent;
+    if (enable) return local.enableMaintenance(id, reason, tokenToStore(agent, asker));
     if (id === "") local.state.disableNodeMaintenance();
     else local.state.disableServiceMaintenance(id);
     return local.settled();

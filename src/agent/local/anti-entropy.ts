@@ -108,6 +108,11 @@ export class AntiEntropy {
     this.#host.dispatch({ type: "changed" });
   }
 
+  /** Starts a full sync, which retries what ACLs have refused. */
+  tokenChanged(): void {
+    this.#host.dispatch({ type: "token-changed" });
+  }
+
   serverUp(): void {
     this.#measure();
     this.#host.dispatch({ type: "server-up" });
@@ -139,6 +144,10 @@ export class AntiEntropy {
       if (!(error instanceof OperationalError)) {
         // A bug here or in the catalog client. Report it instead of throwing.
         this.#options.failed(error);
+      } else if (error.code === "permission-denied") {
+        // The agent's token is invalid. Services and checks with their own tokens must still be synced.
+        sent = "refused";
+        this.#host.dispatch({ type: "changed" });
       }
       this.#options.logger.error("failed to sync remote state", { error });
     }
@@ -200,7 +209,7 @@ export class AntiEntropy {
         return error.code === "refused" ? "refused" : "failed";
       }
       const which = key.kind === "node" ? "update" : isRemoval ? "deregistration" : "registration";
-      logger.warn(`${what} ${which} blocked by ACLs`, fields);
+      logger.warn(`${what} ${which} blocked by ACLs`, { ...fields, error });
     }
     // A request denied by ACLs is not retried until the next full sync.
     if (isRemoval) {

@@ -39,8 +39,8 @@ export interface SyncTokens {
   /** For the node itself, and for all removals. */
   readonly agent: string;
   /** For services and checks. */
-  readonly user: string;
-  /** For services and checks from config files. Takes precedence over `user` unless it is "". */
+  readonly default: string;
+  /** For services and checks from config files. Takes precedence over `default` unless it is "". */
   readonly configFile: string;
 }
 
@@ -277,9 +277,10 @@ export function pendingRequests(
   return requests;
 }
 
-function tokenFor(record: { token: string; source: string }, tokens: SyncTokens): string {
+/** The token that a service or a check is synced with. */
+export function tokenFor(record: { token: string; source: string }, tokens: SyncTokens): string {
   if (record.token !== "") return record.token;
-  return record.source === "local" && tokens.configFile !== "" ? tokens.configFile : tokens.user;
+  return record.source === "local" && tokens.configFile !== "" ? tokens.configFile : tokens.default;
 }
 
 function registration(

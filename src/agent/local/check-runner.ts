@@ -19,15 +19,19 @@ import type { Logger } from "../telemetry/logs.ts";
 import { quoted } from "./registration.ts";
 import { RemoteChecks, type RemoteChecksOptions } from "./remote-checks.ts";
 
-/** Catalog queries for alias checks that target other nodes. Both methods may throw an OperationalError. */
+/**
+ * Catalog queries for alias checks that target other nodes. They use the token of the check with the ID `alias`. Both
+ * methods may throw an OperationalError.
+ */
 export interface AliasQuery {
   /** Returns a node's checks. Blocks for up to about a minute until they are newer than `index`; 0 does not block. */
   nodeChecks(
     node: string,
     index: number,
     signal: AbortSignal,
+    alias: string,
   ): Promise<{ index: number; checks: readonly AliasedCheck[] }>;
-  hasService(node: string, serviceId: string): Promise<boolean>;
+  hasService(node: string, serviceId: string, alias: string): Promise<boolean>;
 }
 
 /** Dependencies of `CheckRunner`. */
@@ -251,10 +255,11 @@ export class CheckRunner {
     let index = 0;
     for (let failures = 0; !signal.aborted;) {
       try {
-        const answer = await aliases.nodeChecks(target.node, index, signal);
+        const answer = await aliases.nodeChecks(target.node, index, signal, id);
         const hasChecks = answer.checks.some(({ ServiceID }) => ServiceID === target.serviceId);
         // If the lookup fails, assume that the service exists.
-        const serviceExists = hasChecks || (await aliases.hasService(target.node, target.serviceId).catch(() => true));
+        const serviceExists =
+          hasChecks || (await aliases.hasService(target.node, target.serviceId, id).catch(() => true));
         if (signal.aborted) return;
         this.#host.dispatch({ type: "alias-target", id, checks: answer.checks, serviceExists });
         // A lower index means the catalog was restored, so start over. Otherwise use at least 1, so the query blocks.

@@ -12,7 +12,7 @@ import type { Random } from "../../util/random.ts";
 import { toUserMap } from "../../util/user-map.ts";
 import { CONSUL_VERSION } from "../../version.ts";
 import type { Logs } from "../telemetry/logs.ts";
-import type { AgentTokens } from "../tokens.ts";
+import type { AgentTokens, TokenKind } from "../tokens.ts";
 import { AntiEntropy } from "./anti-entropy.ts";
 import type { NodeIdentity } from "./catalog-diff.ts";
 import { CheckRunner } from "./check-runner.ts";
@@ -28,6 +28,8 @@ import {
   type Source,
 } from "./registration.ts";
 import { sidecarDefinition, SidecarPorts } from "./sidecar.ts";
+
+const SYNC_TOKENS: readonly TokenKind[] = ["agent", "default", "config_file_service_registration"];
 
 /** Dependencies of `LocalAgent`. */
 export interface LocalAgentOptions {
@@ -84,7 +86,7 @@ export class LocalAgent {
       random,
       logger: logs.logger("agent"),
       updateIntervalMs: this.#config.checkUpdateIntervalMs,
-      aliases: aliasQuery(route, tokens),
+      aliases: aliasQuery(route, tokens, this.state),
       ...(persistence === null
         ? {}
         : { renewed: (id, status, output, ttlMs) => persistence.renewed(id, status, output, ttlMs) }),
@@ -95,7 +97,7 @@ export class LocalAgent {
       identity: () => this.identity,
       clusterSize,
       catalog: catalogClient(route, tokens),
-      tokens: { agent: "", user: "", configFile: "" },
+      tokens,
       platform,
       timers,
       random,
@@ -104,6 +106,9 @@ export class LocalAgent {
       failed,
     });
     this.#antiEntropy.start();
+    tokens.onChange((kind) => {
+      if (SYNC_TOKENS.includes(kind)) this.#antiEntropy?.tokenChanged();
+    });
   }
 
   /** The check runner. `updateTtl` throws `not-found`, or `refused` for a check that has no TTL. */
@@ -189,12 +194,12 @@ export class LocalAgent {
   }
 
   /** Puts a service, or the node (""), into maintenance mode, with the same guarantees as `registerService`. */
-  async enableMaintenance(serviceId: string, reason: string): Promise<void> {
+  async enableMaintenance(serviceId: string, reason: string, token: string): Promise<void> {
     const { state } = this;
     const enable = (): void =>
       serviceId === ""
-        ? state.enableNodeMaintenance(reason, "")
-        : state.enableServiceMaintenance(serviceId, reason, "");
+        ? state.enableNodeMaintenance(reason, token)
+        : state.enableServiceMaintenance(serviceId, reason, token);
     const checkIds = [serviceId === "" ? nodeMaintenanceId : serviceMaintenanceId(serviceId)];
     await this.#durably({ serviceIds: [], checkIds }, enable);
   }

@@ -1,11 +1,13 @@
 // Catalog access for anti-entropy and alias checks. Their requests go through `Route` like any others.
 import { catalogDeregister, catalogNodeServices, catalogRegister } from "../../endpoint/catalog.ts";
 import { healthNode } from "../../endpoint/health.ts";
-import { askedBy, newRequest, onAbort, READ_NOW } from "../../rpc/request.ts";
+import { askedBy, newRequest, onAbort, type Origin, READ_NOW } from "../../rpc/request.ts";
 import type { Route } from "../../rpc/route.ts";
 import type { AgentTokens } from "../tokens.ts";
 import type { CatalogClient } from "./anti-entropy.ts";
+import { tokenFor } from "./catalog-diff.ts";
 import type { AliasQuery } from "./check-runner.ts";
+import type { LocalState } from "./local-state.ts";
 
 /** How long an alias waits for its node's checks to change. */
 const ALIAS_WAIT_MS = 60_000;
@@ -35,17 +37,19 @@ export function catalogClient(route: Route, tokens: AgentTokens): CatalogClient 
 }
 
 /** The catalog for alias checks. */
-export function aliasQuery(route: Route, tokens: AgentTokens): AliasQuery {
+export function aliasQuery(route: Route, tokens: AgentTokens, local: LocalState): AliasQuery {
+  const originOf = (alias: string): Origin => {
+    const record = local.checks.get(alias);
+    return askedBy(record === undefined ? "" : tokenFor(record, tokens));
+  };
   return {
-    async nodeChecks(node, index, signal) {
+    async nodeChecks(node, index, signal, alias) {
       const read = { ...READ_NOW, index, waitMs: ALIAS_WAIT_MS, onGone: onAbort(signal) };
-      const answer = await route.query(newRequest(healthNode, allChecksOf(node), askedBy(tokens.agent), read));
+      const answer = await route.query(newRequest(healthNode, allChecksOf(node), originOf(alias), read));
       return { index: answer.index, checks: answer.shared.read.value };
     },
-    async hasService(node, serviceId) {
-      const { shared } = await route.query(
-        newRequest(catalogNodeServices, { node, filter: "" }, askedBy(tokens.agent)),
-      );
+    async hasService(node, serviceId, alias) {
+      const { shared } = await route.query(newRequest(catalogNodeServices, { node, filter: "" }, originOf(alias)));
       return shared.read.value?.Services.some(({ ID }) => ID === serviceId) ?? false;
     },
   };

@@ -63,7 +63,10 @@ export class SidecarPorts {
  * Returns a service's sidecar definition with defaults applied, or null if it has no sidecar.
  * @throws OperationalError `invalid-request` if no port is available.
  */
-export function sidecarDefinition(service: ServiceDefinition, ports: SidecarPorts): ServiceDefinition | null {
+export function sidecarDefinition(
+  service: ServiceDefinition,
+  ports: Pick<SidecarPorts, "pick">,
+): ServiceDefinition | null {
   const given = service.connect?.sidecarService ?? null;
   if (given === null) return null;
   const id = sidecarId(service.id);

@@ -24,6 +24,8 @@ export type SyncInput =
   | { type: "changed" }
   /** A server appeared. Earlier updates may have been lost with the servers that received them. */
   | { type: "server-up" }
+  /** What ACLs have refused may be allowed now. */
+  | { type: "token-changed" }
   | { type: "cluster-size"; nodes: number }
   /** The sync finished. `ok` is false if any request failed, and `refused` is true if all failures were refusals. */
   | { type: "done"; ok: boolean; refused?: boolean }
@@ -73,6 +75,9 @@ export class SyncSchedule {
         break;
       case "server-up":
         if (this.#fullAt !== null) this.#fullAt = Math.min(this.#fullAt, now + this.#stagger(serverUpMs));
+        break;
+      case "token-changed":
+        if (this.#fullAt !== null) this.#fullAt = now;
         break;
       case "cluster-size":
         this.#nodes = input.nodes;

@@ -8,6 +8,7 @@ import { coordinateNode, coordinateUpdate } from "../../endpoint/coordinate.ts";
 import type { Timer, Timers } from "../../host/timers.ts";
 import { askedBy, newRequest } from "../../rpc/request.ts";
 import type { Route } from "../../rpc/route.ts";
+import { OperationalError } from "../../types/error.ts";
 import type { Coordinate } from "../../types/records.ts";
 import type { Random } from "../../util/random.ts";
 import type { Logger } from "../telemetry/logs.ts";
@@ -68,7 +69,9 @@ export class CoordinateSync {
     try {
       if (!(await this.#send())) nextMs = FIRST_MS;
     } catch (error) {
-      if (!this.#stopped) logger.error("Coordinate update error", { error });
+      if (error instanceof OperationalError && error.code === "permission-denied")
+        logger.warn("Coordinate update blocked by ACLs", { error });
+      else if (!this.#stopped) logger.error("Coordinate update error", { error });
     }
     this.#wait(nextMs);
   }

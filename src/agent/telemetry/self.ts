@@ -68,7 +68,7 @@ export function statistics(config: AgentConfig, server: Server | null, counts: A
         ["levels", levelsText()],
       ]),
     ],
-    ["consul", server === null ? clientSection(counts) : serverSection(config, server, counts)],
+    ["consul", server === null ? clientSection(config, counts) : serverSection(config, server, counts)],
     ...(server === null ? [] : [["raft", raftSection(server, counts.now)] as const]),
     [
       "runtime",
@@ -87,9 +87,9 @@ function section(entries: readonly (readonly [string, string | number | boolean]
   return toUserMap(entries.map(([key, value]) => [key, String(value)] as const));
 }
 
-function clientSection({ knownServers }: AgentCounts): UserMap {
+function clientSection(config: AgentConfig, { knownServers }: AgentCounts): UserMap {
   return section([
-    ["acl", "disabled"],
+    ["acl", config.acl.enabled ? "enabled" : "disabled"],
     ["known_servers", knownServers],
     ["server", false],
   ]);
@@ -98,7 +98,7 @@ function clientSection({ knownServers }: AgentCounts): UserMap {
 function serverSection(config: AgentConfig, server: Server, { datacenters }: AgentCounts): UserMap {
   const leader = server.raft.configuration.servers.find(({ id }) => id === server.leader)?.address ?? "";
   return section([
-    ["acl", "disabled"],
+    ["acl", config.acl.enabled ? "enabled" : "disabled"],
     ["bootstrap", config.bootstrap || config.dev],
     ["known_datacenters", datacenters],
     ["leader", server.leading],

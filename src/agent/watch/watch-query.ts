@@ -86,10 +86,18 @@ function query<A, R>(
   shape: (value: R) => unknown,
 ): Watched<unknown> {
   const { route, waitMs } = source;
+  let fingerprint: string | undefined;
   return async ({ index = 0, signal }) => {
-    const read = { ...(watch.stale ? READ_STALE : READ_NOW), index: Number(index), waitMs, onGone: onAbort(signal) };
+    const read = {
+      ...(watch.stale ? READ_STALE : READ_NOW),
+      index: Number(index),
+      waitMs,
+      fingerprint,
+      onGone: onAbort(signal),
+    };
     const asked = Promise.resolve(route.query(newRequest(endpoint, args, originOf(watch, source), read)));
     const answer = await (signal === undefined ? asked : unlessAborted(asked, signal));
+    ({ fingerprint } = answer.shared);
     return { ...NO_META, index: answer.index, value: shape(answer.shared.read.value) };
   };
 }

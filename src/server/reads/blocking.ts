@@ -1,7 +1,6 @@
 // Blocking queries: https://developer.hashicorp.com/consul/api-docs/features/blocking
 // A query whose answer is not newer than the client's index waits for a change to what it read, for a change to the
 // asker's rights, or for its deadline. It is authorized again each time that it runs.
-import type { Rights } from "../../acl/rights.ts";
 import type { Timer, Timers } from "../../host/timers.ts";
 import { WorkSlicer } from "../../host/work-slicer.ts";
 import { type Answer, asReplaced, type SharedRead } from "../../rpc/answer.ts";
@@ -57,9 +56,10 @@ export class Blocking {
   /** Returns a promise only if the query has to wait. */
   query<A, R>(request: QueryRequest<A, R>): SharedRead<R> | Promise<SharedRead<R>> {
     const { host } = this.#room;
-    const { index, consistency, waitMs } = request.read;
+    const { index, consistency, waitMs, fingerprint } = request.read;
     const shared = host.gate.read(request, host.state, host.cache);
     if (index === 0 || shared.read.index > index) return shared;
+    if (fingerprint !== undefined && fingerprint !== shared.fingerprint) return asReplaced(shared);
     const isForeign = index > host.state.lastIndex && (consistency !== "stale" || host.sure);
     return new Promise((resolve, reject) => {
       const limitMs = isForeign ? Math.min(waitMs, FOREIGN_INDEX_WAIT_MS) : waitMs;
@@ -114,7 +114,7 @@ class BlockedQuery<A, R> implements Waiting {
   readonly #timer: Timer;
   readonly #forgetClient: (() => void) | undefined;
   #watch: WatchHandle | null = null;
-  #rights: Rights | undefined;
+  #fingerprint: string | undefined;
   #forgetRights: (() => void) | undefined;
 
   constructor(
@@ -142,7 +142,7 @@ class BlockedQuery<A, R> implements Waiting {
     const wake = (): void => woken.add(this);
     this.#unwatch();
     this.#watch = host.watches.add(topics, Math.max(this.#request.read.index, index), wake);
-    this.#rights = seen.rights;
+    this.#fingerprint = seen.fingerprint;
     this.#forgetRights = host.gate.watch(seen, wake);
   }
 
@@ -160,7 +160,7 @@ class BlockedQuery<A, R> implements Waiting {
   check(): number {
     const shared = this.#run();
     if (shared === null) return 1;
-    const isNews = shared.read.index > this.#request.read.index || shared.rights !== this.#rights;
+    const isNews = shared.read.index > this.#request.read.index || shared.fingerprint !== this.#fingerprint;
     if (isNews) this.#answer(shared, false);
     else this.wait(shared);
     // An uncached answer is read and encoded for one client alone, which can fill a turn.
@@ -182,7 +182,7 @@ class BlockedQuery<A, R> implements Waiting {
 
   #answer(shared: SharedRead<R>, isReplaced: boolean): void {
     this.#end();
-    this.#resolve(isReplaced || shared.rights !== this.#rights ? asReplaced(shared) : shared);
+    this.#resolve(isReplaced || shared.fingerprint !== this.#fingerprint ? asReplaced(shared) : shared);
   }
 
   #unwatch(): void {

@@ -1,0 +1,194 @@
+// Turns tokens into rights for the gate. It picks the source: the `agent_recovery` token, the server's own store, or
+// another agent. See DESIGN.md.
+import { agentRecoveryAccessor, ANONYMOUS_ACCESSOR_ID, ANONYMOUS_SECRET_ID } from "../../acl/builtin.ts";
+import { aclNotFound } from "../../acl/refusal.ts";
+import type { Asker, Rights } from "../../acl/rights.ts";
+import { RuleCache } from "../../acl/rule-cache.ts";
+import { agentRecoveryRules, defaultRules } from "../../acl/rule-set.ts";
+import type { AgentConfig } from "../../config/config-types.ts";
+import type { Platform } from "../../platform.ts";
+import { noLeader } from "../../rpc/errors.ts";
+import type { RightsResolver, RightsUse } from "../../rpc/gate.ts";
+import type { Server } from "../../server/server.ts";
+import { OperationalError } from "../../types/error.ts";
+import type { Counter, Meter, Sample } from "../../util/instrument.ts";
+import { seedOf } from "../../util/random.ts";
+import type { Logs } from "../telemetry/logs.ts";
+import type { AgentTokens } from "../tokens.ts";
+import { AclWarnings } from "./warnings.ts";
+import { INACTIVE_ACCESSOR, RemoteRights } from "./remote-rights.ts";
+import { isSameSecret } from "./secret-cache.ts";
+import { StoreRights } from "./store-rights.ts";
+import { type ResolvedToken, type RightsClock, TokenRights } from "./token-rights.ts";
+
+/** Consul's names for its built-in rule sets. They are never tokens. */
+const ROOT_NAMES: readonly string[] = ["allow", "deny", "manage"];
+/** With `role_ttl = 0`, every cached answer would otherwise cost a call. */
+const CACHED_TTL_MIN_MS = 1000;
+
+/** What the resolver needs from its agent. */
+export interface ResolverAgent extends RightsClock {
+  readonly config: AgentConfig;
+  readonly platform: Pick<Platform, "wall" | "random">;
+  readonly tokens: AgentTokens;
+  readonly logs: Logs;
+  readonly metrics: Meter;
+}
+
+/** Asks a server of a datacenter, "" for this one. Resolves to null if ACLs are not active there. */
+export type FetchToken = (secret: string, datacenter: string) => Promise<ResolvedToken | null>;
+
+/** The resolver of an agent with ACLs on. */
+export class TokenResolver implements RightsResolver {
+  readonly warnings: AclWarnings;
+  readonly #agent: ResolverAgent;
+  readonly #rules = new RuleCache();
+  readonly #seed: number;
+  readonly #remote: RemoteRights;
+  readonly #hits: Counter;
+  readonly #misses: Counter;
+  readonly #times: Sample;
+  #server: Server | null = null;
+  #store: StoreRights | null = null;
+  #recovery: TokenRights | null = null;
+  /** Everybody's rights while the store has no tokens. */
+  #uninitialized: TokenRights | null = null;
+
+  constructor(agent: ResolverAgent, fetch: FetchToken) {
+    const { config, platform, timers, metrics, tokens, logs } = agent;
+    const { acl } = config;
+    this.#agent = agent;
+    this.#seed = seedOf(platform.random(4));
+    this.warnings = new AclWarnings(acl, timers, logs.logger("agent.acl"));
+    this.#hits = metrics.counter("acl.token.cache_hit", "Counts tokens whose rights were cached");
+    this.#misses = metrics.counter("acl.token.cache_miss", "Counts tokens whose rights had to be resolved");
+    this.#times = metrics.sample("acl.ResolveToken", "Time it takes to resolve a token that is not cached");
+    this.#remote = new RemoteRights({
+      platform,
+      timers,
+      // A server must not cross the WAN for every request of a token with a role.
+      acl: config.server ? { ...acl, roleTtlMs: acl.roleTtlMs || acl.tokenTtlMs } : acl,
+      seed: this.#seed,
+      fetch: (secret) => this.#fetch(fetch, secret),
+      compile: (token) => this.#compile(token),
+      down: (error) => this.warnings.down(error),
+    });
+    tokens.onChange((kind) => {
+      if (kind !== "agent_recovery") return;
+      this.#recovery?.end();
+      this.#recovery = null;
+    });
+  }
+
+  /** Resolves from this server's store from now on. @param changed called when refused tokens may have become valid. */
+  useServer(server: Server, changed: () => void): void {
+    this.#server = server;
+    this.#store = new StoreRights({
+      server,
+      replicatesTokens: this.#agent.config.acl.enableTokenReplication,
+      seed: this.#seed,
+      compile: (token) => this.#compile(token),
+      sourceChanged: () => {
+        this.#remote.clear();
+        this.#uninitialized?.end();
+        this.#uninitialized = null;
+        changed();
+      },
+    });
+  }
+
+  /** The datacenter that this server asks for global tokens, or null. */
+  get primary(): string | null {
+    return this.#store?.primary ?? null;
+  }
+
+  peek(asker: Asker): TokenRights | null {
+    const rights = this.#cached(asker || ANONYMOUS_SECRET_ID);
+    if (rights !== null) this.#hits.add(1);
+    return rights;
+  }
+
+  load(asker: Asker, use: RightsUse): Promise<void> | null {
+    if (this.peek(asker) !== null || ROOT_NAMES.includes(asker)) return null;
+    this.#misses.add(1);
+    const secret = asker || ANONYMOUS_SECRET_ID;
+    const store = this.#store;
+    if (this.#fromStore(secret) !== null) return null;
+    if (store === null || store.primary !== null)
+      return this.#remote.load(secret, use === "cached" ? CACHED_TTL_MIN_MS : 0);
+    const initializing = store.isInitialized ? null : store.untilInitialized();
+    if (initializing !== null) return initializing.then(() => this.load(asker, use) ?? undefined);
+    return use === "linearizable" ? null : store.untilCurrent();
+  }
+
+  rightsOf(asker: Asker): TokenRights {
+    const secret = asker || ANONYMOUS_SECRET_ID;
+    const rights = this.#cached(secret) ?? this.#fromStore(secret);
+    if (rights !== null) return rights;
+    if (ROOT_NAMES.includes(secret)) throw new OperationalError("refused", "Cannot resolve root ACL");
+    const store = this.#store;
+    if (store === null || store.primary !== null) return this.#remote.rightsOf(secret);
+    if (store.isInitialized) throw aclNotFound();
+    if (this.#server?.leader) this.warnings.uninitialized(this.#server.state.level);
+    const agent = this.#agent;
+    return (this.#uninitialized ??= new TokenRights(agent, defaultRules(agent.config.acl), ANONYMOUS_ACCESSOR_ID));
+  }
+
+  /**
+   * The loaded token of an asker, for another agent. Null if ACLs are not active yet. Rights that come from this agent's
+   * settings are never passed on.
+   * @throws OperationalError `permission-denied`, or an error that makes the caller apply its own `down_policy`.
+   */
+  tokenOf(asker: Asker): ResolvedToken | null {
+    const rights = this.rightsOf(asker);
+    if (rights.token !== null) return rights.token;
+    if (rights === this.#recovery) throw aclNotFound();
+    if (rights !== this.#uninitialized) {
+      if (rights.accessorId === INACTIVE_ACCESSOR) return null;
+      throw new OperationalError("datacenter-unreachable", "The primary datacenter cannot be asked for the ACL token");
+    }
+    // A restarted server has an empty store until it finds a leader.
+    if (this.#server?.leader === null) throw noLeader();
+    return null;
+  }
+
+  watch(rights: Rights, changed: () => void): () => void {
+    return (rights as TokenRights).watch(changed);
+  }
+
+  storeReplaced(): void {
+    this.#store?.storeReplaced();
+  }
+
+  #cached(secret: string): TokenRights | null {
+    const agent = this.#agent;
+    const store = this.#store;
+    if (!isSameSecret(secret, agent.tokens.recovery))
+      return store?.peek(secret) ?? (store?.primary === null ? null : this.#remote.peek(secret));
+    const { nodeName } = agent.config;
+    return (this.#recovery ??= new TokenRights(agent, agentRecoveryRules(nodeName), agentRecoveryAccessor(nodeName)));
+  }
+
+  #fromStore(secret: string): TokenRights | null {
+    const { timers } = this.#agent;
+    const startedMs = timers.now;
+    const rights = this.#store?.resolve(secret) ?? null;
+    if (rights !== null) this.#times.add(timers.now - startedMs);
+    return rights;
+  }
+
+  async #fetch(fetch: FetchToken, secret: string): Promise<ResolvedToken | null> {
+    const { timers } = this.#agent;
+    const startedMs = timers.now;
+    const datacenter = this.#store?.primary ?? "";
+    const token = await fetch(secret, datacenter);
+    this.#times.add(timers.now - startedMs);
+    if (token === null) this.warnings.inactive(datacenter);
+    return token;
+  }
+
+  #compile(token: ResolvedToken): TokenRights {
+    const { datacenter, acl } = this.#agent.config;
+    return new TokenRights(this.#agent, this.#rules.forToken(token.records, datacenter, acl), token);
+  }
+}

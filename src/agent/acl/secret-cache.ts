@@ -1,0 +1,91 @@
+// A bounded cache whose keys are secrets. A `Map` would compare them with an early exit, and SHA-256 costs more than
+// a cached read. So entries are found by a seeded hash, and the secret is then compared in constant time.
+import { wellFormed } from "../../util/bytes.ts";
+
+/** How many entries one insertion examines for eviction. */
+const EVICTION_STEPS = 64;
+
+/** A cached value. */
+export interface Cached {
+  /** A pinned value is not evicted. */
+  readonly isPinned: boolean;
+  /** Called when it leaves the cache. */
+  end(): void;
+}
+
+interface Slot<V> {
+  readonly secret: string;
+  readonly value: V;
+  wasUsed: boolean;
+}
+
+/** Compares two secrets. The time does not depend on where they differ. */
+export function isSameSecret(given: string, known: string): boolean {
+  if (given.length !== known.length) return false;
+  let differing = 0;
+  for (let at = 0; at < given.length; at++) differing |= given.charCodeAt(at) ^ known.charCodeAt(at);
+  return differing === 0;
+}
+
+/** Values by secret, with second-chance eviction. */
+export class SecretCache<V extends Cached> {
+  readonly #slots = new Map<number, Slot<V>>();
+  readonly #sizeMax: number;
+  readonly #seed: number;
+
+  constructor(sizeMax: number, seed: number) {
+    this.#sizeMax = sizeMax;
+    this.#seed = seed | 0;
+  }
+
+  get(secret: string): V | undefined {
+    const slot = this.#slots.get(this.#hash(secret));
+    if (slot === undefined || !isSameSecret(secret, slot.secret)) return undefined;
+    slot.wasUsed = true;
+    return slot.value;
+  }
+
+  set(secret: string, value: V): void {
+    const hash = this.#hash(secret);
+    this.#drop(hash);
+    this.#makeRoom();
+    // Copy the secret. It may be a slice that keeps a whole request in memory.
+    this.#slots.set(hash, { secret: wellFormed(secret), value, wasUsed: false });
+  }
+
+  delete(secret: string): void {
+    if (this.get(secret) !== undefined) this.#drop(this.#hash(secret));
+  }
+
+  clear(): void {
+    for (const hash of this.#slots.keys()) this.#drop(hash);
+  }
+
+  #drop(hash: number): void {
+    this.#slots.get(hash)?.value.end();
+    this.#slots.delete(hash);
+  }
+
+  #makeRoom(): void {
+    let steps = 0;
+    for (const [hash, slot] of this.#slots) {
+      if (this.#slots.size < this.#sizeMax || ++steps > EVICTION_STEPS) return;
+      this.#slots.delete(hash);
+      if (slot.value.isPinned || (slot.wasUsed && steps < EVICTION_STEPS / 2)) this.#slots.set(hash, slot);
+      else slot.value.end();
+      slot.wasUsed = false;
+    }
+  }
+
+  /** 53 bits. A collision only evicts the other entry. */
+  #hash(secret: string): number {
+    let high = this.#seed;
+    let low = ~high;
+    for (let at = 0; at < secret.length; at++) {
+      const code = secret.charCodeAt(at);
+      high = Math.imul(high ^ (high >>> 15) ^ code, 0x9e3779b1);
+      low = Math.imul(low ^ (low >>> 13) ^ code, 0x85ebca6b);
+    }
+    return (high >>> 11) * 2 ** 32 + (low >>> 0);
+  }
+}

@@ -1,0 +1,155 @@
+// Rights that a server resolves from its own store. They end in the same turn as a change to the token, to one of its
+// roles or to one of its policies.
+import { ANONYMOUS_ACCESSOR_ID } from "../../acl/builtin.ts";
+import { ChangeSignal } from "../../rpc/change-signal.ts";
+import type { Server } from "../../server/server.ts";
+import type { Read } from "../../state/read.ts";
+import type { StateStore } from "../../state/store.ts";
+import { aclTokenTopic } from "../../state/tables/acl-tokens.ts";
+import { FEDERATION_TOPIC } from "../../state/tables/federation.ts";
+import type { AclGrants, AclLink, AclToken } from "../../types/acl.ts";
+import { OperationalError } from "../../types/error.ts";
+import { SecretCache } from "./secret-cache.ts";
+import type { ResolvedToken, TokenRights } from "./token-rights.ts";
+
+const TOKENS_MAX = 16_384;
+/** How long a request with an unknown token waits for a lagging follower. */
+const CATCH_UP_MS = 2000;
+/** How long requests wait for a new leader to create the built-in tokens. */
+const INITIALIZE_MS = 5000;
+
+/** The dependencies of `StoreRights`. */
+export interface StoreRightsHost {
+  readonly server: Server;
+  readonly replicatesTokens: boolean;
+  readonly seed: number;
+  compile(token: ResolvedToken): TokenRights;
+  /** `isInitialized` or `primary` has changed. */
+  sourceChanged(): void;
+}
+
+/** The cache of one server. */
+export class StoreRights {
+  readonly #host: StoreRightsHost;
+  readonly #cache: SecretCache<TokenRights>;
+  readonly #changes: ChangeSignal;
+  #isInitialized = false;
+  #primary: string | null = null;
+  #initializeByMs: number | null = null;
+
+  constructor(host: StoreRightsHost) {
+    this.#host = host;
+    this.#cache = new SecretCache(TOKENS_MAX, host.seed);
+    this.#changes = new ChangeSignal(host.server.timers);
+    this.#findSource();
+    host.server.watches.onTouch([FEDERATION_TOPIC, aclTokenTopic(ANONYMOUS_ACCESSOR_ID)], () => this.#checkSource());
+  }
+
+  /** True once the store has the built-in tokens. */
+  get isInitialized(): boolean {
+    return this.#isInitialized;
+  }
+
+  /** The datacenter to ask for global tokens, or null if this store has them. */
+  get primary(): string | null {
+    return this.#primary;
+  }
+
+  /** The cached rights if they are current. */
+  peek(secret: string): TokenRights | null {
+    const rights = this.#cache.get(secret);
+    return rights?.isCurrent === true ? rights : null;
+  }
+
+  /** Reads a token's rights from the store and caches them. Null if it is unknown or expired. */
+  resolve(secret: string): TokenRights | null {
+    const { state, watches } = this.#host.server;
+    const token = state.aclTokenBySecret(secret).value;
+    // Without replication, a global token in this store is a leftover that the primary may have deleted.
+    if (token === null || (this.#primary !== null && !token.Local)) return null;
+    const topics = [aclTokenTopic(token.AccessorID)];
+    const rights = this.#host.compile(resolvedToken(state, token, topics));
+    if (rights.isExpired) return null;
+    const handle = watches.onTouch(topics, () => rights.end());
+    rights.onEnd = () => handle.cancel();
+    this.#cache.set(secret, rights);
+    return rights;
+  }
+
+  /** Waits for the built-in tokens. Null if they are overdue, or if there is no leader to create them. */
+  untilInitialized(): Promise<void> | null {
+    const { timers, leader } = this.#host.server;
+    if (leader === null) return null;
+    const leftMs = (this.#initializeByMs ??= timers.now + INITIALIZE_MS) - timers.now;
+    return leftMs > 0 ? this.#changes.untilChange(leftMs) : null;
+  }
+
+  /**
+   * Waits until the store has every token that the leader has acknowledged. Without a leader the store decides as it is.
+   * @throws OperationalError `unreachable` if this server stays behind. A client agent then asks another one.
+   */
+  untilCurrent(): Promise<void> | null {
+    const { server } = this.#host;
+    return server.sure || server.leader === null ? null : this.#catchUp();
+  }
+
+  storeReplaced(): void {
+    this.#cache.clear();
+    this.#checkSource();
+  }
+
+  async #catchUp(): Promise<void> {
+    const { server } = this.#host;
+    const isCurrent = (await server.reads.isCurrent("default")) || (await server.reads.untilCurrent(CATCH_UP_MS));
+    if (!isCurrent && server.leader !== null)
+      throw new OperationalError("unreachable", "This server is behind its leader and cannot check the ACL token");
+  }
+
+  #findSource(): void {
+    const { server, replicatesTokens } = this.#host;
+    this.#isInitialized = server.state.aclToken(ANONYMOUS_ACCESSOR_ID).value !== null;
+    this.#primary = replicatesTokens && this.#isInitialized ? null : (server.federation.elsewhere?.datacenter ?? null);
+  }
+
+  #checkSource(): void {
+    const [wasInitialized, primary] = [this.#isInitialized, this.#primary];
+    this.#findSource();
+    if (wasInitialized === this.#isInitialized && primary === this.#primary) return;
+    this.#initializeByMs = null;
+    this.#cache.clear();
+    this.#host.sourceChanged();
+    this.#changes.tell();
+  }
+}
+
+/**
+ * Collects what decides a token's rights, and nothing else.
+ * @param topics receives the topics of all linked records. Missing ones count too, as replication may still bring them.
+ */
+export function resolvedToken(state: StateStore, token: AclToken, topics: string[] = []): ResolvedToken {
+  const linked = <T>(links: readonly AclLink[], find: (id: string) => Read<T | null>): T[] =>
+    [...new Set(links.map(({ ID }) => ID))].flatMap((id) => {
+      const read = find(id);
+      topics.push(...read.topics);
+      return read.value === null ? [] : [read.value];
+    });
+  const { Roles = [] } = token;
+  const roles = linked(Roles, (id) => state.aclRole(id));
+  const policyLinks = [token, ...roles].flatMap(({ Policies = [] }) => Policies);
+  const policies = linked(policyLinks, (id) => state.aclPolicy(id));
+  return {
+    accessorId: token.AccessorID,
+    isLocal: token.Local,
+    expiresAtMs: token.ExpirationTime ?? null,
+    records: {
+      token: { ...grantsOf(token), Roles },
+      roles: roles.map((role) => ({ ...grantsOf(role), ID: role.ID, Name: role.Name })),
+      policies: policies.map(({ ID, Name, Rules, Datacenters = [] }) => ({ ID, Name, Rules, Datacenters })),
+    },
+  };
+}
+
+function grantsOf(grants: AclGrants): AclGrants {
+  const { Policies = [], ServiceIdentities = [], NodeIdentities = [], TemplatedPolicies = [] } = grants;
+  return { Policies, ServiceIdentities, NodeIdentities, TemplatedPolicies };
+}

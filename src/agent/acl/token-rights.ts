@@ -1,0 +1,134 @@
+// The rights of one token: its compiled rules, and how long they hold.
+import { sha256 } from "@noble/hashes/sha2.js";
+import { permissionDenied } from "../../acl/refusal.ts";
+import type { Access, Need, Resource, Rights } from "../../acl/rights.ts";
+import type { RuleSet } from "../../acl/rule-set.ts";
+import type { TokenRecords } from "../../acl/rule-sources.ts";
+import type { Timer, Timers } from "../../host/timers.ts";
+import type { Platform } from "../../platform.ts";
+import type { OperationalError } from "../../types/error.ts";
+import { hex, utf8 } from "../../util/bytes.ts";
+
+/** The shortest pause between two refreshes of watched rights. */
+const REFRESH_MIN_MS = 1000;
+
+/** What decides a token's rights. It is plain data without the secret, and is sent to other agents. */
+export interface ResolvedToken {
+  readonly accessorId: string;
+  readonly isLocal: boolean;
+  /** Epoch milliseconds. */
+  readonly expiresAtMs: number | null;
+  readonly records: TokenRecords;
+}
+
+/** The clocks that end rights. */
+export interface RightsClock {
+  readonly timers: Timers;
+  readonly platform: Pick<Platform, "wall">;
+}
+
+/** The fields that affect decisions. Listing them fixes their order, so that all servers compute the same digest. */
+const DECIDING_FIELDS = (
+  "token roles policies Policies Roles ServiceIdentities NodeIdentities TemplatedPolicies ID Rules Datacenters " +
+  "Datacenter ServiceName NodeName TemplateName TemplateVariables name"
+).split(" ");
+
+/** Rights that end when their source says so, or when the token expires. */
+export class TokenRights implements Rights {
+  readonly accessorId: string;
+  /** Null if a setting gives the rights: `agent_recovery`, `down_policy` or `default_policy`. */
+  readonly token: ResolvedToken | null;
+  /** Monotonic milliseconds after which rights from another agent must be fetched again. */
+  staleAtMs: number = Infinity;
+  /** Called while stale rights are being watched. */
+  onStale: (() => void) | null = null;
+  onEnd: (() => void) | null = null;
+  readonly #clock: RightsClock;
+  readonly #rules: RuleSet;
+  readonly #expiresAtMs: number;
+  readonly #watchers = new Set<() => void>();
+  #timer: Timer | null = null;
+  #hasEnded = false;
+  #fingerprint = "";
+
+  /** @param holder the token, or the accessor to report for rights that a setting gives. */
+  constructor(clock: RightsClock, rules: RuleSet, holder: ResolvedToken | string) {
+    this.#clock = clock;
+    this.#rules = rules;
+    this.token = typeof holder === "string" ? null : holder;
+    this.accessorId = typeof holder === "string" ? holder : holder.accessorId;
+    this.#expiresAtMs = this.token?.expiresAtMs ?? Infinity;
+  }
+
+  get isExpired(): boolean {
+    return this.#expiresAtMs !== Infinity && this.#clock.platform.wall() >= this.#expiresAtMs;
+  }
+
+  get isCurrent(): boolean {
+    if (this.#hasEnded || this.isExpired) return false;
+    return this.staleAtMs === Infinity || this.#clock.timers.now < this.staleAtMs;
+  }
+
+  /** It also covers the rules for other datacenters, whose answers this agent may cache. */
+  get fingerprint(): string {
+    if (this.#fingerprint === "") {
+      const records = JSON.stringify(this.token?.records ?? null, DECIDING_FIELDS);
+      this.#fingerprint = hex(sha256(utf8(this.#rules.fingerprint + records)).subarray(0, 12));
+    }
+    return this.#fingerprint;
+  }
+
+  get isPinned(): boolean {
+    return this.#watchers.size > 0;
+  }
+
+  allows(resource: Resource, name: string, access: Access): boolean {
+    return this.#rules.allows(resource, name, access);
+  }
+
+  meets(need: Need): boolean {
+    return this.#rules.meets(need);
+  }
+
+  refusal(need: Need): OperationalError {
+    return permissionDenied(this.accessorId, need);
+  }
+
+  /** Calls `ended` once, soon after the rights have ended. Returns a function that cancels this. */
+  watch(ended: () => void): () => void {
+    this.#watchers.add(ended);
+    if (this.#hasEnded) this.#notify();
+    else if (this.#timer?.pending !== true) this.#arm();
+    return () => {
+      this.#watchers.delete(ended);
+      if (this.#watchers.size === 0) this.#clock.timers.cancel(this.#timer);
+    };
+  }
+
+  end(): void {
+    if (this.#hasEnded) return;
+    this.#hasEnded = true;
+    this.#clock.timers.cancel(this.#timer);
+    this.onEnd?.();
+    if (this.#watchers.size > 0) this.#notify();
+  }
+
+  /** Deferred, so that no watcher reads while the same change is still invalidating other caches. */
+  #notify(): void {
+    void Promise.resolve().then(() => {
+      for (const ended of Array.from(this.#watchers)) if (this.#watchers.delete(ended)) ended();
+    });
+  }
+
+  #arm(): void {
+    const { timers, platform } = this.#clock;
+    const refreshInMs = Math.max(REFRESH_MIN_MS, this.staleAtMs - timers.now);
+    const delayMs = Math.min(refreshInMs, this.#expiresAtMs - platform.wall());
+    if (delayMs === Infinity) return;
+    this.#timer = timers.after(delayMs, () => {
+      if (this.isExpired) return this.end();
+      this.#arm();
+      if (!this.isCurrent) this.onStale?.();
+    });
+  }
+}
