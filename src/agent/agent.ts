@@ -22,6 +22,7 @@ import { assert } from "../util/assert.ts";
 import { Random, seedOf } from "../util/random.ts";
 import { TokenResolver } from "./acl/resolver.ts";
 import { fetchToken } from "./actions/rights.ts";
+import { AgentCertificates } from "./ca/certificates.ts";
 import { ClientRole } from "./client-role.ts";
 import { AgentDns } from "./dns/agent-dns.ts";
 import { Events, USER_EVENT } from "./events.ts";
@@ -72,6 +73,7 @@ export class Agent implements Topology {
   readonly gate: Gate;
   readonly route: Route;
   readonly keyring: Keyring;
+  readonly certificates: AgentCertificates;
   readonly local: LocalAgent;
   readonly events: Events = new Events();
   readonly lan: LanPools;
@@ -114,6 +116,7 @@ export class Agent implements Topology {
     const { route, encryption } = this;
     const pools = { lan: this.lan.pool, wan: this.wan?.pool ?? null };
     this.keyring = new Keyring({ config, platform, timers, random, route, encryption, ...pools });
+    this.certificates = new AgentCertificates(this, this.#network);
     this.#dns = new AgentDns(this);
     this.metrics.gauges(agentGauges(this));
     const syncing = { timers, random, route, tokens, clusterSize: () => this.lan.pool.members.length };
@@ -256,6 +259,7 @@ export class Agent implements Topology {
     // The pool starts first, because a new leader asks it for the members at once.
     await this.lan.pool.start(await this.#role.loadTags());
     await this.#role.start();
+    this.certificates.start();
     await this.wan?.start(this.#serverRole?.tags);
     await this.local.start();
     this.events.start(this.config.nodeName, this.local.state.services);
@@ -367,6 +371,7 @@ export class Agent implements Topology {
     this.metrics.stop();
     this.#watches.stop();
     this.#coordinate.stop();
+    this.certificates.stop();
     this.#clientRole?.stop();
     this.route.stop();
     await Promise.all([this.lan.pool.stop(), this.wan?.stop()]);

@@ -6,6 +6,7 @@ import { catalogDatacenters } from "./commands/catalog-datacenters.ts";
 import { catalogNodes } from "./commands/catalog-nodes.ts";
 import { catalogServices } from "./commands/catalog-services.ts";
 import { configEntries } from "./commands/config.ts";
+import { connectCa } from "./commands/connect-ca.ts";
 import { event } from "./commands/event.ts";
 import { exec } from "./commands/exec.ts";
 import { forceLeave } from "./commands/force-leave.ts";
@@ -56,6 +57,7 @@ export const commandTable: readonly Command[] = [
   catalogNodes,
   catalogServices,
   ...configEntries,
+  ...connectCa,
   event,
   exec,
   forceLeave,

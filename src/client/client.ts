@@ -1,30 +1,23 @@
 // The full client, used by the command line. It adds the operator APIs to the client in `edge.ts`.
-import type { AclArea } from "./acl.ts";
-import { aclArea } from "./acl.ts";
+import { aclArea, type AclArea } from "./acl.ts";
+import { agentAdminArea, type AgentAdminArea } from "./agent-admin.ts";
 import type { AgentArea } from "./agent.ts";
-import type { AgentAdminArea } from "./agent-admin.ts";
-import { agentAdminArea } from "./agent-admin.ts";
-import type { ConfigArea } from "./config.ts";
-import { configArea } from "./config.ts";
-import type { CoordinateArea } from "./coordinate.ts";
-import { coordinateArea } from "./coordinate.ts";
-import type { ClientOptions, Client as EdgeClient } from "./edge.ts";
-import { createClient as createEdgeClient } from "./edge.ts";
-import type { EventArea } from "./event.ts";
-import { eventArea } from "./event.ts";
-import type { OperatorArea } from "./operator.ts";
-import { operatorArea } from "./operator.ts";
+import { caArea, type CaArea } from "./ca.ts";
+import { configArea, type ConfigArea } from "./config.ts";
+import { coordinateArea, type CoordinateArea } from "./coordinate.ts";
+import { type Client as EdgeClient, type ClientOptions, createClient as createEdgeClient } from "./edge.ts";
+import { eventArea, type EventArea } from "./event.ts";
+import { operatorArea, type OperatorArea } from "./operator.ts";
+import { queryAdminArea, type QueryAdminArea } from "./query-admin.ts";
 import type { QueryArea } from "./query.ts";
-import type { QueryAdminArea } from "./query-admin.ts";
-import { queryAdminArea } from "./query-admin.ts";
-import type { SnapshotArea } from "./snapshot.ts";
-import { snapshotArea } from "./snapshot.ts";
+import { snapshotArea, type SnapshotArea } from "./snapshot.ts";
 
 /** One member per area of the API. */
 export interface Client extends EdgeClient {
   readonly agent: AgentArea & AgentAdminArea;
   readonly query: QueryArea & QueryAdminArea;
   readonly acl: AclArea;
+  readonly ca: CaArea;
   readonly event: EventArea;
   readonly config: ConfigArea;
   readonly operator: OperatorArea;
@@ -41,6 +34,7 @@ export function createClient(options: ClientOptions = {}): Client {
     agent: { ...client.agent, ...agentAdminArea(transport) },
     query: { ...client.query, ...queryAdminArea(transport) },
     acl: aclArea(transport),
+    ca: caArea(transport),
     event: eventArea(transport),
     config: configArea(transport),
     operator: operatorArea(transport),

@@ -1,15 +1,43 @@
 // The `connect` block: whether the mesh's routes and the certificate authority are on, and the authority's settings.
 // https://developer.hashicorp.com/consul/docs/reference/agent/configuration-file/service-mesh
+import { caSettings } from "./ca-settings.ts";
 import type { SettingReader } from "./setting-reader.ts";
+import { plainObject, type RawObject } from "./syntax/raw-value.ts";
 
 /** The `connect` block. */
 export interface ConnectConfig {
   /** True under `-dev`, when it is set, or when the server hands out certificates to client agents. */
   enabled: boolean;
+  /** With `caConfig`, it applies when the authority is created. Later changes go through the API. */
+  caProvider: string;
+  caConfig: RawObject;
+  /** Secrets that decrypt the authority's key. The first one encrypts it. If empty, the servers generate one. */
+  caSecrets: string[];
 }
 
 /** Reads the `connect` block. */
 export function connectConfig(reader: SettingReader): ConnectConfig {
   const keys = ["connect.enabled", "auto_encrypt.allow_tls", "auto_config.authorization.enabled"];
-  return { enabled: keys.some((key) => reader.bool(key)) };
+  return {
+    enabled: keys.some((key) => reader.bool(key)),
+    caProvider: reader.string("connect.ca_provider") || "consul",
+    caConfig: plainObject((reader.settings.get("connect.ca_config") ?? {}) as RawObject),
+    caSecrets: reader.strings("connect.ca_secrets"),
+  };
+}
+
+/** Validates the authority's settings. */
+export function connectRules(
+  { enabled, caProvider, caConfig, caSecrets }: ConnectConfig,
+  errors: string[],
+  warnings: string[],
+): void {
+  if (!caSecrets.every((secret) => /^[A-Za-z\d+/]{43}=$/.test(secret)))
+    errors.push("connect.ca_secrets: each secret must be 32 bytes in base64 (proconsul keygen prints one)");
+  try {
+    if (enabled) caSettings(caProvider, caConfig);
+  } catch (error) {
+    // Version 0.1.0 started with such settings, so only the requests that need the authority are refused.
+    warnings.push(`connect: no certificate authority can be created: ${(error as Error).message}`);
+  }
 }

@@ -366,8 +366,11 @@ add("supported", "connect.", "bool", { enabled: { dev: true } });
 add("accepted", "connect.", "bool", {
   enable_mesh_gateway_wan_federation: { default: false },
 });
-add("accepted", "connect.", "string", names("ca_provider virtual_ip_cidr_v4 virtual_ip_cidr_v6"));
-add("accepted", "connect.", "any-map", { ca_config: {} });
+add("accepted", "connect.", "string", names("virtual_ip_cidr_v4 virtual_ip_cidr_v6"));
+add("supported", "connect.", "string", { ca_provider: {} });
+add("supported", "connect.", "any-map", { ca_config: {} });
+// Not in Consul, which stores the authority's key in the clear.
+add("supported", "connect.", "strings", { ca_secrets: {} });
 add("accepted", "peering.", "bool", { enabled: { default: true } });
 add("accepted", "xds.", "float", { update_max_per_second: { default: 250, reload } });
 add("accepted", "", "string", { default_intention_policy: {} });

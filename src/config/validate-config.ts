@@ -4,6 +4,7 @@ import { parseCidr } from "../util/ip-address.ts";
 import { quote } from "../util/quote.ts";
 import { anchorRules } from "./anchor.ts";
 import type { AgentConfig } from "./config-types.ts";
+import { connectRules } from "./connect.ts";
 import { nodeMetadataFault } from "./metadata.ts";
 import { gatewayRules } from "./remote-datacenters.ts";
 import { witnessRules } from "./witness.ts";
@@ -223,7 +224,7 @@ function logStore({ server, settings }: AgentConfig, errors: string[]): void {
   if (segmentMb > 1024) errors.push("raft_logstore.wal.segment_size_mb cannot be greater than 1024 (1GiB)");
 }
 
-/** Validates the mesh and auto-config keys, which this build otherwise ignores. */
+/** Validates the mesh and auto-config keys. */
 function mesh(config: AgentConfig, errors: string[], warnings: string[]): void {
   const { server, settings } = config;
   const on = (key: string): boolean => settings.get(key) === true;
@@ -247,6 +248,7 @@ function mesh(config: AgentConfig, errors: string[], warnings: string[]): void {
   if (provider !== undefined && !["", "consul", "vault", "aws-pca"].includes(String(provider))) {
     errors.push(`${String(provider)} is not a valid CA provider`);
   }
+  connectRules(config.connect, errors, warnings);
   for (const family of [4, 6]) {
     const key = `virtual_ip_cidr_v${family}`;
     const cidr = settings.get(`connect.${key}`) ?? "";

@@ -1,6 +1,7 @@
 // All queries and commands by name, so that requests can be forwarded, and how their results become plain data.
 import type { Usage } from "../state/read.ts";
 import type { CommandEndpoint, QueryEndpoint } from "./endpoint.ts";
+import * as ca from "./ca.ts";
 import * as catalog from "./catalog.ts";
 import * as configEntry from "./config-entry.ts";
 import * as coordinate from "./coordinate.ts";
@@ -30,6 +31,7 @@ const isEndpoint = (value: unknown): value is StoreEndpoint =>
   typeof value === "object" && value !== null && "kind" in value && "name" in value;
 
 const areas: readonly object[] = [
+  ca,
   catalog,
   configEntry,
   coordinate,

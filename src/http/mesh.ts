@@ -11,10 +11,6 @@ interface Absent {
 }
 
 const MESH: readonly Absent[] = [
-  { path: "/v1/connect/ca/configuration", methods: ["GET", "PUT"] },
-  { path: "/v1/connect/ca/roots", methods: ["GET"] },
-  { path: "/v1/agent/connect/ca/roots", methods: ["GET"] },
-  { path: "/v1/agent/connect/ca/leaf/*", methods: ["GET"], tail: "service" },
   { path: "/v1/agent/connect/authorize", methods: ["POST"] },
   { path: "/v1/connect/intentions", methods: ["GET", "POST"] },
   { path: "/v1/connect/intentions/match", methods: ["GET"] },

@@ -4,6 +4,7 @@ import { aclRightsRoutes } from "./acl-rights.ts";
 import { agentRoutes } from "./agent.ts";
 import { agentCheckRoutes } from "./agent-checks.ts";
 import { agentServiceRoutes } from "./agent-services.ts";
+import { caRoutes } from "./ca.ts";
 import { catalogRoutes } from "./catalog.ts";
 import { configRoutes } from "./config.ts";
 import { federationRoutes } from "./federation.ts";
@@ -29,6 +30,7 @@ export const routes: readonly RouteRow[] = [
   ...agentCheckRoutes,
   ...metricsRoutes,
   ...kvRoutes,
+  ...caRoutes,
   ...catalogRoutes,
   ...healthRoutes,
   ...sessionRoutes,

@@ -4,6 +4,7 @@ import { isSignedBy, readCertificate, readCertificates } from "./certificate.ts"
 import { generateKey, publicKeyOf } from "./key.ts";
 import { createRequest, readRequest } from "./request.ts";
 import type { Pki } from "./types.ts";
+import { startExchange, unwrap, wrap } from "./wrapping.ts";
 
 /** The implementation of `Pki`. */
 export const pki: Pki = {
@@ -16,4 +17,7 @@ export const pki: Pki = {
   readCertificate,
   readCertificates,
   isSignedBy,
+  wrap,
+  unwrap,
+  startExchange,
 };

@@ -20,6 +20,16 @@ export interface Pki {
   readCertificates(text: string): CertificateInfo[];
   /** Checks the issuer's name and signature only. It does not check validity periods or constraints. */
   isSignedBy(certificate: string, issuer: string): Promise<boolean>;
+  /** Encrypts with a random secret of 32 bytes. `unwrap` needs the same secret and context. */
+  wrap(secret: Uint8Array, context: string, plain: Uint8Array): Promise<Uint8Array>;
+  unwrap(secret: Uint8Array, context: string, wrapped: Uint8Array): Promise<Uint8Array>;
+  startExchange(): Promise<KeyExchange>;
+}
+
+/** One side of a key agreement. It does not authenticate the other side. */
+export interface KeyExchange {
+  readonly publicKey: Uint8Array;
+  secretWith(publicKey: Uint8Array): Promise<Uint8Array>;
 }
 
 /** A CA certificate with its private key. */

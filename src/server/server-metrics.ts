@@ -59,6 +59,7 @@ const APPLIES: Record<Command["type"], readonly [name: string, op: string]> = {
   "acl.bootstrap": ["acl.token", "bootstrap"],
   "acl.initialize": ["acl", "initialize"],
   "acl.replicate": ["acl", "replicate"],
+  "ca.set": ["ca", "set"],
   "level.set": ["level", "set"],
 };
 

@@ -2,6 +2,7 @@
 
 import { readableLevel } from "../version.ts";
 import { applyAcl } from "./acl/apply.ts";
+import { caSet } from "./ca.ts";
 import { deregister, register } from "./catalog.ts";
 import type { Command, CommandResult, Refusal } from "./command.ts";
 import { autopilotSet, configDelete, configSet } from "./config-entry.ts";
@@ -74,6 +75,8 @@ function dispatch(tx: Transaction, topics: IndexTable, command: Command): Comman
       return done(true);
     case "autopilot.set":
       return done(autopilotSet(tx, command.config, command.cas));
+    case "ca.set":
+      return done(caSet(tx, command));
     case "txn": {
       const outcome = runTxn(tx, command.operations);
       if (outcome.Errors !== null) tx.rollback();

@@ -33,6 +33,7 @@ import type {
   TxnOperation,
 } from "./command.ts";
 import { autopilotForm } from "./tables/autopilot.ts";
+import { caForm } from "./tables/ca.ts";
 import { checkForm } from "./tables/checks.ts";
 import { coordinateForm } from "./tables/coordinates.ts";
 import { primaryForm } from "./tables/federation.ts";
@@ -115,6 +116,7 @@ const form: Form<Action> = oneOf<Action, "type">("type", {
   "kv.forget": { beforeMs: number },
   "level.set": { level: integer },
   ...ACL_COMMAND_FIELDS,
+  "ca.set": { authority: caForm, cas: integer },
 });
 
 /**
@@ -122,7 +124,7 @@ const form: Form<Action> = oneOf<Action, "type">("type", {
  * which is proposed before the level rises.
  */
 export const SINCE: Map<Action["type"], number> = new Map(
-  Object.keys(ACL_COMMAND_FIELDS).map((type) => [type as Action["type"], 2]),
+  [...Object.keys(ACL_COMMAND_FIELDS), "ca.set"].map((type) => [type as Action["type"], 2]),
 );
 
 /**

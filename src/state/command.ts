@@ -2,6 +2,7 @@
 // The leader puts IDs and times into the command, so apply needs no clock or randomness.
 // Verbs follow https://developer.hashicorp.com/consul/api-docs (kv, txn, catalog, session, query, config, coordinate).
 
+import type { CaRecord } from "../types/ca.ts";
 import type { ErrorCode } from "../types/error.ts";
 import type {
   AutopilotConfig,
@@ -248,6 +249,7 @@ export type Action =
   | ConfigDelete
   | CoordinateUpdate
   | AutopilotSet
+  | CaSet
   | Txn
   | TombstoneReap
   | FederationSet
@@ -361,6 +363,7 @@ export interface CommandValues extends Record<AclAction["type"], AclReceipt> {
   "kv.forget": number;
   /** False if the group had already reached that level. */
   "level.set": boolean;
+  "ca.set": boolean;
 }
 
 export type CommandValue = CommandValues[Command["type"]];
@@ -372,3 +375,10 @@ export interface Refusal {
 }
 
 export type CommandResult<V = CommandValue> = { ok: true; value: V } | { ok: false; error: Refusal };
+
+/** Replaces the certificate authority if its ModifyIndex is `cas`, which is 0 if there is none. */
+export interface CaSet {
+  type: "ca.set";
+  authority: Unindexed<CaRecord>;
+  cas: number;
+}

@@ -1,6 +1,7 @@
 // The replicated store. It applies commands and answers reads; most reads are inherited from the classes in reads/. It
 // is pure and synchronous, so two stores that applied the same commands have the same `hash()`. See DESIGN.md.
 
+import type { CaRecord } from "../types/ca.ts";
 import type { AutopilotConfig, ConfigEntry, NodeCoordinate, PreparedQuery, Session } from "../types/records.ts";
 import { assert } from "../util/assert.ts";
 import { readableLevel } from "../version.ts";
@@ -17,6 +18,7 @@ import type { Lasting, StateMark } from "./store-metadata.ts";
 import type { StateStorage } from "./stored-tables.ts";
 import type { Tables } from "./tables.ts";
 import { AUTOPILOT_TOPIC } from "./tables/autopilot.ts";
+import { CA_TOPIC } from "./tables/ca.ts";
 import { CHECKS_TOPIC } from "./tables/checks.ts";
 import { CONFIG_TOPIC, configEntryTopic, configKindTopic } from "./tables/config.ts";
 import { coordinateTopic } from "./tables/coordinates.ts";
@@ -188,6 +190,9 @@ export class StateStore extends AclReads {
   }
   autopilotConfig(): Read<AutopilotConfig | null> {
     return this.read(this.tables.autopilot.record, AUTOPILOT_TOPIC);
+  }
+  ca(): Read<CaRecord | null> {
+    return this.read(this.tables.ca.record, CA_TOPIC);
   }
 
   // The store itself.

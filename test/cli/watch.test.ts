@@ -1,8 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { runCli } from "../../src/cli/run.ts";
-import type { Answer } from "../client/fake-agent.ts";
-import { never } from "../client/fake-agent.ts";
+import { type Answer, never } from "../client/fake-agent.ts";
 import { FakeIo, run, until } from "./fake-io.ts";
 
 const self = { "GET /v1/agent/self": { body: { Config: {} } } };
@@ -80,8 +79,6 @@ test("what does not describe a watch is refused", async () => {
   const rows: [string, RegExp][] = [
     ["watch", /Watch type must be specified/],
     ["watch -type=nope", /Unsupported watch type: nope/],
-    ["watch -type=connect_roots", /^Type connect_roots is not supported in the CLI tool\n$/],
-    ["watch -type=connect_leaf -service=web", /^Type connect_leaf is not supported in the CLI tool\n$/],
     ["watch -type=key", /Must specify a single key to watch/],
     ["watch -type=keyprefix", /Must specify a single prefix/],
     ["watch -type=service", /Must specify a single service/],

@@ -11,6 +11,7 @@ import { OperationalError } from "../../src/types/error.ts";
 import type { PreparedQuery } from "../../src/types/records.ts";
 import { LEVELS } from "../../src/version.ts";
 import { ACL_COMMANDS } from "./acl-fixtures.ts";
+import { CA_SET } from "./ca-fixtures.ts";
 import { bytes, check, deregister, kv, node, op, query, register, service, session } from "./fixtures.ts";
 
 const LINK = "dc2\u0000two/\u0000two/";
@@ -104,6 +105,7 @@ const VALID: { readonly [T in Command["type"]]: Extract<Command, { type: T }> } 
   "kv.replicate": { type: "kv.replicate", link: LINK, on: 0, position, versions: [version] },
   "kv.forget": { type: "kv.forget", beforeMs: 3e12 },
   ...ACL_COMMANDS,
+  "ca.set": CA_SET,
   "level.set": { type: "level.set", level: 2 },
 };
 
@@ -130,6 +132,7 @@ const AFTER: readonly Command[] = [
 ];
 
 function commandsBefore({ type }: Command): readonly Command[] {
+  if (type === "ca.set") return [VALID["level.set"]];
   const at = Object.keys(ACL_COMMANDS).indexOf(type);
   if (at >= 0) return [VALID["level.set"], ...Object.values(ACL_COMMANDS).slice(0, at)];
   return type === "replicate" ? [...BEFORE, ELSEWHERE] : BEFORE;

@@ -19,6 +19,7 @@ import { LEVELS } from "../../src/version.ts";
 import { loadRelease } from "../release/released.ts";
 import { FakeStorage } from "../runtimes/cloudflare/fake-storage.ts";
 import { ACL_COMMANDS } from "./acl-fixtures.ts";
+import { CA_SET } from "./ca-fixtures.ts";
 import { canonical, check, kv, Log, query, register, service, session } from "./fixtures.ts";
 
 const rule = { From: "dc2", Prefix: "a/", ToPrefix: "a/", Mode: "two-way" } as const;
@@ -59,6 +60,7 @@ const COMMANDS: Command[] = [
   ...LEVEL_1,
   { type: "level.set", level: LEVELS.max },
   ...Object.values(ACL_COMMANDS).filter(({ type }) => !type.endsWith("-delete")),
+  CA_SET,
 ];
 
 const log = new Log();

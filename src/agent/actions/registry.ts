@@ -1,6 +1,7 @@
 // The endpoints that other agents may call. Actions that run on the agent that was asked are not among them.
 import { storeEndpoints } from "../../endpoint/registry.ts";
 import type { AnyEndpoint, AnyRequest } from "../../rpc/request.ts";
+import { caConfigGet, caConfigSet, caEnsure, caSign } from "./ca.ts";
 import { datacenterList } from "./datacenters.ts";
 import { eventFire } from "./events.ts";
 import { keyringInAllPools, keyringInLanPool } from "./keyring.ts";
@@ -9,6 +10,10 @@ import { rightsCheck, rightsExplain, tokenResolve, tokenRules } from "./rights.t
 import { snapshotRestore, snapshotSave } from "./snapshots.ts";
 
 const FORWARDED_ACTIONS: readonly AnyEndpoint[] = [
+  caConfigGet,
+  caConfigSet,
+  caEnsure,
+  caSign,
   datacenterList,
   eventFire,
   keyringInAllPools,

@@ -2,7 +2,7 @@
 // it. The level rises through a log entry. After that, older servers can no longer take part.
 import type { AgentConfig } from "../../config/config-types.ts";
 import type { Server } from "../../server/server.ts";
-import { LEVELS, type Levels } from "../../version.ts";
+import { type Levels, LEVELS } from "../../version.ts";
 
 /** The levels that a server reports. Version 0.1.0 reports none, and supports level 1. */
 export interface SpokenLevels extends Levels {
@@ -28,7 +28,7 @@ export const wantedLevel = (config: AgentConfig): number => (config.acl.enabled 
 /** Raises the level while this server leads. */
 export class GroupLevel {
   readonly #server: Server;
-  readonly #wanted: number;
+  #wanted: number;
   readonly #life: string;
   readonly #log: (message: string, fields: Record<string, unknown>) => void;
   /** The run in which each server answered the last round. */
@@ -46,6 +46,11 @@ export class GroupLevel {
     this.#wanted = wanted;
     this.#life = life;
     this.#log = log;
+  }
+
+  /** Aims for a level that a feature needs on its first use. */
+  want(level: number): void {
+    this.#wanted = Math.max(this.#wanted, level);
   }
 
   /** This server's own report. */

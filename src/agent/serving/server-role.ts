@@ -16,11 +16,13 @@ import type { Member } from "../../server/leader/reconcile.ts";
 import type { ServerOptions } from "../../server/server-options.ts";
 import { Server } from "../../server/server.ts";
 import type { ConfigEntryInput } from "../../state/command.ts";
+import { OperationalError } from "../../types/error.ts";
 import type { UserMap } from "../../types/records.ts";
 import { uuid } from "../../util/bytes.ts";
 import type { Sample } from "../../util/instrument.ts";
 import { joinHostPort } from "../../util/ip-address.ts";
 import { userMap } from "../../util/user-map.ts";
+import { VERSION } from "../../version.ts";
 import { CLUSTER_TAG, ClusterId } from "../pool/cluster-id.ts";
 import { splitHostPort } from "../pool/member-address.ts";
 import { catalogMember, memberTags } from "../pool/member-tags.ts";
@@ -73,6 +75,9 @@ export interface ServerRoleOptions {
 
 /** How long an agent keeps answering pending requests after it has handed over or left. */
 export const LAST_ANSWERS_MS = 200;
+
+const LEVEL_ROUND_MS = 200;
+const LEVEL_ROUNDS_MAX = 20;
 
 const NO_META: UserMap = Object.freeze(userMap<string>()) as UserMap;
 
@@ -252,6 +257,22 @@ export class ServerRole {
     if (!this.#isWithLeader) this.#seeker.lost();
   }
 
+  /** Raises the group's level, as the leader. @throws OperationalError if a server is too old or does not answer. */
+  async reachLevel(level: number, feature: string): Promise<void> {
+    const { server } = this;
+    this.#level.want(level);
+    if (server.alone) await this.#level.heard(new Map());
+    for (let round = 0; server.state.level < level; round++) {
+      if (round === LEVEL_ROUNDS_MAX)
+        throw new OperationalError(
+          "refused",
+          `${feature} cannot start until all servers are up and run version ${VERSION} or later`,
+        );
+      this.#servers.memberChanged();
+      await server.untilChange(LEVEL_ROUND_MS);
+    }
+  }
+
   stop(): void {
     this.#reconciler.stop();
     this.#servers.stop();
@@ -285,7 +306,7 @@ export class ServerRole {
 
   /** Replaces the store with a snapshot, on the leader. @throws OperationalError if the snapshot is damaged. */
   async restore(snapshot: Uint8Array): Promise<void> {
-    await this.server.restores.write(snapshot);
+    await this.server.restores.write(snapshot, (level) => this.reachLevel(level, "restoring this snapshot"));
     // The snapshot may come from another cluster, so this cluster registers its members again.
     this.#reconciler.reconcileAll();
     writeFirstAutopilot(this.server, this.#options.config, this.#logger);

@@ -1,9 +1,11 @@
 // Consul commands that this build lacks. They are listed here so that scripts fail with a clear reason.
-import type { Command } from "../command.ts";
-import { CliError } from "../command.ts";
+import { CliError, type Command } from "../command.ts";
 
 const names: readonly [name: string, what: string][] = [
-  ["connect", "the service mesh"],
+  ["connect envoy", "proxies"],
+  ["connect expose", "proxies"],
+  ["connect proxy", "proxies"],
+  ["connect redirect-traffic", "proxies"],
   ["debug", "diagnostic archives"],
   ["intention", "the service mesh"],
   ["operator feature", "feature gates"],

@@ -1,17 +1,14 @@
 // `watch`: prints the result of a query, or runs a program whenever the result changes.
 // https://developer.hashicorp.com/consul/docs/dynamic-app-config/watches
 import type { Client } from "../../client/client.ts";
-import type { Watched } from "../../client/watch.ts";
-import { watch as watchChanges } from "../../client/watch.ts";
 import type { CheckStatus, KeyValue } from "../../client/types.ts";
-import type { FlagValues } from "../../config/flags.ts";
-import { parseBool } from "../../config/flags.ts";
+import { watch as watchChanges, type Watched } from "../../client/watch.ts";
+import { type FlagValues, parseBool } from "../../config/flags.ts";
 import type { Uint64 } from "../../types/records.ts";
 import { utf8 } from "../../util/bytes.ts";
 import { stringifyJson } from "../../util/json.ts";
 import { childEnv, commandLine } from "../child.ts";
-import type { Command, Invocation } from "../command.ts";
-import { CliError, UsageError } from "../command.ts";
+import { CliError, type Command, type Invocation, UsageError } from "../command.ts";
 import { errorText } from "../error-text.ts";
 
 export const watch: Command = {
@@ -26,7 +23,7 @@ index as CONSUL_INDEX. A command that fails ends the watch.
 
 Types and what they need: key (-key), keyprefix (-prefix), services, nodes,
 service (-service), checks (-service or -state), event (-name),
-agent_service (-service, an id).
+agent_service (-service, an id), connect_roots, connect_leaf (-service).
 
 An event watch runs COMMAND first with the agent's buffered events, then
 with each new one.`,
@@ -142,8 +139,11 @@ function watched(call: Invocation, client: Client): Watched<unknown> {
     case "event":
       return newEvents(client, flags.string("name") || undefined);
     case "connect_roots":
-    case "connect_leaf":
-      throw new CliError(`Type ${type} is not supported in the CLI tool`);
+      return (options) => client.ca.roots(options);
+    case "connect_leaf": {
+      const name = service();
+      return (options) => client.ca.leaf(name, options);
+    }
     case "agent_service": {
       const id = service();
       return (options) => client.agent.service(id, options);

@@ -89,13 +89,15 @@ export class RestoreWriter {
 
   /**
    * Replaces the store on every server with the state in a snapshot file.
+   * @param reachLevel raises the group's level if the snapshot needs that.
    * @throws OperationalError if the file is damaged (nothing is written then) or the restore does not complete.
    */
-  async write(snapshot: Uint8Array): Promise<void> {
+  async write(snapshot: Uint8Array, reachLevel?: (level: number) => Promise<void>): Promise<void> {
     if (this.#isBusy) throw new OperationalError("refused", "another snapshot is being restored: wait for it");
     this.#isBusy = true;
     try {
       const { store } = await decodeInSlices(this.#host.timers, snapshot);
+      if (store.level > this.#host.state.level) await reachLevel?.(store.level);
       if (store.level > this.#host.state.level)
         throw new OperationalError(
           "refused",

@@ -19,3 +19,4 @@ export { aclRoles } from "./acl-roles.ts";
 export { aclAuthMethods } from "./acl-auth-methods.ts";
 export { aclBindingRules } from "./acl-binding-rules.ts";
 export { aclBootstrap } from "./acl-bootstrap.ts";
+export { ca } from "./ca.ts";

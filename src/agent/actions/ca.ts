@@ -1,0 +1,87 @@
+// The requests that need the certificate authority's key, or may have to create it.
+// https://developer.hashicorp.com/consul/api-docs/connect/ca
+import { toWrite } from "../../acl/rights.ts";
+import { caRoots } from "../../endpoint/ca.ts";
+import { noToken } from "../../endpoint/endpoint.ts";
+import type { Answer, QueryOptions } from "../../rpc/answer.ts";
+import { newRequest, type Origin, READ_NOW } from "../../rpc/request.ts";
+import type { CaConfiguration, CaRoots, LeafCertificate } from "../../types/ca.ts";
+import { OperationalError } from "../../types/error.ts";
+import type { Agent } from "../agent.ts";
+import { type CaChange, requireAuthority } from "../ca/server-ca.ts";
+import { checkHolder, type Issued, type SigningRequest } from "../ca/signing-request.ts";
+import { type AgentAction, LOCAL_READ } from "./action.ts";
+
+const ON_LEADER = { kind: "action", at: "leader", isWrite: false } as const;
+
+/** Creates the authority if there is none. The result depends on the leader's configuration alone. */
+export const caEnsure: AgentAction<null, void> = {
+  ...ON_LEADER,
+  name: "ca.ensure",
+  needs: noToken,
+  run: async ({ certificates }) => void (await certificates.authority.ensure()),
+};
+
+/** Needs write access, as in Consul (CVE-2020-28053). */
+export const caConfigGet: AgentAction<null, CaConfiguration> = {
+  ...ON_LEADER,
+  name: "ca.config-get",
+  needs: () => [toWrite("operator")],
+  async run({ certificates }) {
+    const { Config, CreateIndex, ModifyIndex } = await certificates.authority.ensure();
+    return { Provider: "consul", Config, State: null, ForceWithoutCrossSigning: false, CreateIndex, ModifyIndex };
+  },
+};
+
+/** Changes the configuration, which may rotate the root. */
+export const caConfigSet: AgentAction<CaChange, void> = {
+  ...ON_LEADER,
+  isWrite: true,
+  name: "ca.config-set",
+  needs: () => [toWrite("operator")],
+  run: ({ certificates }, change) => certificates.authority.configure(change),
+};
+
+/** Signs a certificate for a service or a client agent. */
+export const caSign: AgentAction<SigningRequest, Issued> = {
+  ...ON_LEADER,
+  name: "ca.sign",
+  needs(request) {
+    checkHolder(request);
+    return [toWrite(request.kind, request.name)];
+  },
+  run({ certificates, config }, request) {
+    if (request.kind === "node" && config.settings.get("auto_encrypt.allow_tls") !== true)
+      throw new OperationalError(
+        "refused",
+        "the servers issue no agent certificates: set auto_encrypt.allow_tls on them",
+      );
+    return certificates.authority.sign(request);
+  },
+};
+
+/** A service's certificate and key from this agent's cache. It blocks while the index is the request's. */
+export const caLeaf: AgentAction<string, { leaf: LeafCertificate; isCached: boolean }> = {
+  ...LOCAL_READ,
+  name: "ca.leaf",
+  needs: (service) => [toWrite("service", service)],
+  run: ({ certificates }, service, request) => certificates.services.get(service, request, request.read),
+};
+
+/** Reads the roots, and has the authority created first if there is none. */
+export async function readRoots(
+  { route, config }: Pick<Agent, "route" | "config">,
+  origin: Origin,
+  read: QueryOptions,
+): Promise<Answer<CaRoots>> {
+  // Client agents need no setting: their servers decide.
+  if (config.server && (origin.datacenter || config.datacenter) === config.datacenter) requireAuthority(config);
+  const ask = async (options: QueryOptions): Promise<Answer<CaRoots>> =>
+    route.query(newRequest(caRoots, null, origin, options));
+  const hasRoot = ({ shared }: Answer<CaRoots>): boolean => shared.read.value.ActiveRootID !== "";
+  let answer = await ask({ ...read, index: 0 });
+  if (hasRoot(answer) && answer.index <= read.index) answer = await ask(read);
+  if (hasRoot(answer)) return answer;
+  await route.act(newRequest(caEnsure, null, origin));
+  return ask(READ_NOW);
+}
