@@ -11,6 +11,7 @@ import { event } from "./commands/event.ts";
 import { exec } from "./commands/exec.ts";
 import { forceLeave } from "./commands/force-leave.ts";
 import { info } from "./commands/info.ts";
+import { intentions } from "./commands/intention.ts";
 import { join } from "./commands/join.ts";
 import { keygen } from "./commands/keygen.ts";
 import { keyring } from "./commands/keyring.ts";
@@ -62,6 +63,7 @@ export const commandTable: readonly Command[] = [
   exec,
   forceLeave,
   info,
+  ...intentions,
   join,
   keygen,
   keyring,

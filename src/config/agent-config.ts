@@ -11,6 +11,7 @@ import type { AgentFlags } from "./agent-flags.ts";
 import { anchorOf, withAnchor } from "./anchor.ts";
 import {
   aclConfig,
+  defaultIntentionPolicy,
   dnsConfig,
   gossipPool,
   hourMs,
@@ -204,6 +205,7 @@ function assemble({ reader, hostname, dev, ports, addresses: resolved, resolver,
     tls: tlsConfig(reader),
     serverName: reader.string("server_name"),
     connect: connectConfig(reader),
+    defaultIntentionPolicy: defaultIntentionPolicy(reader),
     configEntries: [...reader.objects("config_entries.bootstrap")] as RawObject[],
     kvReplication: kvReplicationOf(reader.objects("kv_replication"), datacenter, reader.errors),
     timings: internalTimings(dev),

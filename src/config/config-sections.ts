@@ -239,3 +239,11 @@ export function aclConfig(reader: SettingReader): AclConfig {
     },
   };
 }
+
+/** Reads `default_intention_policy`. */
+export function defaultIntentionPolicy(reader: SettingReader): string {
+  const policy = reader.string("default_intention_policy");
+  if (!["", "allow", "deny"].includes(policy))
+    reader.errors.push(`default_intention_policy must be "allow" or "deny", not ${quote(policy)}`);
+  return policy;
+}

@@ -345,6 +345,8 @@ export interface AgentConfig {
   tls: { internalRpc: TlsListener; https: TlsListener; grpc: TlsListener };
   serverName: string;
   connect: ConnectConfig;
+  /** "allow" or "deny". If it is empty, the default ACL policy applies. */
+  defaultIntentionPolicy: string;
 
   /** `config_entries.bootstrap` as plain data. The config entry endpoint interprets it. */
   configEntries: RawObject[];

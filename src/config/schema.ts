@@ -373,7 +373,7 @@ add("supported", "connect.", "any-map", { ca_config: {} });
 add("supported", "connect.", "strings", { ca_secrets: {} });
 add("accepted", "peering.", "bool", { enabled: { default: true } });
 add("accepted", "xds.", "float", { update_max_per_second: { default: 250, reload } });
-add("accepted", "", "string", { default_intention_policy: {} });
+add("supported", "", "string", { default_intention_policy: {} });
 add("accepted", "", "strings", { primary_gateways: {}, experiments: {} });
 add("accepted", "", "duration", {
   primary_gateways_interval: { default: "30s" },

@@ -1,49 +1,50 @@
 // The permissions that changes to the catalog need. They depend on what is stored: replacing a service also needs
 // write access to the service that had its ID.
-import { type Need, toWrite } from "../acl/rights.ts";
-import type { CatalogDeregister, CatalogRegister } from "../state/command.ts";
+import { type Need, type Rights, toWrite } from "../acl/rights.ts";
+import type { CatalogDeregister, CatalogRegister, Unindexed } from "../state/command.ts";
 import { sameData } from "../state/equal.ts";
 import { fold } from "../state/key.ts";
 import type { StateStore } from "../state/store.ts";
+import { OperationalError } from "../types/error.ts";
 import type { HealthCheck, Node, NodeService } from "../types/records.ts";
 import { proxied } from "./ui-summary.ts";
 
 type NamedService = Pick<NodeService, "ID" | "Service" | "Kind" | "Proxy">;
 
-const storedService = (state: StateStore, node: string, id: string): NodeService | undefined =>
-  state.nodeServices(node).value?.Services.find(({ ID }) => fold(ID) === fold(id));
-
-const storedCheck = (state: StateStore, node: string, id: string): HealthCheck | undefined =>
-  state.nodeChecks(node).value.find(({ CheckID }) => fold(CheckID) === fold(id));
-
 /** A check belongs to its service if it has one, or else to its node. */
-export const checkOwner = (check: Pick<HealthCheck, "Node" | "ServiceName">): Need =>
-  check.ServiceName === "" ? toWrite("node", check.Node) : toWrite("service", check.ServiceName);
+export const checkOwner = (check: Pick<HealthCheck, "Node" | "ServiceID" | "ServiceName">): Need =>
+  check.ServiceID === "" ? toWrite("node", check.Node) : toWrite("service", check.ServiceName);
+
+/** The store finds `Edge` under `edge`, but rules do not. A write needs both spellings, or it could bypass a rule. */
+export function nodeSpellings(state: StateStore, name: string): string[] {
+  const stored = state.node(name).value?.Node ?? name;
+  return stored !== name && fold(stored) === fold(name) ? [name, stored] : [name];
+}
 
 /** The needs of writing a node. A known ID under a new name renames the node that has it. */
 export function nodeNeeds(state: StateStore, { Node: name, ID: id }: Pick<Node, "Node" | "ID">): Need[] {
-  const renamed = id === "" ? null : state.node(id).value;
-  return renamed === null ? [toWrite("node", name)] : [toWrite("node", name), toWrite("node", renamed.Node)];
+  const renamed = id === "" ? null : state.nodeById(id);
+  return [...nodeSpellings(state, name), ...(renamed === null ? [] : [renamed.Node])].map((each) =>
+    toWrite("node", each),
+  );
 }
 
 /** The needs of writing a service. */
 export function serviceNeeds(state: StateStore, node: string, service: NamedService): Need[] {
-  const others = [proxied(service), storedService(state, node, service.ID || service.Service)?.Service ?? ""];
+  const others = [proxied(service), state.instance(node, service.ID || service.Service)?.Service ?? ""];
   return [service.Service, ...others.filter((name) => name !== "")].map((name) => toWrite("service", name));
 }
 
-/** The needs of writing a check. @param beside the service that is registered together with it. */
-export function checkNeeds(
-  state: StateStore,
-  check: Pick<HealthCheck, "Node" | "CheckID" | "ServiceID">,
-  beside: NamedService | null = null,
-): Need[] {
-  const { Node: node, CheckID, ServiceID } = check;
+/** The needs of writing a check. @param beside the services that the same request writes on the check's node. */
+export function checkNeeds(state: StateStore, check: Unindexed<HealthCheck>, beside: readonly NamedService[]): Need[] {
+  const { Node: node, ServiceID, ServiceName } = check;
   const service =
-    beside !== null && (beside.ID || beside.Service) === ServiceID ? beside : storedService(state, node, ServiceID);
-  const owner = checkOwner({ Node: node, ServiceName: service?.Service ?? "" });
-  const replaced = storedCheck(state, node, CheckID);
-  return replaced === undefined ? [owner] : [owner, checkOwner(replaced)];
+    beside.findLast(({ ID, Service }) => fold(ID || Service) === fold(ServiceID)) ?? state.instance(node, ServiceID);
+  const needs = service === null ? nodeNeeds(state, { Node: node, ID: "" }) : [toWrite("service", service.Service)];
+  // A node's check that names a service is listed among that service's checks.
+  if (service === null && ServiceName !== "") needs.push(toWrite("service", ServiceName));
+  const replaced = state.check(node, check.CheckID || check.Name).value;
+  return replaced === null ? needs : [...needs, checkOwner(replaced)];
 }
 
 /** The needs of a registration. Sending a node again unchanged needs no permission. */
@@ -52,7 +53,7 @@ export function registerNeeds(request: CatalogRegister, state: StateStore): Need
   return [
     ...(service === null ? [] : serviceNeeds(state, node.Node, service)),
     ...(changesNode(request, state.node(node.Node).value) ? nodeNeeds(state, node) : []),
-    ...checks.flatMap((check) => checkNeeds(state, check, service)),
+    ...checks.flatMap((check) => checkNeeds(state, { ...check, Node: node.Node }, service === null ? [] : [service])),
   ];
 }
 
@@ -63,9 +64,30 @@ function changesNode({ node, skipNodeUpdate }: CatalogRegister, stored: Node | n
 }
 
 /** The needs of a deregistration. Write access to the node is enough for everything on it. */
-export function deregisterNeeds({ node, serviceId, checkId }: CatalogDeregister, state: StateStore): Need[] {
-  const onNode = toWrite("node", node);
-  const service =
-    serviceId === "" ? storedCheck(state, node, checkId)?.ServiceName : storedService(state, node, serviceId)?.Service;
-  return [service === undefined || service === "" ? onNode : { ...toWrite("service", service), or: onNode }];
+export function deregisterNeeds(request: CatalogDeregister, state: StateStore): Need[] {
+  const owner = ownerOf(request, state);
+  const onNode = nodeNeeds(state, { Node: request.node, ID: "" });
+  return owner?.resource === "service" ? onNode.map((or) => ({ ...owner, or })) : onNode;
+}
+
+/** The need to write the service or check that a deregistration names. Null if it does not exist. */
+function ownerOf({ node, serviceId, checkId }: CatalogDeregister, state: StateStore): Need | null {
+  if (serviceId !== "") {
+    const service = state.instance(node, serviceId);
+    return service === null ? null : toWrite("service", service.Service);
+  }
+  if (checkId === "") return toWrite("node", node);
+  const check = state.check(node, checkId).value;
+  return check === null ? null : checkOwner(check);
+}
+
+/** As in Consul, an unknown ID is not a 403. That tells an agent that its service or check is already gone. */
+export function refuseDeregister(rights: Rights, request: CatalogDeregister, state: StateStore): never {
+  const { serviceId, checkId } = request;
+  if (ownerOf(request, state) !== null)
+    throw rights.refusal(deregisterNeeds(request, state).find((need) => !rights.meets(need))!);
+  throw new OperationalError(
+    "refused",
+    serviceId === "" ? `Unknown check ID '${checkId}'` : `Unknown service ID '${serviceId}'`,
+  );
 }

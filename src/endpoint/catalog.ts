@@ -1,17 +1,19 @@
 // The catalog: https://developer.hashicorp.com/consul/api-docs/catalog.
+import { type Need, type Rights, toRead } from "../acl/rights.ts";
 import { nodeFields, nodeServiceFields, serviceNodeFields } from "../filter/fields.ts";
 import { compileFilter } from "../filter/filter.ts";
 import type { CatalogDeregister, CatalogRegister } from "../state/command.ts";
-import type { NodeServices, Read, ServiceInstance } from "../state/read.ts";
+import type { NodeServices, ServiceInstance } from "../state/read.ts";
+import type { StateStore } from "../state/store.ts";
 import { OperationalError } from "../types/error.ts";
 import type { Node, NodeService } from "../types/records.ts";
 import { isUuid } from "../util/bytes.ts";
 import { userMap } from "../util/user-map.ts";
-import { deregisterNeeds, registerNeeds } from "./catalog-needs.ts";
+import { deregisterNeeds, refuseDeregister, registerNeeds } from "./catalog-needs.ts";
 import { anyToken, type CommandEndpoint, keyOf, type Prepared, type QueryEndpoint } from "./endpoint.ts";
-import { hasMeta, narrowed, type Narrowing, narrowingKey } from "./narrowing.ts";
+import { hasMeta, isNarrowed, narrowed, type Narrowing, narrowingKey } from "./narrowing.ts";
 import { nodeServiceShape, serviceNodeShape } from "./shape.ts";
-import { keep, seesNode, seesService, visibleByNode, visibleInstances, withFields } from "./visible.ts";
+import { seesInstance, seesNode, seesService, visibleAmong, visibleInstances, withFields } from "./visible.ts";
 
 /** Registers a node with a service and checks. */
 export const catalogRegister: CommandEndpoint<CatalogRegister, true> = {
@@ -64,6 +66,7 @@ export const catalogDeregister: CommandEndpoint<CatalogDeregister, true> = {
   kind: "command",
   name: "catalog.deregister",
   needs: deregisterNeeds,
+  denied: refuseDeregister,
   prepare(_context, { node, serviceId, checkId }): Prepared<true> {
     if (node === "") throw refused("Must provide node");
     return {
@@ -80,7 +83,8 @@ export const catalogNodes: QueryEndpoint<Narrowing, readonly Node[]> = {
   kind: "query",
   name: "catalog.nodes",
   needs: anyToken,
-  visible: visibleByNode,
+  visible: (nodes, rights, narrowing, state) =>
+    visibleAmong(nodes, isNarrowed(narrowing) ? state.nodes().value : null, (node) => seesNode(rights, node.Node)),
   run(state, narrowing) {
     const read = state.nodes();
     return { ...read, value: narrowed(state, read.value, narrowing, nodeFields, (node) => node) };
@@ -93,29 +97,41 @@ export const catalogServices: QueryEndpoint<Narrowing, ReadonlyMap<string, reado
   kind: "query",
   name: "catalog.services",
   needs: anyToken,
-  visible: (services, rights) => {
+  visible(services, rights, narrowing, state) {
+    if (isNarrowed(narrowing)) {
+      // An expression can test the fields of a node, so it must only see instances on readable nodes.
+      const all = state.serviceInstances().value;
+      const instances = visibleInstances(all, rights);
+      return instances === all ? services : matchingServices(instances, narrowing);
+    }
     const shown = new Map([...services].filter(([name]) => seesService(rights, name)));
     return shown.size === services.size ? services : shown;
   },
-  run(state, { nodeMeta, filter }): Read<ReadonlyMap<string, readonly string[]>> {
-    if (nodeMeta.length === 0 && filter === "") return state.services();
-    const { value, index, topics } = state.serviceInstances();
-    const nodes = state.nodes();
-    const matches = filter === "" ? () => true : compileFilter(filter, serviceNodeFields);
-    const tags = new Map<string, Set<string>>();
-    for (const instance of value) {
-      if (!hasMeta(instance.Node.Meta, nodeMeta) || !matches(serviceNodeShape(instance))) continue;
-      const known = tags.get(instance.Service.Service) ?? new Set();
-      for (const tag of instance.Service.Tags) known.add(tag);
-      tags.set(instance.Service.Service, known);
-    }
-    const sorted = [...tags]
-      .sort(([a], [b]) => (a < b ? -1 : 1))
-      .map(([name, known]) => [name, [...known].sort()] as const);
-    return { value: new Map(sorted), index: Math.max(index, nodes.index), topics: [...topics, ...nodes.topics] };
+  run(state, narrowing) {
+    if (!isNarrowed(narrowing)) return state.services();
+    const read = state.serviceInstances();
+    return { ...read, value: matchingServices(read.value, narrowing) };
   },
   key: (narrowing) => prefixed("catalog.services", narrowingKey({ ...narrowing, near: "" })),
 };
+
+function matchingServices(
+  instances: readonly ServiceInstance[],
+  { nodeMeta, filter }: Narrowing,
+): Map<string, string[]> {
+  const matches = filter === "" ? () => true : compileFilter(filter, serviceNodeFields);
+  const tags = new Map<string, Set<string>>();
+  for (const instance of instances) {
+    if (!hasMeta(instance.Node.Meta, nodeMeta) || !matches(serviceNodeShape(instance))) continue;
+    const known = tags.get(instance.Service.Service) ?? new Set();
+    for (const tag of instance.Service.Tags) known.add(tag);
+    tags.set(instance.Service.Service, known);
+  }
+  const sorted = [...tags]
+    .sort(([a], [b]) => (a < b ? -1 : 1))
+    .map(([name, known]) => [name, [...known].sort()] as const);
+  return new Map(sorted);
+}
 
 export interface ServiceArgs extends Narrowing {
   service: string;
@@ -128,12 +144,29 @@ export const serviceKey = (name: string, args: ServiceArgs, ...more: readonly (s
   return narrowing === null ? null : keyOf(name, args.service, args.connect, ...more, narrowing, ...args.tags);
 };
 
+/** The `visible` of the lists of one service's instances. */
+export function visibleOfService<T extends ServiceInstance>(
+  rows: readonly T[],
+  rights: Rights,
+  args: ServiceArgs & { passing?: boolean },
+  state: StateStore,
+): readonly T[] {
+  const isPart = isNarrowed(args) || args.tags.length > 0 || args.passing;
+  const whole = isPart ? state.serviceNodes(args.service, { connect: args.connect }).value : null;
+  return visibleAmong(rows, whole, (row: ServiceInstance) => seesInstance(rights, row));
+}
+
+/** Proxies have names of their own, so listing them also needs access to the service behind them. */
+export const connectNeeds = ({ service, connect }: ServiceArgs): Need[] =>
+  connect ? [toRead("service", service)] : [];
+
 /** The instances of a service, in the order of `health.service`. */
 export const catalogServiceNodes: QueryEndpoint<ServiceArgs, readonly ServiceInstance[]> = {
   kind: "query",
   name: "catalog.service",
-  needs: anyToken,
-  visible: visibleInstances,
+  needs: connectNeeds,
+  denied: () => [],
+  visible: visibleOfService,
   run(state, args) {
     const read = state.serviceNodes(args.service, { tags: args.tags, connect: args.connect });
     return {
@@ -159,7 +192,10 @@ export const catalogNodeByAddress: QueryEndpoint<string, Node | null> = {
   kind: "query",
   name: "catalog.node-by-address",
   needs: anyToken,
-  visible: (node, rights) => (node !== null && seesNode(rights, node.Node) ? node : null),
+  visible(first, rights, _address, state) {
+    if (first === null || seesNode(rights, first.Node)) return first;
+    return state.nodes().value.find((node) => node.Address === first.Address && seesNode(rights, node.Node)) ?? null;
+  },
   run: (state, address) => state.nodeByAddress(address),
   key: (address) => `catalog.node-by-address:${address}`,
 };
@@ -169,8 +205,11 @@ export const catalogServiceByAddress: QueryEndpoint<string, NodeService | null> 
   kind: "query",
   name: "catalog.service-by-address",
   needs: anyToken,
-  visible: (service, rights) =>
-    service !== null && seesNode(rights, service.Node) && seesService(rights, service.Service) ? service : null,
+  visible(first, rights, _address, state) {
+    if (first === null || (seesNode(rights, first.Node) && seesService(rights, first.Service))) return first;
+    const all = state.serviceInstances().value;
+    return all.find((row) => row.Service.Address === first.Address && seesInstance(rights, row))?.Service ?? null;
+  },
   run: (state, address) => state.serviceByAddress(address),
   key: (address) => `catalog.service-by-address:${address}`,
 };
@@ -178,6 +217,8 @@ export const catalogServiceByAddress: QueryEndpoint<string, NodeService | null> 
 export interface NodeServicesArgs {
   node: string;
   filter: string;
+  /** Apply service rules to IDs instead of names, as Consul does for /v1/catalog/node. */
+  byId?: boolean;
 }
 
 /** A node with its services, or null. */
@@ -185,10 +226,12 @@ export const catalogNodeServices: QueryEndpoint<NodeServicesArgs, NodeServices |
   kind: "query",
   name: "catalog.node",
   needs: anyToken,
-  visible: (found, rights) =>
-    found !== null && seesNode(rights, found.Node.Node)
-      ? withFields(found, { Services: keep(found.Services, ({ Service }) => seesService(rights, Service)) })
-      : null,
+  visible(found, rights, { node, filter, byId }, state) {
+    if (found === null || !seesNode(rights, found.Node.Node)) return null;
+    const whole = filter === "" ? null : (state.nodeServices(node).value?.Services ?? []);
+    const isVisible = ({ ID, Service }: NodeService): boolean => seesService(rights, byId ? ID : Service);
+    return withFields(found, { Services: visibleAmong(found.Services, whole, isVisible) });
+  },
   run(state, { node, filter }) {
     const read = state.nodeServices(node);
     if (read.value === null || filter === "") return read;
@@ -196,7 +239,7 @@ export const catalogNodeServices: QueryEndpoint<NodeServicesArgs, NodeServices |
     const Services = read.value.Services.filter((service) => matches(nodeServiceShape(service)));
     return { ...read, value: { Node: read.value.Node, Services } };
   },
-  key: ({ node, filter }) => keyOf("catalog.node", node, filter),
+  key: ({ node, filter, byId }) => keyOf("catalog.node", node, filter, byId),
 };
 
 const prefixed = (name: string, narrowing: string | null): string | null =>

@@ -16,12 +16,12 @@ import {
   type ConfigEntryKind,
   isConfigEntryKind,
 } from "./config-entry/kinds.ts";
-import { entryNeeds } from "./config-entry/needs.ts";
+import { entryNeeds, entryWriteNeeds, storedEntryNeeds } from "./config-entry/needs.ts";
 import type { EntryFields } from "./config-entry/rule.ts";
 import { checkEntry, completeEntry } from "./config-entry/rules.ts";
 import { anyToken, type CommandEndpoint, everything, keyOf, type Prepared, type QueryEndpoint } from "./endpoint.ts";
 import type { ForPrimary } from "./federation.ts";
-import { keep } from "./visible.ts";
+import { visibleAmong } from "./visible.ts";
 
 const refused = (message: string): OperationalError => new OperationalError("refused", message);
 
@@ -57,7 +57,7 @@ export function readConfigEntry(value: unknown): ConfigEntryInput {
 export const configEntrySet: CommandEndpoint<{ entry: ConfigEntryInput; cas: Uint64 | null } & ForPrimary, boolean> = {
   kind: "command",
   name: "config-entry.set",
-  needs: ({ entry }) => entryNeeds(entry.Kind, entry.Name, "write"),
+  needs: ({ entry }, state) => entryWriteNeeds(state, entry),
   isForPrimary: true,
   prepare({ state }, { entry, cas }): Prepared<boolean> {
     return {
@@ -126,7 +126,7 @@ export interface ConfigEntryName {
 export const configEntryDelete: CommandEndpoint<ConfigEntryName & { cas: Uint64 | null } & ForPrimary, boolean> = {
   kind: "command",
   name: "config-entry.delete",
-  needs: ({ kind, name }) => entryNeeds(kind, name, "write"),
+  needs: ({ kind, name }, state) => storedEntryNeeds(state, kind, name, "write"),
   isForPrimary: true,
   prepare({ state }, { kind, name, cas }): Prepared<boolean> {
     requireKind(kind);
@@ -146,7 +146,7 @@ export const configEntryDelete: CommandEndpoint<ConfigEntryName & { cas: Uint64 
 export const configEntryGet: QueryEndpoint<ConfigEntryName, ConfigEntry | null> = {
   kind: "query",
   name: "config-entry.get",
-  needs: ({ kind, name }) => entryNeeds(kind, name, "read"),
+  needs: ({ kind, name }, state) => storedEntryNeeds(state, kind, name, "read"),
   visible: everything,
   run: (state, { kind, name }) => state.configEntry(requireKind(kind), name),
   key: ({ kind, name }) => keyOf("config-entry.get", kind, name),
@@ -164,8 +164,10 @@ export const configEntryList: QueryEndpoint<ConfigEntriesArgs, readonly ConfigEn
   kind: "query",
   name: "config-entry.list",
   needs: anyToken,
-  visible: (entries, rights) =>
-    keep(entries, ({ Kind, Name }) => entryNeeds(Kind, Name, "read").every((need) => rights.meets(need))),
+  visible: (entries, rights, { kind, filter }, state) =>
+    visibleAmong(entries, filter === "" ? null : state.configEntries(kind).value, ({ Kind, Name }) =>
+      entryNeeds(Kind, Name, "read").every((need) => rights.meets(need)),
+    ),
   run(state, { kind, filter }) {
     const read = state.configEntries(kind === "" ? null : requireKind(kind));
     if (filter === "") return read;

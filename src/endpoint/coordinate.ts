@@ -1,7 +1,8 @@
 // Network coordinates: https://developer.hashicorp.com/consul/api-docs/coordinate.
-import { toRead, toWrite } from "../acl/rights.ts";
+import { toRead } from "../acl/rights.ts";
 import { OperationalError } from "../types/error.ts";
 import type { NodeCoordinate } from "../types/records.ts";
+import { nodeNeeds } from "./catalog-needs.ts";
 import { anyToken, type CommandEndpoint, everything, type Prepared, type QueryEndpoint } from "./endpoint.ts";
 import { visibleByNode } from "./visible.ts";
 
@@ -26,15 +27,20 @@ export const coordinateNode: QueryEndpoint<string, readonly NodeCoordinate[]> = 
   name: "coordinate.node",
   needs: (node) => [toRead("node", node)],
   visible: everything,
-  run: (state, node) => state.coordinates(node),
+  run(state, node) {
+    const read = state.coordinates(node);
+    // Consul repeats the name as it was asked for.
+    return { ...read, value: read.value.map((row) => ({ ...row, Node: node })) };
+  },
   key: (node) => `coordinate.node:${node}`,
 };
 
 export const coordinateUpdate: CommandEndpoint<NodeCoordinate[], true> = {
   kind: "command",
   name: "coordinate.update",
-  needs: (updates) => updates.map((update) => toWrite("node", update.Node)),
+  needs: (updates, state) => updates.flatMap((update) => nodeNeeds(state, { Node: update.Node, ID: "" })),
   prepare(_context, updates): Prepared<true> {
+    if (updates.length === 0) return { answer: true };
     for (const { Coord } of updates) {
       if (Coord.Vec.length !== DIMENSIONS) throw new OperationalError("refused", "incompatible coordinate");
       if (![...Coord.Vec, Coord.Error, Coord.Adjustment, Coord.Height].every((part) => Number.isFinite(part)))

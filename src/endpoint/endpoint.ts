@@ -50,6 +50,8 @@ export interface CommandEndpoint<A, R> extends Guarded<A, R, StateStore> {
   readonly kind: "command";
   /** Only the primary datacenter runs it. `A` then has the fields of `ForPrimary`. */
   readonly isForPrimary?: true;
+  /** It changes nothing, so any server may answer it when it is asked as `stale`. */
+  readonly allowsStale?: true;
   /**
    * Checks the arguments against the leader's store and builds the command, or answers without the log. Anything that
    * depends on time or randomness is decided here, so that all servers apply the same thing.

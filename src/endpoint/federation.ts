@@ -64,13 +64,17 @@ export interface FederationView {
   wanted(): FederationStatus;
 }
 
-/** The stored federation record, or null if none has been written. */
+/** The stored federation record without its rules, or null if none has been written. */
 export const federationGet: QueryEndpoint<null, Federation | null> = {
   kind: "query",
   name: "federation.get",
   needs: noToken,
   visible: everything,
-  run: (state) => state.federation(),
+  run(state) {
+    const read = state.federation();
+    // Anyone may ask, and the replication rules name key prefixes.
+    return read.value === null ? read : { ...read, value: { ...read.value, Rules: [] } };
+  },
   key: () => "federation.get",
 };
 

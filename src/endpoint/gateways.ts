@@ -1,13 +1,14 @@
 // Maps gateways to their services, based on the gateways' configuration entries:
 // https://developer.hashicorp.com/consul/api-docs/catalog#list-services-for-gateway.
 import { toRead } from "../acl/rights.ts";
+import { fold } from "../state/key.ts";
 import type { InstanceHealth, Read } from "../state/read.ts";
 import type { StateStore } from "../state/store.ts";
 import { keyOf, type QueryEndpoint } from "./endpoint.ts";
 import { healthService, type HealthServiceArgs } from "./health.ts";
 import { byDistance } from "./narrowing.ts";
 import { joined } from "./ui-summary.ts";
-import { keep, seesService, visibleInstances } from "./visible.ts";
+import { keep, seesInstance, seesService, visibleAmong } from "./visible.ts";
 
 /** A service that a gateway's configuration entry lists, by name or through `*`. */
 export interface GatewayLink {
@@ -66,7 +67,7 @@ export function gatewayLinks(state: StateStore): Read<GatewayLink[]> {
 }
 
 /** Expands `*` to all services except `consul`, proxies and gateways. */
-function typicalServices(state: StateStore): Read<string[]> {
+export function typicalServices(state: StateStore): Read<string[]> {
   const instances = state.serviceInstances();
   const names = instances.value.filter(({ Service }) => Service.Kind === "").map(({ Service }) => Service.Service);
   return { ...instances, value: [...new Set(names)].filter((name) => name !== "consul") };
@@ -103,12 +104,15 @@ export const healthIngress: QueryEndpoint<HealthServiceArgs, readonly InstanceHe
   kind: "query",
   name: "health.ingress",
   needs: ({ service }) => [toRead("service", service)],
-  visible: visibleInstances,
+  visible(rows, rights, args, state) {
+    const whole = healthIngress.run(state, { ...args, tags: [], passing: false, nodeMeta: [], filter: "", near: "" });
+    return visibleAmong(rows, whole.value, (row) => seesInstance(rights, row));
+  },
   run(state, args) {
     const links = gatewayLinks(state);
     const gateways = new Set(
       links.value
-        .filter(({ kind, service }) => kind === "ingress-gateway" && service === args.service)
+        .filter(({ kind, service }) => kind === "ingress-gateway" && fold(service) === fold(args.service))
         .map(({ gateway }) => gateway),
     );
     const reads = [...gateways].map((service) => healthService.run(state, { ...args, service, near: "" }));

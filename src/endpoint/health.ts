@@ -1,14 +1,13 @@
 // Health: https://developer.hashicorp.com/consul/api-docs/health.
-import { toRead } from "../acl/rights.ts";
 import { checkFields, checkServiceNodeFields } from "../filter/fields.ts";
 import type { InstanceHealth, Read } from "../state/read.ts";
 import type { StateStore } from "../state/store.ts";
 import type { HealthCheck, Node } from "../types/records.ts";
-import { type ServiceArgs, serviceKey } from "./catalog.ts";
+import { connectNeeds, type ServiceArgs, serviceKey, visibleOfService } from "./catalog.ts";
 import { anyToken, keyOf, type QueryEndpoint } from "./endpoint.ts";
-import { narrowed, type Narrowing, narrowingKey } from "./narrowing.ts";
+import { isNarrowed, narrowed, type Narrowing, narrowingKey } from "./narrowing.ts";
 import { nodeServiceShape } from "./shape.ts";
-import { visibleChecks, visibleInstances } from "./visible.ts";
+import { seesCheck, visibleAmong } from "./visible.ts";
 
 export interface HealthServiceArgs extends ServiceArgs {
   /** Return only instances whose checks all pass. */
@@ -19,8 +18,8 @@ export interface HealthServiceArgs extends ServiceArgs {
 export const healthService: QueryEndpoint<HealthServiceArgs, readonly InstanceHealth[]> = {
   kind: "query",
   name: "health.service",
-  needs: ({ service, connect }) => (connect ? [toRead("service", service)] : []),
-  visible: visibleInstances,
+  needs: connectNeeds,
+  visible: visibleOfService,
   run(state, args) {
     const read = state.healthService(args.service, { tags: args.tags, connect: args.connect });
     const rows = args.passing ? read.value.filter(isPassing) : read.value;
@@ -29,7 +28,8 @@ export const healthService: QueryEndpoint<HealthServiceArgs, readonly InstanceHe
   key: (args) => serviceKey("health.service", args, args.passing),
 };
 
-const isPassing = ({ Checks }: InstanceHealth): boolean => Checks.every(({ Status }) => Status === "passing");
+/** True if all checks of the instance pass. */
+export const isPassing = ({ Checks }: InstanceHealth): boolean => Checks.every(({ Status }) => Status === "passing");
 
 /** A row as the API shows it. */
 export const healthShape = ({ Node: node, Service, Checks }: InstanceHealth): Record<string, unknown> => ({
@@ -42,11 +42,6 @@ export interface ChecksArgs extends Narrowing {
   /** A node, a service or a state, depending on the endpoint. */
   of: string;
 }
-
-const checksKey = (name: string, args: ChecksArgs): string | null => {
-  const narrowing = narrowingKey(args);
-  return narrowing === null ? null : keyOf(name, args.of, narrowing);
-};
 
 function narrowedChecks(
   state: StateStore,
@@ -66,32 +61,38 @@ function narrowedChecks(
   return { value, index: Math.max(read.index, all.index), topics: [...read.topics, ...all.topics] };
 }
 
+function checksEndpoint(
+  name: string,
+  read: (state: StateStore, of: string) => Read<readonly HealthCheck[]>,
+): QueryEndpoint<ChecksArgs, readonly HealthCheck[]> {
+  return {
+    kind: "query",
+    name,
+    needs: anyToken,
+    visible: (checks, rights, args, state) =>
+      visibleAmong(checks, isNarrowed(args) ? read(state, args.of).value : null, (check) => seesCheck(rights, check)),
+    run: (state, args) => narrowedChecks(state, read(state, args.of), args),
+    key(args) {
+      const narrowing = narrowingKey(args);
+      return narrowing === null ? null : keyOf(name, args.of, narrowing);
+    },
+  };
+}
+
 /** The checks of a node and of its services. */
-export const healthNode: QueryEndpoint<ChecksArgs, readonly HealthCheck[]> = {
-  kind: "query",
-  name: "health.node",
-  needs: anyToken,
-  visible: visibleChecks,
-  run: (state, args) => narrowedChecks(state, state.nodeChecks(args.of), args),
-  key: (args) => checksKey("health.node", args),
-};
+export const healthNode: QueryEndpoint<ChecksArgs, readonly HealthCheck[]> = checksEndpoint(
+  "health.node",
+  (state, of) => state.nodeChecks(of),
+);
 
 /** The checks of a service's instances. */
-export const healthChecks: QueryEndpoint<ChecksArgs, readonly HealthCheck[]> = {
-  kind: "query",
-  name: "health.checks",
-  needs: anyToken,
-  visible: visibleChecks,
-  run: (state, args) => narrowedChecks(state, state.serviceChecks(args.of), args),
-  key: (args) => checksKey("health.checks", args),
-};
+export const healthChecks: QueryEndpoint<ChecksArgs, readonly HealthCheck[]> = checksEndpoint(
+  "health.checks",
+  (state, of) => state.serviceChecks(of),
+);
 
 /** The checks in a state, or all of them for `any`. */
-export const healthState: QueryEndpoint<ChecksArgs, readonly HealthCheck[]> = {
-  kind: "query",
-  name: "health.state",
-  needs: anyToken,
-  visible: visibleChecks,
-  run: (state, args) => narrowedChecks(state, state.checksInState(args.of), args),
-  key: (args) => checksKey("health.state", args),
-};
+export const healthState: QueryEndpoint<ChecksArgs, readonly HealthCheck[]> = checksEndpoint(
+  "health.state",
+  (state, of) => state.checksInState(of),
+);

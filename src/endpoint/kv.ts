@@ -39,7 +39,18 @@ export const kvKeys: QueryEndpoint<KvKeysArgs, readonly string[]> = {
   kind: "query",
   name: "kv.keys",
   needs: ({ prefix }) => [toList(prefix)],
-  visible: (keys, rights) => keep(keys, (key) => seesKey(rights, key)),
+  visible(keys, rights, { prefix, separator }, state) {
+    if (rights.meets({ ...toRead("key", prefix), scope: "prefix" })) return keys;
+    // A folder is listed if a key in it is readable, whatever the rules say about the folder's own name.
+    const all = separator === "" ? keys : state.kvKeys(prefix, "").value;
+    const shown = keep(all, (key) => seesKey(rights, key));
+    if (shown === all) return keys;
+    const folderOf = (key: string): string => {
+      const at = key.indexOf(separator, prefix.length);
+      return at < 0 ? key : key.slice(0, at + separator.length);
+    };
+    return separator === "" ? shown : [...new Set(shown.map(folderOf))];
+  },
   run: (state, { prefix, separator }) => state.kvKeys(prefix, separator),
   key: ({ prefix, separator }) => keyOf("kv.keys", separator, prefix),
 };

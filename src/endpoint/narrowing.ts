@@ -19,6 +19,9 @@ export interface Narrowing {
 export const narrowingKey = ({ nodeMeta, filter, near }: Narrowing): string | null =>
   near === "" ? (nodeMeta.length === 0 && filter === "" ? "" : JSON.stringify([nodeMeta, filter])) : null;
 
+/** True if the parameters can leave rows out. */
+export const isNarrowed = ({ nodeMeta, filter }: Narrowing): boolean => nodeMeta.length > 0 || filter !== "";
+
 export const hasMeta = (meta: UserMap | null, wanted: Narrowing["nodeMeta"]): boolean =>
   wanted.every(([key, value]) => meta !== null && meta[key] === value);
 

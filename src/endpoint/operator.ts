@@ -37,6 +37,7 @@ export interface RaftServer {
 export const raftConfiguration: CommandEndpoint<"addresses" | null, { Servers: RaftServer[]; Index: number }> = {
   kind: "command",
   name: "operator.raft-configuration",
+  allowsStale: true,
   needs: (part) => (part === "addresses" ? [] : [toRead("operator")]),
   visible: ({ Servers, Index }, _rights, part) => ({
     Servers: part === "addresses" ? Servers.map((server) => ({ ...server, ID: "", Node: "", LastIndex: 0 })) : Servers,

@@ -15,6 +15,8 @@ export const queryExecuteElsewhere: QueryEndpoint<Omit<FailoverArgs, "stale">, r
   name: "query.execute-elsewhere",
   needs: anyToken,
   visible: visibleInstances,
+  // The caller chooses the conditions, so it must not learn whether a hidden instance meets them.
+  isFiltered: () => false,
   run: (state, { query, connect }) => instancesFor(state, query, connect),
   key: () => null,
 };

@@ -1,15 +1,19 @@
 // The permissions of prepared queries. Rules apply to a query's name. A query without a name is protected by its ID.
-import type { Access, Need, Rights } from "../acl/rights.ts";
+import { type Access, type Need, type Rights, toRead, toWrite } from "../acl/rights.ts";
 import type { StateStore } from "../state/store.ts";
 import type { PreparedQuery } from "../types/records.ts";
+import { withFields } from "./visible.ts";
 
 type Named = Pick<PreparedQuery, "Name" | "Template">;
 
-const hasName = ({ Name, Template }: Named): boolean => Name !== "" || Template.Type !== "";
+/** True if rules apply to the query. A template with an empty name matches every name. */
+export const hasName = ({ Name, Template }: Named): boolean => Name !== "" || Template.Type !== "";
 
 /** The needs of reading or writing a query. */
-export const queryNeeds = (query: Named | null, access: Access): Need[] =>
-  query !== null && hasName(query) ? [{ resource: "query", name: query.Name, access }] : [];
+export function queryNeeds(query: Named | null, access: Access): Need[] {
+  if (query === null || !hasName(query)) return [];
+  return [access === "read" ? { ...toRead("query", query.Name), or: toWrite("acl") } : toWrite("query", query.Name)];
+}
 
 /** The needs of reading or writing the stored query with this ID. */
 export const storedNeeds = (state: StateStore, id: string, access: Access): Need[] =>
@@ -22,3 +26,7 @@ export const isListed = (query: PreparedQuery, rights: Rights): boolean =>
 /** Hides the query's token from an asker that may not read secrets. */
 export const redacted = (query: PreparedQuery, rights: Rights): PreparedQuery =>
   query.Token === "" || rights.allows("acl", "", "write") ? query : { ...query, Token: "<hidden>" };
+
+/** A query as anyone who executes it may see it. The rights may be those of its own token, so they do not count. */
+export const withoutSecrets = (query: PreparedQuery): PreparedQuery =>
+  withFields(query, { Session: "", Token: query.Token === "" ? "" : "<hidden>" });

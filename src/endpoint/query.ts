@@ -9,9 +9,9 @@ import { parseDuration } from "../util/duration.ts";
 import { anyToken, type CommandEndpoint, type Prepared, type QueryEndpoint } from "./endpoint.ts";
 import type { FailoverResult } from "./failover.ts";
 import { byDistance, hasMeta } from "./narrowing.ts";
-import { isListed, queryNeeds, redacted, storedNeeds } from "./query-needs.ts";
+import { hasName, isListed, queryNeeds, redacted, storedNeeds, withoutSecrets } from "./query-needs.ts";
 import { checkTemplate, renderTemplate } from "./query-template.ts";
-import { redactEach, visibleInstances, withFields } from "./visible.ts";
+import { redactEach, seesInstance, visibleAmong, withFields } from "./visible.ts";
 
 export type QueryDraft = Omit<PreparedQuery, "CreateIndex" | "ModifyIndex">;
 
@@ -70,6 +70,8 @@ function checkQuery(query: QueryDraft): void {
   const bad = (why: string): OperationalError => refused(`Invalid prepared query: ${why}`);
   const { Service, DNS } = query;
   if (query.Name === "" && query.Template.Type === "" && query.Session === "") throw bad("Must be bound to a session");
+  if (query.Token === "<hidden>")
+    throw bad("Bad Token '<hidden>': the query was read without acl:write, so give its real token or none");
   if (Service.Service === "") throw bad("Must provide a Service name to query");
   const { Failover } = Service;
   if (Failover.NearestN < 0) throw bad(`Bad NearestN '${Failover.NearestN}', must be >= 0`);
@@ -97,6 +99,7 @@ export const queryList: QueryEndpoint<null, readonly PreparedQuery[]> = {
   needs: anyToken,
   visible: (queries, rights) =>
     redactEach(queries, (query) => (isListed(query, rights) ? redacted(query, rights) : null)),
+  isFiltered: (shown, whole) => shown.filter(hasName).length < whole.filter(hasName).length,
   run: (state) => state.queries(),
   key: () => "query.list",
 };
@@ -107,6 +110,7 @@ export const queryGet: QueryEndpoint<string, readonly PreparedQuery[]> = {
   name: "query.get",
   needs: (id, state) => storedNeeds(state, id, "read"),
   visible: (queries, rights) => redactEach(queries, (query) => redacted(query, rights)),
+  isFiltered: () => false,
   run(state, id) {
     if (!isUuid(id))
       throw refused(`failed prepared query lookup: index error: UUID must be 36 characters: ${JSON.stringify(id)}`);
@@ -123,6 +127,7 @@ export const queryExplain: QueryEndpoint<string, PreparedQuery> = {
   name: "query.explain",
   needs: (idOrName, state) => queryNeeds(state.queryResolve(idOrName).value?.query ?? null, "read"),
   visible: redacted,
+  isFiltered: () => false,
   run(state, idOrName) {
     const read = state.queryResolve(idOrName);
     if (read.value === null) throw new OperationalError("not-found", "Query not found");
@@ -155,8 +160,14 @@ export const queryExecute: QueryEndpoint<ExecuteArgs, QueryExecution> = {
   kind: "query",
   name: "query.execute",
   needs: anyToken,
-  visible: (result, rights) =>
-    withFields(result, { query: redacted(result.query, rights), nodes: visibleInstances(result.nodes, rights) }),
+  storedToken: ({ idOrName }, state) => state.queryResolve(idOrName).value?.query.Token ?? "",
+  visible(result, rights, { connect }, state) {
+    const { Service, Connect } = result.query.Service;
+    const whole = state.serviceNodes(Service, { connect: connect || Connect }).value;
+    const nodes = visibleAmong(result.nodes, whole, (row) => seesInstance(rights, row));
+    return withFields(result, { query: withoutSecrets(result.query), nodes });
+  },
+  isFiltered: (shown, whole) => shown.nodes !== whole.nodes,
   run(state, { idOrName, near, agent, connect }) {
     const resolved = queryExplain.run(state, idOrName);
     const query = resolved.value;

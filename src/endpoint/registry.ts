@@ -8,6 +8,9 @@ import * as coordinate from "./coordinate.ts";
 import * as federation from "./federation.ts";
 import * as gateways from "./gateways.ts";
 import * as health from "./health.ts";
+import * as intention from "./intention.ts";
+import * as intentionWrite from "./intention-write.ts";
+import * as mesh from "./mesh.ts";
 import * as kv from "./kv.ts";
 import * as kvFeed from "./kv-feed.ts";
 import * as operator from "./operator.ts";
@@ -38,8 +41,11 @@ const areas: readonly object[] = [
   federation,
   gateways,
   health,
+  intention,
+  intentionWrite,
   kv,
   kvFeed,
+  mesh,
   operator,
   query,
   queryFailover,

@@ -4,7 +4,9 @@ import type { StateStore } from "../state/store.ts";
 import { OperationalError } from "../types/error.ts";
 import type { Session } from "../types/records.ts";
 import { parseDuration } from "../util/duration.ts";
+import { nodeSpellings } from "./catalog-needs.ts";
 import { anyToken, type CommandEndpoint, type Prepared, type QueryEndpoint } from "./endpoint.ts";
+import { isPassing } from "./health.ts";
 import { keep } from "./visible.ts";
 
 const LOCK_DELAY_MAX_NS = 60e9;
@@ -18,15 +20,22 @@ export type SessionDraft = Omit<Session, "ID" | "CreateIndex" | "ModifyIndex" | 
 export const sessionCreate: CommandEndpoint<SessionDraft, string> = {
   kind: "command",
   name: "session.create",
-  needs: (draft) => [toWrite("session", draft.Node)],
+  needs: creationNeeds,
+  denied(rights, draft, state) {
+    // The usual text would name a server that the asker may not see.
+    if (draft.Node === "") throw new OperationalError("permission-denied", "Permission denied");
+    throw rights.refusal(creationNeeds(draft, state).find((need) => !rights.meets(need))!);
+  },
   prepare(context, draft): Prepared<string> {
     const { Behavior, TTL } = draft;
-    if (draft.Node === "") throw new OperationalError("refused", "Must provide Node");
+    const node = nodeOf(draft, context.state);
+    if (node === "") throw new OperationalError("refused", "Must provide Node");
     if (Behavior !== "" && Behavior !== "release" && Behavior !== "delete")
       throw new OperationalError("refused", `Invalid Behavior setting '${Behavior}'`);
     checkTtl(TTL, context.sessionTtlMinMs * NANOSECONDS_PER_MS);
     const session = {
       ...draft,
+      Node: node,
       ID: context.newId(),
       Behavior: Behavior === "delete" ? ("delete" as const) : ("release" as const),
       LockDelay: Math.min(Math.max(0, draft.LockDelay), LOCK_DELAY_MAX_NS),
@@ -41,6 +50,15 @@ export const sessionCreate: CommandEndpoint<SessionDraft, string> = {
     };
   },
 };
+
+/** A session from another datacenter may name no node. It then belongs to the first healthy server. */
+function nodeOf(draft: SessionDraft, state: StateStore): string {
+  return draft.Node || (state.healthService("consul").value.find(isPassing)?.Node.Node ?? "");
+}
+
+function creationNeeds(draft: SessionDraft, state: StateStore): Need[] {
+  return nodeSpellings(state, nodeOf(draft, state)).map((node) => toWrite("session", node));
+}
 
 function checkTtl(ttl: string, minNs: number): void {
   if (ttl === "") return;
@@ -59,7 +77,8 @@ export const sessionDestroy: CommandEndpoint<string, true> = {
   kind: "command",
   name: "session.destroy",
   needs: sessionNeeds,
-  prepare(_context, id): Prepared<true> {
+  prepare({ state }, id): Prepared<true> {
+    if (state.session(id).value === null) return { answer: true };
     return { command: { type: "session.destroy", id }, reply: () => true };
   },
 };

@@ -3,15 +3,43 @@
 import { type Need, type Rights, toRead, toWrite } from "../acl/rights.ts";
 import type { TxnOperation, TxnOutcome, TxnResult } from "../state/command.ts";
 import type { StateStore } from "../state/store.ts";
-import { checkNeeds, checkOwner, nodeNeeds, serviceNeeds } from "./catalog-needs.ts";
+import { checkNeeds, checkOwner, nodeNeeds, nodeSpellings, serviceNeeds } from "./catalog-needs.ts";
 import type { Guarded } from "./endpoint.ts";
 import { seesKey, seesNode, seesService } from "./visible.ts";
 
-function operationNeeds(operation: TxnOperation, state: StateStore): Need[] {
-  if (operation.verb === "get") return [];
+type TxnGuard = Required<Pick<Guarded<TxnOperation[], TxnOutcome, StateStore>, "needs" | "visible" | "denied">>;
+
+/** The need to learn the outcome of a `get`. A service or check that does not exist is judged by its node. */
+function getNeed(operation: TxnOperation, state: StateStore): Need {
+  if (operation.kind === "kv") return toRead("key", operation.key);
+  if (operation.kind === "node") {
+    const { ID, Node: name } = operation.node;
+    return toRead("node", (ID === "" ? nodeSpellings(state, name).at(-1) : state.nodeById(ID)?.Node) ?? name);
+  }
+  if (operation.kind === "service") {
+    const { ID, Service, Node: node } = operation.service;
+    const stored = state.instance(node, ID || Service);
+    return stored === null ? toRead("node", node) : toRead("service", stored.Service);
+  }
+  const { CheckID, Name, Node: node } = operation.check;
+  const stored = state.check(node, CheckID || Name).value;
+  return stored === null ? toRead("node", node) : { ...checkOwner(stored), access: "read" };
+}
+
+/** The needs of any operation but `get`. */
+function operationNeeds(operation: TxnOperation, all: readonly TxnOperation[], state: StateStore): Need[] {
   if (operation.kind === "node") return nodeNeeds(state, operation.node);
   if (operation.kind === "service") return serviceNeeds(state, operation.service.Node, operation.service);
-  if (operation.kind === "check") return checkNeeds(state, operation.check);
+  if (operation.kind === "check") {
+    const { verb, check } = operation;
+    const deleted =
+      verb === "delete" || verb === "delete-cas" ? state.check(check.Node, check.CheckID || check.Name).value : null;
+    if (deleted !== null) return [checkOwner(deleted)];
+    const beside = all.flatMap((other) =>
+      other.kind === "service" && other.verb !== "get" && other.service.Node === check.Node ? [other.service] : [],
+    );
+    return checkNeeds(state, check, beside);
+  }
   const { verb, key } = operation;
   if (verb === "get-tree" || verb === "get-or-empty") return [];
   if (verb === "check-index" || verb === "check-session") return [toRead("key", key)];
@@ -25,19 +53,45 @@ function seesResult(rights: Rights, result: TxnResult): boolean {
   return rights.meets({ ...checkOwner(result.Check), access: "read" });
 }
 
-/** The declaration that reading and writing transactions share. */
-export const txnGuard: Required<Omit<Guarded<TxnOperation[], TxnOutcome, StateStore>, "name">> = {
-  needs: (operations, state) => operations.flatMap((operation) => operationNeeds(operation, state)),
-  visible(outcome, rights) {
-    if (outcome.Results === null) return outcome;
-    const Results = outcome.Results.filter((result) => seesResult(rights, result));
-    return Results.length === outcome.Results.length ? outcome : { ...outcome, Results };
-  },
-  denied: (rights, operations, state) => ({
-    Results: null,
-    Errors: operations.flatMap((operation, OpIndex) => {
-      const missing = operationNeeds(operation, state).find((need) => !rights.meets(need));
-      return missing === undefined ? [] : [{ OpIndex, What: rights.refusal(missing).message }];
+function visibleResults(outcome: TxnOutcome, rights: Rights): TxnOutcome {
+  if (outcome.Results === null) return outcome;
+  const Results = outcome.Results.filter((result) => seesResult(rights, result));
+  return Results.length === outcome.Results.length ? outcome : { ...outcome, Results };
+}
+
+function guard(
+  needsOfGet: (operation: TxnOperation, state: StateStore) => Need[],
+  visible: TxnGuard["visible"],
+): TxnGuard {
+  const needsOfEach = (all: readonly TxnOperation[], state: StateStore): Need[][] =>
+    all.map((operation) =>
+      operation.verb === "get" ? needsOfGet(operation, state) : operationNeeds(operation, all, state),
+    );
+  return {
+    needs: (operations, state) => needsOfEach(operations, state).flat(),
+    visible,
+    denied: (rights, operations, state) => ({
+      Results: null,
+      Errors: needsOfEach(operations, state).flatMap((needs, OpIndex) => {
+        const missing = needs.find((need) => !rights.meets(need));
+        return missing === undefined ? [] : [{ OpIndex, What: rights.refusal(missing).message }];
+      }),
     }),
-  }),
-};
+  };
+}
+
+/** A `get` of something missing aborts the writes. That reveals what exists, so here it needs read access. */
+export const txnWriteGuard: TxnGuard = guard((operation, state) => [getNeed(operation, state)], visibleResults);
+
+/** A `get` without read access is skipped, so the answer is the same whether or not its target exists. */
+export const txnReadGuard: TxnGuard = guard(
+  () => [],
+  (outcome, rights, operations, state) => {
+    const kept = [...operations.entries()].filter(
+      ([, each]) => each.verb !== "get" || rights.meets(getNeed(each, state)),
+    );
+    if (kept.length === operations.length) return visibleResults(outcome, rights);
+    const { Results, Errors } = visibleResults(state.txnRead(kept.map(([, each]) => each)), rights);
+    return { Results, Errors: Errors?.map(({ OpIndex, What }) => ({ OpIndex: kept[OpIndex]![0], What })) ?? null };
+  },
+);

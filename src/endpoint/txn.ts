@@ -5,7 +5,7 @@ import { checkNode, checkService } from "./catalog.ts";
 import type { CommandEndpoint, PrepareContext, Prepared, QueryEndpoint } from "./endpoint.ts";
 import { copyProblem, lockSeen } from "./kv.ts";
 import { nodeServiceShape } from "./shape.ts";
-import { txnGuard } from "./txn-needs.ts";
+import { txnReadGuard, txnWriteGuard } from "./txn-needs.ts";
 
 const KV_READS: ReadonlySet<string> = new Set([
   "get",
@@ -55,7 +55,7 @@ function faultOf(operation: TxnOperation): string | null {
 export const txnApply: CommandEndpoint<TxnOperation[], TxnOutcome> = {
   kind: "command",
   name: "txn.apply",
-  ...txnGuard,
+  ...txnWriteGuard,
   prepare(context, operations): Prepared<TxnOutcome> {
     const faults = txnFaults(operations);
     for (const [at, operation] of operations.entries()) {
@@ -67,6 +67,8 @@ export const txnApply: CommandEndpoint<TxnOperation[], TxnOutcome> = {
       if (operation.kind === "kv" && operation.verb === "lock" && context.lockDelayed(operation.key))
         faults.push({ OpIndex: at, What: `failed to lock key ${JSON.stringify(operation.key)} due to lock delay` });
     if (faults.length > 0) return { answer: { Results: null, Errors: faults } };
+    // Reads need no permission, so they must not be able to fill the log.
+    if (txnIsRead(operations)) return { answer: context.state.txnRead(operations) };
     return {
       command: { type: "txn", operations: loggedOperations(context, operations) },
       reply: (result) =>
@@ -97,7 +99,7 @@ const withDatacenter = (operation: TxnOperation, datacenter: string): TxnOperati
 export const txnRead: QueryEndpoint<TxnOperation[], TxnOutcome> = {
   kind: "query",
   name: "txn.read",
-  ...txnGuard,
+  ...txnReadGuard,
   run(state, operations) {
     // Do not trust the forwarding agent: a write made here would not be replicated.
     if (!txnIsRead(operations))

@@ -4,8 +4,8 @@ import { type Rights, toRead } from "../acl/rights.ts";
 import { checkServiceNodeFields, nodeInfoFields } from "../filter/fields.ts";
 import { compileFilter } from "../filter/filter.ts";
 import type { HealthCheck, Node, NodeService } from "../types/records.ts";
+import { catalogView, type CatalogView } from "./catalog-view.ts";
 import { anyToken, everything, keyOf, type QueryEndpoint } from "./endpoint.ts";
-import { gatewayLinks } from "./gateways.ts";
 import { healthShape } from "./health.ts";
 import { nodeServiceShape } from "./shape.ts";
 import { allInstances, joined, type ServiceSummary, Summaries } from "./ui-summary.ts";
@@ -50,24 +50,31 @@ export const uiNodes: QueryEndpoint<string, readonly NodeInfo[]> = {
   kind: "query",
   name: "ui.nodes",
   needs: anyToken,
-  visible: (nodes, rights) => redactEach(nodes, (info) => visibleInfo(info, rights)),
+  visible(nodes, rights, filter, state) {
+    // The expression can test services and checks, so it runs again without the hidden ones.
+    const all = filter === "" ? nodes : uiNodes.run(state, "").value;
+    const shown = redactEach(all, (info) => visibleInfo(info, rights));
+    return shown === all ? nodes : matchingNodes(shown, filter);
+  },
   run(state, filter) {
     const [nodes, instances, checks] = [state.nodes(), state.serviceInstances(), state.checksInState("any")];
     const services = byNode(instances.value.map(({ Service }) => Service));
     const checksOf = byNode(checks.value);
-    let list = nodes.value.map((node) => ({
+    const list = nodes.value.map((node) => ({
       Node: node,
       Services: (services.get(node.Node) ?? []).sort((a, b) => (a.ID < b.ID ? -1 : 1)),
       Checks: checksOf.get(node.Node) ?? [],
     }));
-    if (filter !== "") {
-      const matches = compileFilter(filter, nodeInfoFields);
-      list = list.filter((info) => matches(nodeInfoShape(info)));
-    }
-    return joined(list, nodes, instances, checks);
+    return joined(matchingNodes(list, filter), nodes, instances, checks);
   },
   key: (filter) => keyOf("ui.nodes", filter),
 };
+
+function matchingNodes(nodes: readonly NodeInfo[], filter: string): readonly NodeInfo[] {
+  if (filter === "") return nodes;
+  const matches = compileFilter(filter, nodeInfoFields);
+  return nodes.filter((info) => matches(nodeInfoShape(info)));
+}
 
 /** One node, or null. */
 export const uiNode: QueryEndpoint<string, NodeInfo | null> = {
@@ -96,18 +103,28 @@ export const uiServices: QueryEndpoint<string, readonly ListedService[]> = {
   kind: "query",
   name: "ui.services",
   needs: anyToken,
-  visible: (services, rights) => keep(services, ({ Name }) => seesService(rights, Name)),
+  visible(services, rights, filter, state) {
+    const view = catalogView(state, rights).value;
+    return view.isWhole ? services : listServices(view, filter);
+  },
   run(state, filter) {
-    const instances = allInstances(state);
-    const matches = filter === "" ? () => true : compileFilter(filter, checkServiceNodeFields);
-    const summaries = new Summaries();
-    for (const instance of instances.value)
-      if (filter === "" || matches(healthShape(instance))) summaries.add(instance);
-    const links = gatewayLinks(state);
-    const list = summaries.finish().map((summary) => {
-      const linked = links.value.filter(({ gateway }) => gateway === summary.Name).length;
+    const view = catalogView(state);
+    return { ...view, value: listServices(view.value, filter) };
+  },
+  key: (filter) => keyOf("ui.services", filter),
+};
+
+function listServices({ instances, links, sees }: CatalogView, filter: string): ListedService[] {
+  const matches = filter === "" ? () => true : compileFilter(filter, checkServiceNodeFields);
+  const summaries = new Summaries();
+  for (const instance of instances) if (filter === "" || matches(healthShape(instance))) summaries.add(instance);
+  return summaries
+    .finish()
+    .filter(({ Name }) => sees(Name))
+    .map((summary) => {
+      const linked = links.filter(({ gateway }) => gateway === summary.Name).length;
       if (linked > 0) summary.GatewayConfig.AssociatedServiceCount = linked;
-      const gateways = links.value.filter(({ service }) => service === summary.Name).map(({ gateway }) => gateway);
+      const gateways = links.filter(({ service }) => service === summary.Name).map(({ gateway }) => gateway);
       return {
         ...summary,
         ConnectedWithProxy: summaries.hasProxy(summary.Name),
@@ -115,10 +132,7 @@ export const uiServices: QueryEndpoint<string, readonly ListedService[]> = {
           summary.InstanceCount > 0 && gateways.some((gateway) => summaries.of(gateway).InstanceCount > 0),
       };
     });
-    return joined(list, instances, links);
-  },
-  key: (filter) => keyOf("ui.services", filter),
-};
+}
 
 // -------------------------------------------------------------------------------------------------------- overview
 

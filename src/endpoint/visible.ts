@@ -38,8 +38,30 @@ export const visibleByNode = <T extends { Node: string }>(rows: readonly T[], ri
 
 /** The instances whose node and service may be read. */
 export const visibleInstances = <T extends ServiceInstance>(rows: readonly T[], rights: Rights): readonly T[] =>
-  keep(rows, (row) => seesNode(rights, row.Node.Node) && seesService(rights, row.Service.Service));
+  keep(rows, (row) => seesInstance(rights, row));
 
 /** The checks whose node, and service if they have one, may be read. */
 export const visibleChecks = (rows: readonly HealthCheck[], rights: Rights): readonly HealthCheck[] =>
-  keep(rows, (row) => seesNode(rights, row.Node) && (row.ServiceName === "" || seesService(rights, row.ServiceName)));
+  keep(rows, (row) => seesCheck(rights, row));
+
+/**
+ * Filters a list that the asker has narrowed. The result is a copy, and so counts as filtered, if anything in the whole
+ * list is hidden. Otherwise the filtered header would tell the asker which expressions match a hidden row.
+ * @param whole the list before narrowing, or null if it was not narrowed.
+ */
+export function visibleAmong<T extends W, W>(
+  rows: readonly T[],
+  whole: readonly W[] | null,
+  isVisible: (row: W) => boolean,
+): readonly T[] {
+  if (whole === null) return keep(rows, isVisible);
+  return whole.every(isVisible) ? rows : rows.filter(isVisible);
+}
+
+/** True if the asker may read the instance's node and service. */
+export const seesInstance = (rights: Rights, row: ServiceInstance): boolean =>
+  seesNode(rights, row.Node.Node) && seesService(rights, row.Service.Service);
+
+/** True if the asker may read the check's node, and its service if it has one. */
+export const seesCheck = (rights: Rights, row: HealthCheck): boolean =>
+  seesNode(rights, row.Node) && (row.ServiceName === "" || seesService(rights, row.ServiceName));

@@ -2,7 +2,7 @@
 // https://developer.hashicorp.com/consul/api-docs/features/filtering and the pages of the endpoints list them. Raft
 // indexes, localities, named ports, check definitions and free-form proxy configuration cannot be selected.
 
-import { bool, type Field, type FieldSet, fieldSet, int, list, map, object, string, uint } from "./field.ts";
+import { bool, type Field, fieldSet, type FieldSet, int, list, map, object, string, uint } from "./field.ts";
 
 const serviceAddress: Field = object(fieldSet({ Address: string, Port: int }));
 const weights: Field = object(fieldSet({ Passing: int, Warning: int }));
@@ -238,4 +238,19 @@ export const serviceDefaultsFields: FieldSet = fieldSet({
   Meta: map(string),
   Hash: uint(64),
   MaxRequestHeadersKB: uint(32),
+});
+
+/** An intention in /v1/connect/intentions. */
+export const intentionFields: FieldSet = fieldSet({
+  ID: string,
+  Description: string,
+  SourceNS: string,
+  SourceName: string,
+  SourcePeer: string,
+  DestinationNS: string,
+  DestinationName: string,
+  SourceType: string,
+  Action: string,
+  Meta: map(string),
+  Precedence: int,
 });

@@ -83,7 +83,7 @@ export const catalogRoutes: readonly RouteRow[] = [
     handle: (c) =>
       c.read(
         catalogNodeServices,
-        { node: c.requireTail("Missing node name"), filter: filterOf(c) },
+        { node: c.requireTail("Missing node name"), filter: filterOf(c), byId: true },
         withWanAddresses(c, byId(c.pretty), nodeServicesSeenFrom),
         CATALOG,
       ),

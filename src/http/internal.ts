@@ -5,9 +5,11 @@ import { callableEndpoints } from "../agent/actions/registry.ts";
 import {
   type GatewayServices,
   type ServiceTopology,
+  type TopologyService,
   uiGatewayIntentions,
   uiGatewayServices,
   uiServiceTopology,
+  withDefaultIntention,
 } from "../endpoint/ui-mesh.ts";
 import { summaryShape } from "../endpoint/ui-summary.ts";
 import {
@@ -24,6 +26,7 @@ import { OperationalError } from "../types/error.ts";
 import { stringifyJson } from "../util/json.ts";
 import type { Context } from "./context.ts";
 import { type Encoding, jsonEncoding } from "./json-encoding.ts";
+import { meshSettingsOf } from "./mesh-settings.ts";
 import { jsonReply, type Reply } from "./reply.ts";
 import { READ_PARAMS, type RouteRow } from "./route-table.ts";
 
@@ -125,7 +128,8 @@ export const internalRoutes: readonly RouteRow[] = [
     tail: "datacenter",
     params: READ_PARAMS,
     summary: "Reads a datacenter's federation state (always 404: the mesh is not supported)",
-    handle: (c) => {
+    handle: async (c) => {
+      await c.act(authorize, [toRead("operator")]);
       const datacenter = c.requireTail("Missing datacenter name");
       throw new OperationalError(
         "not-found",
@@ -160,21 +164,25 @@ async function overview(c: Context): Promise<Reply> {
   return c.reply(value);
 }
 
-function serviceTopology(c: Context): Reply | Promise<Reply> {
+async function serviceTopology(c: Context): Promise<Reply> {
   const service = c.requireTail("Missing service name");
   const kind = c.query.get("kind");
   if (kind === null) throw new OperationalError("invalid-request", "Missing service kind");
   if (kind !== "" && kind !== "ingress-gateway")
     throw new OperationalError("invalid-request", `Unsupported service kind ${JSON.stringify(kind)}`);
-  return c.read(uiServiceTopology, service, topology(c.pretty));
+  const { defaultAllow } = await meshSettingsOf(c);
+  return c.read(uiServiceTopology, service, topology(defaultAllow)(c.pretty));
 }
 
-const topology = jsonEncoding<ServiceTopology>("topology", (value, pretty) =>
-  stringifyJson(
-    { ...value, Upstreams: value.Upstreams.map(summaryShape), Downstreams: value.Downstreams.map(summaryShape) },
-    pretty,
-  ),
-);
+function topology(defaultAllow: boolean): (pretty: boolean) => Encoding<ServiceTopology> {
+  const shape = (service: TopologyService): unknown => summaryShape(withDefaultIntention(service, defaultAllow));
+  return jsonEncoding(`topology:${defaultAllow}`, (value, pretty) =>
+    stringifyJson(
+      { ...value, Upstreams: value.Upstreams.map(shape), Downstreams: value.Downstreams.map(shape) },
+      pretty,
+    ),
+  );
+}
 
 /** Encodes a gateway's services, adding their ingress addresses. */
 function gatewayServices(c: Context): Encoding<GatewayServices> {

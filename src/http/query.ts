@@ -153,7 +153,13 @@ function execute(c: Context, idOrName: string): Reply | Promise<Reply> {
       c,
       {
         form: "",
-        encode: (execution, headers) => jsonReply(stringifyJson(executed(c, execution, limit), c.pretty), headers),
+        encode(execution, headers) {
+          const ResultsFilteredByACLs = headers.includes("X-Consul-Results-Filtered-By-Acls");
+          return jsonReply(
+            stringifyJson({ ...executed(c, execution, limit), ResultsFilteredByACLs }, c.pretty),
+            headers,
+          );
+        },
       },
       (execution, datacenter) => ({ ...execution, nodes: instancesSeenFrom(execution.nodes, datacenter) }),
     ),
@@ -165,7 +171,7 @@ function execute(c: Context, idOrName: string): Reply | Promise<Reply> {
 const clientAddress = ({ request }: Context): string =>
   plainAddress((request.header("x-forwarded-for")?.split(",")[0] || request.remoteAddress).trim());
 
-function executed(c: Context, { query, nodes, sorted, elsewhere }: QueryExecution, limit: number): unknown {
+function executed(c: Context, { query, nodes, sorted, elsewhere }: QueryExecution, limit: number): object {
   const order = sorted ? [...nodes] : shuffled(nodes, c.agent.random);
   const shown = limit > 0 ? order.slice(0, limit) : order;
   return {

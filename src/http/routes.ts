@@ -1,21 +1,23 @@
 // All API routes, grouped by area.
-import { aclRoutes } from "./acl.ts";
 import { aclRightsRoutes } from "./acl-rights.ts";
-import { agentRoutes } from "./agent.ts";
+import { aclRoutes } from "./acl.ts";
 import { agentCheckRoutes } from "./agent-checks.ts";
 import { agentServiceRoutes } from "./agent-services.ts";
 import { caRoutes } from "./ca.ts";
+import { agentRoutes } from "./agent.ts";
 import { catalogRoutes } from "./catalog.ts";
 import { configRoutes } from "./config.ts";
-import { federationRoutes } from "./federation.ts";
-import { healthRoutes } from "./health.ts";
 import { coordinateRoutes } from "./coordinate.ts";
 import { eventRoutes } from "./event.ts";
+import { federationRoutes } from "./federation.ts";
+import { healthRoutes } from "./health.ts";
+import { intentionRoutes } from "./intentions.ts";
 import { internalRoutes } from "./internal.ts";
 import { kvRoutes } from "./kv.ts";
+import { meshDataRoutes } from "./mesh-data.ts";
 import { meshRoutes } from "./mesh.ts";
-import { operatorRoutes } from "./operator.ts";
 import { metricsRoutes } from "./metrics.ts";
+import { operatorRoutes } from "./operator.ts";
 import { queryRoutes } from "./query.ts";
 import type { RouteRow } from "./route-table.ts";
 import { sessionRoutes } from "./session.ts";
@@ -47,5 +49,7 @@ export const routes: readonly RouteRow[] = [
   ...internalRoutes,
   ...aclRoutes,
   ...aclRightsRoutes,
+  ...intentionRoutes,
+  ...meshDataRoutes,
   ...meshRoutes,
 ];

@@ -64,11 +64,16 @@ async function run(c: Context): Promise<Reply> {
   if (Errors.length > 0) return readReply(c, { Results: null, Errors }, UNREAD);
   // A transaction never blocks, even if the client sends `?index` with every request.
   const answer = await c.ask(txnRead, operations, { ...c.queryOptions(), index: 0 });
-  return readReply(c, answer.shared.read.value, {
-    Index: 1,
-    KnownLeader: answer.knownLeader,
-    LastContact: Math.round(answer.lastContactMs),
-  });
+  return readReply(
+    c,
+    answer.shared.read.value,
+    {
+      Index: 1,
+      KnownLeader: answer.knownLeader,
+      LastContact: Math.round(answer.lastContactMs),
+    },
+    c.filterHeaders(answer.shared).length > 0,
+  );
 }
 
 type OperationBody = Decoded<typeof operationBody>;
@@ -143,9 +148,9 @@ interface ReadMeta {
 const UNREAD: ReadMeta = { Index: 0, KnownLeader: false, LastContact: 0 };
 
 /** As in Consul, a read-only transaction returns its read metadata in both the headers and the body. */
-function readReply(c: Context, outcome: TxnOutcome, meta: ReadMeta): Reply {
+function readReply(c: Context, outcome: TxnOutcome, meta: ReadMeta, isFiltered = false): Reply {
   const headers = ["X-Consul-Knownleader", String(meta.KnownLeader), "X-Consul-Lastcontact", String(meta.LastContact)];
-  const more = { ...meta, ConsistencyLevel: "", NotModified: false, Backend: 0, ResultsFilteredByACLs: false };
+  const more = { ...meta, ConsistencyLevel: "", NotModified: false, Backend: 0, ResultsFilteredByACLs: isFiltered };
   return outcomeReply(c, outcome, more, headers);
 }
 

@@ -5,6 +5,7 @@ import { type Guarded, noToken, type QueryEndpoint } from "../endpoint/endpoint.
 import type { Read } from "../state/read.ts";
 import type { StateStore } from "../state/store.ts";
 import { type SharedRead, unshared } from "./answer.ts";
+import { malformedCall } from "./legacy-calls.ts";
 import type { AnyRequest, QueryRequest, RpcRequest } from "./request.ts";
 
 /**
@@ -192,7 +193,10 @@ function missingNeed<A, R, S>(
   rights: Rights,
   subject: S,
 ): Need | undefined {
-  return endpoint.needs(args, subject).find((need) => !rights.meets(need));
+  const needs = endpoint.needs(args, subject);
+  // A forwarded `["key"]` would match no rule for `key`, but would find that key's cached answer.
+  if (needs.some(({ name }) => typeof name !== "string")) throw malformedCall();
+  return needs.find((need) => !rights.meets(need));
 }
 
 /**

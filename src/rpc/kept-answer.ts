@@ -15,6 +15,8 @@ export interface Question<R> {
   readonly datacenter: string;
   /** The answer cannot be watched, so each request sets a maximum age. Consul calls this simple caching. */
   readonly isSimple?: boolean;
+  /** True for a simple answer that may be reused only while no server replies. */
+  mustRevalidate?(value: R): boolean;
   /** Asks the servers. */
   ask(options: QueryOptions): Answer<R> | Promise<Answer<R>>;
 }
@@ -108,7 +110,12 @@ export class KeptAnswer<R> {
    */
   ask(options: QueryOptions, use: CacheUse): Answer<R> | Promise<Answer<R>> {
     this.#usedMs = this.#host.now();
-    const isGood = this.#answer !== null && (this.#isFollowed || (this.#isSimple && this.#ageMs < use.maxAgeMs));
+    const isGood =
+      this.#answer !== null &&
+      (this.#isFollowed ||
+        (this.#isSimple &&
+          this.#ageMs < use.maxAgeMs &&
+          this.#question.mustRevalidate?.(this.#answer.shared.read.value) !== true));
     const { index } = options;
     if (isGood) return this.#isSimple || index === 0 ? this.#shown : this.#newer(options);
     if (index === 0) return this.#refresh(options, use);

@@ -57,8 +57,10 @@ export class Writes {
     return andThen(this.propose(command, startedMs, sample), prepared.reply);
   }
 
-  /** Runs a command that needs no log entry, on any server. @throws OperationalError `not-leader` if it needs one. */
+  /** Runs a command on any server. @throws OperationalError `not-leader` unless its endpoint allows that. */
   answer<A, R>({ endpoint, args }: CommandRequest<A, R>): R | Promise<R> {
+    // Some commands act without a log entry, such as renewing a session. Only a confirmed leader may run those.
+    if (endpoint.allowsStale !== true) throw notLeader();
     const prepared = endpoint.prepare(this.#context, args);
     if ("answer" in prepared) return prepared.answer;
     throw notLeader();

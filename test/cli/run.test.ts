@@ -110,6 +110,11 @@ test("an unknown flag or a bad value is an error, with the flag that may be mean
 
 /** How many operands each command takes, at least and at most; all others take none. */
 const OPERANDS: Record<string, readonly [min: number, max: number]> = {
+  "intention check": [2, 2],
+  "intention create": [2, Infinity],
+  "intention delete": [1, 2],
+  "intention get": [1, 2],
+  "intention match": [1, 1],
   "acl bootstrap": [0, 1],
   "acl set-agent-token": [2, 2],
   "config write": [1, 1],

@@ -1,6 +1,11 @@
 // The action behind the failover of prepared queries.
+import type { Asker } from "../../acl/rights.ts";
 import { anyToken } from "../../endpoint/endpoint.ts";
 import type { FailoverArgs, FailoverResult } from "../../endpoint/failover.ts";
+import { withoutSecrets } from "../../endpoint/query-needs.ts";
+import { queryExecute, queryExplain } from "../../endpoint/query.ts";
+import { askedBy, newRequest, READ_NOW, READ_STALE } from "../../rpc/request.ts";
+import type { Agent } from "../agent.ts";
 import type { AgentAction } from "./action.ts";
 
 /** Has a server run a query in other datacenters. Each of them filters its own answer for the asker. */
@@ -10,5 +15,23 @@ export const queryFailover: AgentAction<FailoverArgs, FailoverResult> = {
   isWrite: false,
   name: "query.failover",
   needs: anyToken,
-  run: ({ serverRole }, args, { asker }) => serverRole.failover(args, asker),
+  run: (agent, args, { asker }) =>
+    args.idOrName === undefined
+      ? agent.serverRole.failover(args, asker)
+      : failOverStored(agent, args.idOrName, args, asker),
 };
+
+/** A query's token reveals only what executing that query reveals, so nothing is taken from the caller's copy. */
+async function failOverStored(
+  { route, serverRole, datacenter }: Agent,
+  idOrName: string,
+  { connect, stale }: FailoverArgs,
+  asker: Asker,
+): Promise<FailoverResult> {
+  const args = { idOrName, near: "", agent: "", connect };
+  const { shared } = await route.query(newRequest(queryExecute, args, askedBy(asker), stale ? READ_STALE : READ_NOW));
+  const { nodes } = shared.read.value;
+  if (nodes.length > 0) return { datacenter, failovers: 0, nodes };
+  const query = queryExplain.run(serverRole.server.state, idOrName).value;
+  return serverRole.failover({ query: withoutSecrets(query), connect, stale }, query.Token || asker);
+}

@@ -5,6 +5,7 @@ import { caConfigGet, caConfigSet, caEnsure, caSign } from "./ca.ts";
 import { datacenterList } from "./datacenters.ts";
 import { eventFire } from "./events.ts";
 import { keyringInAllPools, keyringInLanPool } from "./keyring.ts";
+import { meshSettings } from "./mesh-settings.ts";
 import { queryFailover } from "./query-failover.ts";
 import { rightsCheck, rightsExplain, tokenResolve, tokenRules } from "./rights.ts";
 import { snapshotRestore, snapshotSave } from "./snapshots.ts";
@@ -18,6 +19,7 @@ const FORWARDED_ACTIONS: readonly AnyEndpoint[] = [
   eventFire,
   keyringInAllPools,
   keyringInLanPool,
+  meshSettings,
   queryFailover,
   rightsCheck,
   rightsExplain,

@@ -3,6 +3,7 @@ import type { Asker } from "../../acl/rights.ts";
 import type { DnsSource, InstancesResult, PreparedQueryResult } from "../../dns/source.ts";
 import { catalogNode, catalogNodeByAddress, catalogServiceByAddress } from "../../endpoint/catalog.ts";
 import type { QueryEndpoint } from "../../endpoint/endpoint.ts";
+import { healthIngress } from "../../endpoint/gateways.ts";
 import { healthService } from "../../endpoint/health.ts";
 import { queryExecute, type QueryExecution } from "../../endpoint/query.ts";
 import type { Answer, QueryOptions, SharedRead } from "../../rpc/answer.ts";
@@ -46,8 +47,8 @@ export function dnsSource(
   const { dns } = platform;
   return {
     serviceInstances({ kind, service, tag, datacenter, peer }) {
-      // Cluster peering and ingress gateways are not implemented.
-      if (peer !== "" || kind === "ingress") return NO_INSTANCES;
+      // Cluster peering is not implemented.
+      if (peer !== "") return NO_INSTANCES;
       const args = {
         service,
         tags: tag === "" ? [] : [tag],
@@ -57,7 +58,8 @@ export function dnsSource(
         filter: "",
         near: "",
       };
-      return ask(healthService, args, datacenter, (instances, isFresh) => ({ instances, isFresh }));
+      const endpoint = kind === "ingress" ? healthIngress : healthService;
+      return ask(endpoint, args, datacenter, (instances, isFresh) => ({ instances, isFresh }));
     },
     node(name, { datacenter, peer }) {
       if (peer !== "") return { node: null };

@@ -36,6 +36,8 @@ export function executeQuery(route: Route, request: ExecuteRequest, from: string
     return route.cached(request, {
       key,
       isSimple: true,
+      // Only the servers know the query's own token, so only they can tell when it ends.
+      mustRevalidate: ({ query }: QueryExecution) => query.Token === "<hidden>",
       ask: (read) => executeQuery(route, { ...request, read }, from),
     });
   }
@@ -43,9 +45,8 @@ export function executeQuery(route: Route, request: ExecuteRequest, from: string
     const { query, nodes } = answer.shared.read.value;
     if (nodes.length > 0 || !hasFailover(query.Service.Failover)) return answer;
     const stale = request.read.consistency === "stale";
-    return andThen(route.act(newRequest(queryFailover, { query, connect, stale }, request)), (found) =>
-      withResult(answer, found),
-    );
+    const args = { query, connect, stale, ...(query.Token === "" ? {} : { idOrName }) };
+    return andThen(route.act(newRequest(queryFailover, args, request)), (found) => withResult(answer, found));
   };
   return andThen(route.query(request), (answer) =>
     (near || answer.shared.read.value.query.Service.Near) === "_ip"

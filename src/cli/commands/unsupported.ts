@@ -7,7 +7,6 @@ const names: readonly [name: string, what: string][] = [
   ["connect proxy", "proxies"],
   ["connect redirect-traffic", "proxies"],
   ["debug", "diagnostic archives"],
-  ["intention", "the service mesh"],
   ["operator feature", "feature gates"],
   ["operator usage", "usage reports"],
   ["operator utilization", "usage reports"],

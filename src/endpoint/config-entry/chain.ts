@@ -17,7 +17,7 @@ const CHAIN_KINDS: ReadonlySet<string> = new Set([
 /** The kinds that extend a chain beyond one service. */
 const ROUTING_KINDS = ["service-router", "service-splitter", "service-resolver"] as const;
 /** Protocols that allow routing by request. */
-const LAYER_7: ReadonlySet<string> = new Set(["http", "http2", "grpc"]);
+export const LAYER_7: ReadonlySet<string> = new Set(["http", "http2", "grpc"]);
 
 /**
  * Validates the chains that a change affects.
@@ -26,7 +26,7 @@ const LAYER_7: ReadonlySet<string> = new Set(["http", "http2", "grpc"]);
  */
 export function checkChains(state: StateStore, kind: string, name: string, after: ConfigEntryInput | null): void {
   if (!CHAIN_KINDS.has(kind)) return;
-  const view: View = (wantedKind, wantedName) =>
+  const view: EntryView = (wantedKind, wantedName) =>
     wantedKind === kind && wantedName === name ? after : state.configEntry(wantedKind, wantedName).value;
   const roots = new Set<string>(
     ROUTING_KINDS.flatMap((each) => state.configEntries(each).value.map((entry) => entry.Name)),
@@ -42,23 +42,25 @@ export function checkChains(state: StateStore, kind: string, name: string, after
   }
 }
 
-type View = (kind: string, name: string) => ConfigEntryInput | null;
+/** Looks up an entry. */
+export type EntryView = (kind: string, name: string) => ConfigEntryInput | null;
 /** The steps known to be valid, by protocol. Shared between chains. */
 type Walked = Map<string, Set<string>>;
 
-interface Target {
+/** Where a route, a split, a redirect or a failover sends traffic. */
+export interface ChainReference {
   Service?: string;
   ServiceSubset?: string;
   Datacenter?: string;
   Datacenters?: string[];
   Peer?: string;
-  Targets?: Target[];
+  Targets?: ChainReference[];
 }
 
 class Fault extends Error {}
 
 class Chain {
-  readonly #view: View;
+  readonly #view: EntryView;
   readonly #root: string;
   readonly #protocol: string;
   /** The services that the chain refers to. */
@@ -69,10 +71,10 @@ class Chain {
   readonly #done: Set<string>;
 
   /** @param walked steps that other chains explored. They are skipped, so `services` will be incomplete. */
-  constructor(view: View, root: string, walked: Walked = new Map()) {
+  constructor(view: EntryView, root: string, walked: Walked = new Map()) {
     this.#view = view;
     this.#root = root;
-    this.#protocol = this.#protocolOf(root);
+    this.#protocol = protocolOf(this.#view, root);
     this.#done = walked.get(this.#protocol) ?? new Set();
     walked.set(this.#protocol, this.#done);
   }
@@ -96,7 +98,7 @@ class Chain {
         `discovery chain ${quote(this.#root)} uses a protocol ${quote(this.#protocol)} that does not permit advanced routing or splitting behavior`,
       );
     }
-    for (const { Destination } of (router?.["Routes"] ?? []) as { Destination?: Target }[])
+    for (const { Destination } of (router?.["Routes"] ?? []) as { Destination?: ChainReference }[])
       this.#split(Destination?.Service ?? this.#root, Destination?.ServiceSubset ?? "");
     this.#split(this.#root, "");
   }
@@ -109,7 +111,7 @@ class Chain {
     }
     this.#visit(service);
     this.#step(`splitter ${service}`, () => {
-      for (const { Service = service, ServiceSubset = "" } of splitter["Splits"] as Target[])
+      for (const { Service = service, ServiceSubset = "" } of splitter["Splits"] as ChainReference[])
         if (Service === service) this.#resolve(service, ServiceSubset);
         else this.#split(Service, ServiceSubset);
     });
@@ -118,7 +120,7 @@ class Chain {
   #resolve(service: string, wanted: string): void {
     this.#visit(service);
     const resolver = this.#view("service-resolver", service);
-    const redirect = resolver?.["Redirect"] as Target | undefined;
+    const redirect = resolver?.["Redirect"] as ChainReference | undefined;
     if (redirect !== undefined) {
       // Another datacenter or a peer has entries of its own.
       if (redirect.Datacenter !== undefined || redirect.Peer !== undefined) return;
@@ -128,11 +130,11 @@ class Chain {
     }
     const subset = wanted === "" ? ((resolver?.["DefaultSubset"] ?? "") as string) : wanted;
     this.#requireSubset(service, subset);
-    const failover = (resolver?.["Failover"] ?? {}) as UserMap<Target>;
+    const failover = (resolver?.["Failover"] ?? {}) as UserMap<ChainReference>;
     for (const each of [failover[subset], failover["*"]]) if (each !== undefined) this.#fail(service, each);
   }
 
-  #fail(service: string, { Service = service, ServiceSubset = "", Datacenters = [], Targets }: Target): void {
+  #fail(service: string, { Service = service, ServiceSubset = "", Datacenters = [], Targets }: ChainReference): void {
     const targets = Targets ?? (Datacenters.length > 0 ? [] : [{ Service, ServiceSubset }]);
     for (const target of targets) {
       if (target.Datacenter !== undefined || target.Peer !== undefined) continue;
@@ -164,18 +166,19 @@ class Chain {
 
   #visit(service: string): void {
     this.services.add(service);
-    const protocol = this.#protocolOf(service);
+    const protocol = protocolOf(this.#view, service);
     if (protocol === this.#protocol) return;
     throw new Fault(
       `discovery chain ${quote(this.#root)} uses inconsistent protocols; service ${quote(service)} has ${quote(protocol)} which is not ${quote(this.#protocol)}`,
     );
   }
+}
 
-  #protocolOf(service: string): string {
-    const own = (this.#view("service-defaults", service)?.["Protocol"] ?? "") as string;
-    if (own !== "") return own;
-    const config = this.#view("proxy-defaults", "global")?.["Config"] as UserMap<unknown> | null | undefined;
-    const common = config?.["protocol"];
-    return typeof common === "string" && common !== "" ? common : "tcp";
-  }
+/** The protocol of a service: its own, or else that of all proxies. */
+export function protocolOf(view: EntryView, service: string): string {
+  const own = (view("service-defaults", service)?.["Protocol"] ?? "") as string;
+  if (own !== "") return own;
+  const config = view("proxy-defaults", "global")?.["Config"] as UserMap<unknown> | null | undefined;
+  const common = config?.["protocol"];
+  return typeof common === "string" && common !== "" ? common : "tcp";
 }

@@ -2,13 +2,19 @@
 import { quote } from "../../util/quote.ts";
 import { checkHttpMatch, type EntryFields, type HttpMatch, items, WILDCARD } from "./rule.ts";
 
-interface Source {
+/** One source of a `service-intentions` entry. */
+export interface IntentionSource {
   Name: string;
   Action?: string;
   Permissions?: { Action: string; HTTP?: HttpMatch; JWT?: unknown }[];
   Precedence: number;
   Type: string;
   Peer?: string;
+  Description?: string;
+  LegacyID?: string;
+  LegacyMeta?: Record<string, string>;
+  LegacyCreateTime?: string;
+  LegacyUpdateTime?: string;
 }
 
 /** An intention's precedence depends on whether its destination and source are wildcards. */
@@ -17,7 +23,7 @@ const precedence = (destination: string, source: string): number =>
 
 /** Fills in type and precedence, and sorts the sources by precedence, as Consul does. */
 export function completeIntentions(entry: EntryFields): void {
-  const sources = items<Source>(entry, "Sources");
+  const sources = items<IntentionSource>(entry, "Sources");
   for (const source of sources) {
     if (source.Type === "") source.Type = "consul";
     source.Precedence = precedence(entry.Name, source.Name);
@@ -30,7 +36,7 @@ const partlyWild = (name: string): boolean => name !== WILDCARD && name.includes
 /** Checks that each source appears once and has either an action or permissions. */
 export function checkIntentions(entry: EntryFields, faults: string[]): void {
   if (partlyWild(entry.Name)) faults.push("Name: wildcard character '*' cannot be used with partial values");
-  const sources = items<Source>(entry, "Sources");
+  const sources = items<IntentionSource>(entry, "Sources");
   if (sources.length === 0) faults.push("At least one source is required");
   const seen = new Set<string>();
   for (const [at, source] of sources.entries()) {

@@ -22,6 +22,14 @@ export class CatalogReads extends KVReads {
     const { node, topics } = findNode(this.tables, nameOrId);
     return this.read(node, ...topics);
   }
+  /** The node with exactly this ID, even if another node has the ID as its name. */
+  nodeById(id: string): Node | null {
+    return this.tables.nodes.byId(id) ?? null;
+  }
+  /** The instance with this ID on the node with this name. */
+  instance(node: string, id: string): NodeService | null {
+    return this.tables.services.get(node, id) ?? null;
+  }
   /** The node that `node` finds, with its services. */
   nodeServices(nameOrId: string): Read<NodeServices | null> {
     const { node, topics } = findNode(this.tables, nameOrId);

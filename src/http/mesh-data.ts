@@ -1,0 +1,52 @@
+// /v1/discovery-chain and /v1/exported-services. Both are computed from configuration entries:
+// https://developer.hashicorp.com/consul/api-docs/discovery-chain
+import type { ChainOverrides } from "../endpoint/config-entry/chain-compiler.ts";
+import { meshGatewayMode } from "../endpoint/config-entry/field-rules.ts";
+import { durationText, lowerText, struct, unknownKey } from "../endpoint/config-entry/field-types.ts";
+import { discoveryChain, exportedServiceList } from "../endpoint/mesh.ts";
+import type { Context } from "./context.ts";
+import { withMesh } from "./mesh-settings.ts";
+import type { Reply } from "./reply.ts";
+import { READ_PARAMS, type RouteRow } from "./route-table.ts";
+
+const CHAIN = { path: "/v1/discovery-chain/*", tail: "service", params: ["compile-dc", ...READ_PARAMS] };
+
+/** The routes of discovery chains and exported services. */
+export const meshDataRoutes: readonly RouteRow[] = [
+  { ...CHAIN, method: "GET", summary: "Compiles a service's discovery chain", handle: withMesh((c) => chain(c, {})) },
+  {
+    ...CHAIN,
+    method: "POST",
+    summary: "Compiles a service's discovery chain with overrides",
+    handle: withMesh(async (c) => chain(c, await c.json(overridesOf, "Request decoding failed"))),
+  },
+  {
+    method: "GET",
+    path: "/v1/exported-services",
+    params: READ_PARAMS,
+    summary: "Lists the services that the exported-services entry names",
+    handle: (c) => c.readJson(exportedServiceList, null),
+  },
+];
+
+const overrideFields = struct({
+  OverrideProtocol: lowerText,
+  OverrideConnectTimeout: durationText,
+  OverrideMeshGateway: struct({ Mode: meshGatewayMode }),
+});
+
+function overridesOf(body: unknown): ChainOverrides {
+  const unknown: string[] = [];
+  const overrides = overrideFields.read(body, "", unknown);
+  const faults = unknown.map(unknownKey);
+  overrideFields.check(overrides, "", faults);
+  if (faults.length > 0) throw new Error(faults.join("; "));
+  return overrides as ChainOverrides;
+}
+
+async function chain(c: Context, overrides: ChainOverrides): Promise<Reply> {
+  const service = c.requireTail("Missing chain name");
+  const datacenter = c.query.get("compile-dc") || c.datacenter || c.agent.datacenter;
+  const trustDomain = "consul";
+  return c.readJson(discoveryChain, { service, datacenter, usedIn: c.agent.datacenter, trustDomain, overrides });
+}
