@@ -1,14 +1,12 @@
-// `npm test`: every test under Node, and those that are not Node's alone under Bun and Deno too. The last line is
-// "N passed, N failed", and the exit code says the same.
+// `npm test`: runs every test on Node, and the portable ones on Bun and Deno too. The last line is "N passed, N failed".
 //
-//   node test/run.ts [--runtime node,bun,deno] [part of a path …]
+//   node test/run.ts [--slow] [--runtime node,bun,deno] [part of a path …]
 //
-// A file named *.node.test.ts, or in test/e2e, runs once, under Node: it starts other programs (on whichever runtimes it tests),
-// or is too heavy to run three times. Every other *.test.ts runs on all three runtimes, and what ran on Node must also have run on the
-// others: a file that ends early, or that a runtime gives up on, does not pass by saying nothing.
+// A file named *.node.test.ts, or in test/e2e, runs only on Node, because it starts other programs or is heavy. Every other
+// *.test.ts runs on all three runtimes. A test that ran on Node but not on the others counts as failed, so a file that ends
+// early cannot pass. With --slow, the files named *.slow.ts run instead, on Node.
 //
-// All processors are busy from the first second to the last: Bun's and Deno's runs take one of them in turn, and the rest is for files
-// under Node. Files that mostly wait, for objects in workerd to fall asleep or for a silent server, run beside all that, two at a time.
+// Bun and Deno take turns on one processor, and Node's files use the rest. Files that mostly wait run beside them, two at a time.
 import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { availableParallelism, tmpdir } from "node:os";
 import { join } from "node:path";
@@ -17,7 +15,7 @@ import { buildForAll } from "./support/built.ts";
 import type { FileReport } from "./support/junit.ts";
 import { OTHERS, root, type Run, runUnder, runUnderNode } from "./support/runs.ts";
 
-const ONLY_NODE = /\.node\.test\.ts$|^test\/e2e\//;
+const ONLY_NODE = /\.(?:node\.test|slow)\.ts$|^test\/e2e\//;
 const MOSTLY_WAITS =
   /^test\/(?:runtimes\/cloudflare\/.*|release\/worker|e2e\/datacenters|package\/readme|wire\/watch-stream)\.node\.test\.ts$/;
 const LOG_LINES = 60;
@@ -35,7 +33,7 @@ interface Sums {
 
 const { values: flags, positionals: parts } = parseArgs({
   allowPositionals: true,
-  options: { runtime: { type: "string", default: "node,bun,deno" } },
+  options: { runtime: { type: "string", default: "node,bun,deno" }, slow: { type: "boolean", default: false } },
 });
 const runtimes = flags.runtime.split(",");
 const unknown = runtimes.find((name) => name !== "node" && !OTHERS.has(name));
@@ -45,7 +43,8 @@ if (unknown !== undefined) {
 }
 const files = readdirSync(join(root, "test"), { recursive: true, encoding: "utf8" })
   .map((name) => `test/${name.replaceAll("\\", "/")}`)
-  .filter((name) => name.endsWith(".test.ts") && (parts.length === 0 || parts.some((part) => name.includes(part))))
+  .filter((name) => name.endsWith(flags.slow ? ".slow.ts" : ".test.ts"))
+  .filter((name) => parts.length === 0 || parts.some((part) => name.includes(part)))
   .sort();
 const shared = files.filter((name) => !ONLY_NODE.test(name));
 const scratch = mkdtempSync(join(tmpdir(), "proconsul-test-"));

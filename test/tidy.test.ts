@@ -223,7 +223,7 @@ test("files: names are kebab-case", () => {
   assert.deepEqual(
     all.filter(
       (path) =>
-        !/^(?:[a-z\d]+(?:-[a-z\d]+)*\/)+[a-z\d]+(?:-[a-z\d]+)*(?:\.(?:test|node\.test|pure|d))?\.ts$/.test(path),
+        !/^(?:[a-z\d]+(?:-[a-z\d]+)*\/)+[a-z\d]+(?:-[a-z\d]+)*(?:\.(?:test|node\.test|slow|pure|d))?\.ts$/.test(path),
     ),
     [],
   );
