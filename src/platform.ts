@@ -69,17 +69,55 @@ export interface Platform {
   readonly anchor?: Anchor;
   /** Encrypts traffic between agents (`encrypt`). Absent if the runtime has no AES. */
   readonly cipher?: Cipher;
+  /** Present if the platform's listeners and `peers` honour the `tls` settings. If absent, those settings are refused. */
+  readonly tls?: AgentTls;
+  /** True if the platform implements `auto_reload_config`. Otherwise that setting is refused. */
+  readonly watchesConfig?: boolean;
+}
+
+/** The live holder of an agent's certificates and trusted roots, all in PEM. A change applies to new connections. */
+export interface AgentTls {
+  /**
+   * Presents this certificate chain wherever no `cert_file` is configured. It survives a reload.
+   * @throws OperationalError if it is invalid or the key does not match. The previous one then stays in use.
+   */
+  setCertificate(chain: string, key: string): void;
+  /**
+   * Trusts these roots in addition to `ca_file`, replacing those of the previous call. A certificate that they signed
+   * never counts as a server's. It counts as an agent's if its only URI is `spiffe://<id>.consul/agent/...`.
+   * @throws OperationalError if one is invalid.
+   */
+  setRoots(roots: readonly string[]): void;
+  /** The certificates in use, and the configured roots that signed them. */
+  expiries(): readonly CertificateExpiry[];
+  /** Like `fetch`, but presents the agent's certificate and also trusts the servers of `datacenter`. */
+  fetchGateway(request: Request, datacenter: string): Promise<Response>;
+}
+/** When a certificate expires, in epoch milliseconds. */
+export interface CertificateExpiry {
+  readonly kind: "cert" | "ca";
+  /** Empty for the one from `setCertificate`. */
+  readonly file: string;
+  readonly expiresAtMs: number;
 }
 
 /** Calls another agent: delivers the bytes to its `peer(path, bytes)` and returns the result. */
 export interface Peers {
   /**
    * @param sending called when the connection is up and the bytes are being sent, if the transport can detect that.
+   * @param datacenter the recipient's, if it is not this agent's. TLS checks the recipient's certificate against it.
    * @throws OperationalError `unreachable` if the call definitely did not arrive (`isRefused`: connection refused),
    * `timeout` if no reply came in time, `outcome-unknown` if the connection closed between call and reply,
    * `unsupported` if the peer does not serve this path.
    */
-  call(address: string, path: string, body: Uint8Array, timeoutMs: number, sending?: () => void): Promise<Uint8Array>;
+  call(
+    address: string,
+    path: string,
+    body: Uint8Array,
+    timeoutMs: number,
+    sending?: () => void,
+    datacenter?: string,
+  ): Promise<Uint8Array>;
 }
 
 /** One atomic write to the log store. */
@@ -194,6 +232,8 @@ export interface HttpProbeRequest extends CheckTls {
   headers: [string, string][];
   body: string;
   followRedirects: boolean;
+  /** The request is for a watch handler, so `enable_agent_tls_for_checks` does not apply. */
+  isWatch?: boolean;
   /** The CA certificates to trust instead of the system's, in PEM. Set it only if the probe has `takesCaCert`. */
   caCert?: string;
   /** Aborts the request, including the reading of the reply. */

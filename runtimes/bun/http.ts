@@ -2,7 +2,8 @@
 // limitations. Bun itself closes a connection whose headers are incomplete after about ten seconds.
 import http from "node:http";
 import type { Handle, HttpListener, HttpListenerOptions } from "../node/http.ts";
-import { HEADERS_BYTES_MAX, IDLE_MS, listenError } from "../node/http.ts";
+import { HEADERS_BYTES_MAX, IDLE_MS } from "../node/http.ts";
+import { listenError } from "../node/listener.ts";
 import { WebAnswers } from "../web-answers.ts";
 
 interface BunServer {

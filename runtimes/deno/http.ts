@@ -1,7 +1,8 @@
 // The HTTP listener on Deno. Loopback addresses use `Deno.serve`, which is about twice as fast as Deno's node:http. It
 // has no timeouts and no connection limit, so all other addresses use node:http, which has both.
 import type { Handle, HttpListener, HttpListenerOptions } from "../node/http.ts";
-import { listenError, listenNodeHttp } from "../node/http.ts";
+import { listenNodeHttp } from "../node/http.ts";
+import { listenError } from "../node/listener.ts";
 import { toResponse, textReply } from "../../src/http/reply.ts";
 import { WebAnswers } from "../web-answers.ts";
 import { serveOn } from "../deno-serve.ts";

@@ -1,7 +1,7 @@
 // Calls between agents on Deno, over streams or single HTTP POSTs. `Deno.serve` accepts both. Outgoing streams use a
 // socket, where a call costs a fifth as much as a POST. Outgoing POSTs use Deno's `fetch`.
 import type { CallListenerOptions } from "../node/call-listener.ts";
-import { listenError } from "../node/http.ts";
+import { listenError } from "../node/listener.ts";
 import type { PeerListener } from "../node/peers.ts";
 import type { PeerHandle } from "../peer-handle.ts";
 import { fetchPeers, servePeer } from "../node/peers-fetch.ts";

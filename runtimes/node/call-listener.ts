@@ -1,12 +1,23 @@
 // Code shared by the server, gossip and gateway listeners: opening and closing, and refusing or answering a call.
-import type { Server, ServerResponse } from "node:http";
+import type { IncomingMessage, Server, ServerResponse } from "node:http";
+import type { Socket } from "node:net";
+import { CERTIFICATE_REQUIRED } from "../../src/rpc/tls-policy.ts";
 import type { DescriptorBudget } from "./descriptors.ts";
 import { apiIsElsewhere } from "../peer-handle.ts";
-import { listen } from "./http.ts";
+import { listen, type TlsAcceptor } from "./listener.ts";
 import type { PeerListener } from "./peers.ts";
 
 const CONNECTIONS_MAX = 8192;
 const BACKLOG = 1024;
+
+/** TLS on a port for calls between agents. */
+export interface CallSecurity {
+  readonly accept: TlsAcceptor;
+  /** Returns why this connection may not call `path`, or null. */
+  refusal(socket: Socket, path: string): string | null;
+  /** Logs a refused call. */
+  refused(socket: Socket, why: string): void;
+}
 
 /** Options for a listener that accepts calls from other agents. */
 export interface CallListenerOptions {
@@ -14,6 +25,7 @@ export interface CallListenerOptions {
   port: number;
   /** The process's descriptor budget. If absent, no connection is refused for lack of descriptors. */
   room?: DescriptorBudget;
+  security?: CallSecurity | undefined;
 }
 
 /**
@@ -23,21 +35,42 @@ export interface CallListenerOptions {
  */
 export async function openCallListener(
   server: Server,
-  { address, port, room }: CallListenerOptions,
+  { address, port, room, security }: CallListenerOptions,
   closed: () => void = () => {},
 ): Promise<PeerListener> {
-  server.maxConnections = CONNECTIONS_MAX;
-  room?.guard(server, "agent");
-  const listening = await listen(server, address, port, BACKLOG);
+  const listener = await listen(server, {
+    address,
+    port,
+    backlog: BACKLOG,
+    tls: security?.accept,
+    guard: (owner) => {
+      owner.maxConnections = CONNECTIONS_MAX;
+      room?.guard(owner, "agent");
+    },
+  });
   return {
-    port: listening,
-    close: () =>
-      new Promise((resolve) => {
-        server.close(() => resolve());
-        server.closeAllConnections();
-        closed();
-      }),
+    port: listener.port,
+    close: () => {
+      const closing = listener.close();
+      server.closeAllConnections();
+      closed();
+      return closing;
+    },
   };
+}
+
+/** Checks the caller's certificate before the body is read. If this returns false, the call has been refused. */
+export function admitCall(
+  security: CallSecurity | undefined,
+  message: IncomingMessage,
+  response: ServerResponse,
+): boolean {
+  const why = security?.refusal(message.socket, message.url as string) ?? null;
+  if (why === null) return true;
+  security?.refused(message.socket, why);
+  const headers = { "Content-Type": "text/plain", "Content-Length": Buffer.byteLength(why), Connection: "close" };
+  response.writeHead(CERTIFICATE_REQUIRED, headers).end(why);
+  return false;
 }
 
 /** Refuses a call and closes its connection. */

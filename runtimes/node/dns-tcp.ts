@@ -2,11 +2,11 @@
 // prefix and may be pipelined; answers go out as they become ready. A client that sends slowly or does not read is
 // dropped, and its memory use is bounded until then.
 
-import { createServer, type AddressInfo, type Socket } from "node:net";
+import { createServer, type Server, type Socket } from "node:net";
 import { plainAddress } from "../../src/util/ip-address.ts";
 import type { DescriptorBudget } from "./descriptors.ts";
 import type { DnsHandle, DnsListener } from "./dns.ts";
-import { listenError } from "./http.ts";
+import { listen, type TlsAcceptor } from "./listener.ts";
 
 /** A client must complete a message or read its answers at least this often. */
 const IDLE_MS = 10_000;
@@ -30,38 +30,21 @@ export interface DnsListenOptions {
   idleMs?: number;
 }
 
-/** Listens on TCP. @throws OperationalError if the address cannot be bound. */
-export async function listenDnsTcp(handle: DnsHandle, options: DnsListenOptions): Promise<DnsListener> {
+/** Listens on TCP, or on TLS (RFC 7858). @throws OperationalError if the address cannot be bound. */
+export async function listenDnsTcp(
+  handle: DnsHandle,
+  options: DnsListenOptions,
+  tls?: TlsAcceptor,
+): Promise<DnsListener> {
   const open = new Set<Connection>();
-  const perAddress = new Map<string, number>();
   const server = createServer({ noDelay: true, allowHalfOpen: true }, (socket) => {
-    const from = plainAddress(socket.remoteAddress ?? "");
-    const count = perAddress.get(from) ?? 0;
-    const isFull = open.size >= CONNECTIONS_MAX || count >= CONNECTIONS_PER_ADDRESS_MAX;
-    if (isFull || options.room?.isFull(socket, "client")) {
-      socket.on("error", ignore);
-      socket.destroy();
-      return;
-    }
-    perAddress.set(from, count + 1);
-    const connection = new Connection(socket, from, handle, options);
+    if (socket.destroyed) return;
+    const connection = new Connection(socket, plainAddress(socket.remoteAddress ?? ""), handle, options);
     open.add(connection);
-    socket.once("close", () => {
-      open.delete(connection);
-      const left = (perAddress.get(from) ?? 1) - 1;
-      if (left === 0) perAddress.delete(from);
-      else perAddress.set(from, left);
-    });
+    socket.once("close", () => open.delete(connection));
   });
-  await new Promise<void>((resolve, reject) => {
-    const failed = (error: NodeJS.ErrnoException): void => reject(listenError(error, options.address, options.port));
-    server.once("error", failed);
-    server.listen({ host: options.address, port: options.port, backlog: 1024 }, () => {
-      server.off("error", failed);
-      server.on("error", ignore);
-      resolve();
-    });
-  });
+  const guard = (owner: Server): void => limitConnections(owner, options.room);
+  const listener = await listen(server, { address: options.address, port: options.port, backlog: 1024, tls, guard });
   const idleMs = options.idleMs ?? IDLE_MS;
   const sweep = setInterval(
     () => {
@@ -72,14 +55,36 @@ export async function listenDnsTcp(handle: DnsHandle, options: DnsListenOptions)
   );
   sweep.unref();
   return {
-    port: (server.address() as AddressInfo).port,
-    close: () =>
-      new Promise((resolve) => {
-        clearInterval(sweep);
-        server.close(() => resolve());
-        for (const connection of open) connection.destroy();
-      }),
+    port: listener.port,
+    close: () => {
+      clearInterval(sweep);
+      const closing = listener.close();
+      for (const connection of open) connection.destroy();
+      return closing;
+    },
   };
+}
+
+function limitConnections(server: Server, room: DescriptorBudget | undefined): void {
+  const perAddress = new Map<string, number>();
+  let total = 0;
+  server.prependListener("connection", (socket: Socket) => {
+    const from = socket.remoteAddress ?? "";
+    const count = perAddress.get(from) ?? 0;
+    if (total >= CONNECTIONS_MAX || count >= CONNECTIONS_PER_ADDRESS_MAX || room?.isFull(socket, "client")) {
+      socket.on("error", ignore);
+      socket.destroy();
+      return;
+    }
+    total += 1;
+    perAddress.set(from, count + 1);
+    socket.once("close", () => {
+      total -= 1;
+      const left = (perAddress.get(from) ?? 1) - 1;
+      if (left === 0) perAddress.delete(from);
+      else perAddress.set(from, left);
+    });
+  });
 }
 
 /** "D", the lowest first byte of the HTTP methods below. */
@@ -206,5 +211,5 @@ class Connection {
 }
 
 function ignore(): void {
-  // A failed connection or listener is closed, and there is no caller to report to.
+  // A failed connection is closed, and there is no caller to report to.
 }

@@ -7,7 +7,7 @@ import type { Awaitable, Transport } from "../../src/dns/source.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import { plainAddress } from "../../src/util/ip-address.ts";
 import { type DnsListenOptions, listenDnsTcp } from "./dns-tcp.ts";
-import { listenError } from "./http.ts";
+import { listenError } from "./listener.ts";
 
 export { recurse } from "./dns-recurse.ts";
 export type { DnsListenOptions } from "./dns-tcp.ts";

@@ -1,10 +1,11 @@
 // The gateway listener (`ports.gateway`) on Node, Bun and Deno, for datacenters that reach this one at a single
-// address. Calls are HTTP POSTs, and the token is checked before the body is read. It speaks plain HTTP, so a proxy in
-// front must terminate TLS and pass on the `Authorization` header.
-import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
+// address. Calls are HTTP POSTs, and the token is checked before the body is read. If the agent has no certificate, a
+// proxy in front must terminate TLS and pass on the `Authorization` header.
+import type { IncomingMessage, ServerResponse } from "node:http";
 import type { RunningAgent } from "../../src/index.ts";
 import { type PeerListener, readCall } from "./peers.ts";
-import { answerCall, type CallListenerOptions, openCallListener, refuseCall } from "./call-listener.ts";
+import { admitCall, answerCall, type CallListenerOptions, openCallListener, refuseCall } from "./call-listener.ts";
+import { httpServer } from "./http-server.ts";
 
 const IDLE_MS = 120_000;
 const BODY_MS = 15 * 60_000;
@@ -15,9 +16,10 @@ export type GatewayHandle = () => Promise<RunningAgent["gateway"]>;
 
 /** Starts the listener. @throws OperationalError with the address if it cannot be bound. */
 export async function listenGateway(getGateway: GatewayHandle, options: CallListenerOptions): Promise<PeerListener> {
-  const server = createServer(
+  const server = httpServer(
     { keepAliveTimeout: IDLE_MS, requestTimeout: BODY_MS, headersTimeout: HEADERS_MS, noDelay: true },
-    (message, response) => void serve(getGateway, message, response),
+    (message, response) => admitCall(options.security, message, response) && void serve(getGateway, message, response),
+    options.security !== undefined,
   );
   return openCallListener(server, options);
 }

@@ -1,10 +1,12 @@
 // Outgoing gossip calls on Node, Bun and Deno: HTTP/1.1 POSTs on dedicated sockets. Probes rotate through all members,
 // so only the few most recently used connections stay open. A connection carries one call at a time. A large call
 // (push-pull) gets its own, so that it cannot delay a probe.
-import { connect, type Socket } from "node:net";
+import type { Socket } from "node:net";
 import type { Peers } from "../../src/platform.ts";
+import { CERTIFICATE_REQUIRED } from "../../src/rpc/tls-policy.ts";
 import { OperationalError } from "../../src/types/error.ts";
-import { dialError, dialTimeout } from "./dial-error.ts";
+import { dialTimeout } from "./dial-error.ts";
+import { type Dial, dial } from "./dialler.ts";
 import { GOSSIP_BODY_BYTES_MAX } from "./gossip.ts";
 
 const GOSSIP_PREFIX = "/gossip/";
@@ -49,7 +51,9 @@ interface Call {
   readonly sending: (() => void) | undefined;
   /** The connection the call is on now. */
   connection: Connection | null;
+  readonly timeoutMs: number;
   isSent: boolean;
+  hasTimedOut: boolean;
   resolve(answer: Uint8Array): void;
   reject(error: OperationalError): void;
 }
@@ -58,6 +62,11 @@ interface Call {
 export class GossipPeers implements Peers {
   /** Least recently used first. */
   readonly #idle = new Set<Connection>();
+  readonly #dial: Dial;
+
+  constructor(connect: Dial = dial) {
+    this.#dial = connect;
+  }
 
   /** The number of idle connections. */
   get idle(): number {
@@ -77,6 +86,7 @@ export class GossipPeers implements Peers {
         `Content-Length: ${body.length}\r\n${isKept ? "" : "Connection: close\r\n"}\r\n`;
       const timer = setTimeout(() => {
         const { connection } = call;
+        call.hasTimedOut = true;
         call.reject(
           call.isSent ? new OperationalError("timeout", `${address}: no answer in time`) : dialTimeout(address),
         );
@@ -88,7 +98,9 @@ export class GossipPeers implements Peers {
         isKept,
         sending,
         connection: null,
+        timeoutMs,
         isSent: false,
+        hasTimedOut: false,
         resolve: (answer) => {
           clearTimeout(timer);
           call.connection = null;
@@ -100,16 +112,24 @@ export class GossipPeers implements Peers {
           reject(error);
         },
       };
-      this.#start(call, isKept ? this.#takeIdle(address) : null);
+      const kept = isKept ? this.#takeIdle(address) : null;
+      if (kept === null) this.#connect(call);
+      else this.#send(call, kept);
     });
   }
 
-  /** Sends the call on `kept`, or on a new connection if that is null. */
-  #start(call: Call, kept: Connection | null): void {
-    const connection = kept ?? this.#open(call.address);
-    const { socket } = connection;
+  /** Sends the call on a new connection. */
+  #connect(call: Call): void {
+    this.#dial(call.address, { timeoutMs: 2 * call.timeoutMs }).then((socket) => {
+      const connection = this.#adopt(call.address, socket);
+      // If the handshake alone outlasts a probe, the next probe needs this connection.
+      if (call.hasTimedOut) this.#keep(connection);
+      else this.#send(call, connection);
+    }, call.reject);
+  }
+
+  #send(call: Call, connection: Connection): void {
     call.connection = connection;
-    let isConnected = kept !== null;
     const answer = new AnswerReader();
     connection.take = (chunk) => {
       const state = answer.push(chunk);
@@ -122,26 +142,16 @@ export class GossipPeers implements Peers {
     connection.ended = (error) => {
       if (call.connection !== connection) return;
       // The peer may have closed the idle connection before the call arrived. Retry on a new one.
-      if (connection.isUsed && !answer.hasBegun) return this.#start(call, null);
-      if (!isConnected) return call.reject(dialError(call.address, error ?? new Error("closed")));
+      if (connection.isUsed && !answer.hasBegun) return this.#connect(call);
       const why = answer.hasBegun ? (error?.message ?? "the connection ended before its answer") : CLOSED_WITHOUT_REPLY;
       call.reject(new OperationalError("outcome-unknown", `${call.address}: ${why}`, { cause: error }));
     };
-    const send = (): void => {
-      isConnected = true;
-      call.isSent = true;
-      call.sending?.();
-      socket.write(call.request);
-    };
-    if (isConnected) send();
-    else socket.once("connect", send);
+    call.isSent = true;
+    call.sending?.();
+    connection.socket.write(call.request);
   }
 
-  #open(address: string): Connection {
-    const colon = address.lastIndexOf(":");
-    const host = address.slice(0, colon).replace(/^\[(.*)\]$/, "$1");
-    const socket = connect({ host, port: Number(address.slice(colon + 1)), autoSelectFamily: true });
-    socket.setNoDelay(true);
+  #adopt(address: string, socket: Socket): Connection {
     const connection: Connection = { address, socket, isUsed: false, take: () => {}, ended: () => {} };
     let failure: NodeJS.ErrnoException | null = null;
     socket.on("data", (chunk: Uint8Array) => connection.take(chunk));
@@ -225,7 +235,9 @@ class AnswerReader {
     if (status === "404") {
       this.code = "unsupported";
       this.fault = "the peer does not serve this gossip pool; check the port";
-    } else if (status !== undefined && status !== "200") this.fault = `it answered ${status}`;
+    } else if (Number(status) === CERTIFICATE_REQUIRED)
+      this.fault = "it has verify_gossip on and accepts no certificate of this agent; its log says why";
+    else if (status !== undefined && status !== "200") this.fault = `it answered ${status}`;
     const stated = /^content-length: *(\d+) *$/im.exec(head)?.[1];
     if (status !== "200" || stated === undefined || Number(stated) > GOSSIP_BODY_BYTES_MAX) return "bad";
     this.closes = /^connection: *close *$/im.test(head);

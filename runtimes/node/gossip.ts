@@ -1,10 +1,18 @@
 // The gossip listener on Node, Bun and Deno. Each pool has its own port (8301 and 8302, as in Consul), which accepts
 // only HTTP POSTs to that pool's path.
-import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
+import type { IncomingMessage, ServerResponse } from "node:http";
 import { BodyBudget } from "../body-budget.ts";
 import { isForeignPage } from "../peer-handle.ts";
 import type { PeerHandle, PeerListener } from "./peers.ts";
-import { answerCall, type CallListenerOptions, openCallListener, refuseCall, refuseOther } from "./call-listener.ts";
+import {
+  admitCall,
+  answerCall,
+  type CallListenerOptions,
+  openCallListener,
+  refuseCall,
+  refuseOther,
+} from "./call-listener.ts";
+import { httpServer } from "./http-server.ts";
 
 /** Options for `listenGossip`. */
 export interface GossipListenOptions extends CallListenerOptions {
@@ -25,9 +33,10 @@ const HEADERS_MS = 10_000;
 
 /** Starts the listener. @throws OperationalError with the address if it cannot be bound. */
 export async function listenGossip(handle: PeerHandle, { path, ...at }: GossipListenOptions): Promise<PeerListener> {
-  const server = createServer(
+  const server = httpServer(
     { keepAliveTimeout: IDLE_MS, requestTimeout: REQUEST_MS, headersTimeout: HEADERS_MS, noDelay: true },
-    (message, response) => void serve(handle, path, message, response),
+    (message, response) => admitCall(at.security, message, response) && void serve(handle, path, message, response),
+    at.security !== undefined,
   );
   return openCallListener(server, at);
 }

@@ -1,15 +1,17 @@
 // The HTTP listener on `node:http`, for Node and for other runtimes when they have nothing better. It writes replies
 // straight to the socket, because creating a `Request` and a `Response` would cost more than answering.
-import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
-import type { Socket } from "node:net";
+import type { IncomingMessage, ServerResponse } from "node:http";
+import type { Server, Socket } from "node:net";
 import type { Reply } from "../../src/http/reply.ts";
 import type { HttpRequest } from "../../src/http/request.ts";
 import { joined, tooLarge } from "../../src/http/web-request.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import type { DescriptorBudget } from "./descriptors.ts";
+import { listen, type TlsAcceptor } from "./listener.ts";
 import { LastLines, PlainConnection } from "./plain-connection.ts";
 import { pump } from "./stream-body.ts";
 import { encodeTargets } from "./raw-targets.ts";
+import { httpServer } from "./http-server.ts";
 
 export interface HttpListenerOptions {
   address: string;
@@ -40,7 +42,8 @@ export type Handle = (request: HttpRequest) => Reply | Promise<Reply>;
 export const HEADERS_BYTES_MAX: number = 1024 * 1024;
 /** How long a connection may be silent between requests. */
 export const IDLE_MS = 120_000;
-/** Length of the kernel's queue of pending connections. */
+/** How long a client may take to send a request. */
+export const READ_MS: number = 15 * 60_000;
 const BACKLOG = 4096;
 const HEADERS_MS = 10_000;
 const CHECK_MS_MIN = 50;
@@ -74,12 +77,24 @@ export const listenHttp = (handle: Handle, options: HttpListenerOptions): Promis
 export const listenNodeHttp = (handle: Handle, options: HttpListenerOptions): Promise<HttpListener> =>
   listenWith(handle, options, false);
 
+/** Like `listenHttp`, behind a TLS handshake. All three runtimes use it. */
+export const listenHttpWithTls = (
+  handle: Handle,
+  options: HttpListenerOptions,
+  tls: TlsAcceptor,
+): Promise<HttpListener> => listenWith(handle, options, true, tls);
+
 /** @param takesPlain whether `PlainConnection` serves simple requests, bypassing `node:http` */
-async function listenWith(handle: Handle, options: HttpListenerOptions, takesPlain: boolean): Promise<HttpListener> {
-  const server = createServer(
+async function listenWith(
+  handle: Handle,
+  options: HttpListenerOptions,
+  takesPlain: boolean,
+  tls?: TlsAcceptor,
+): Promise<HttpListener> {
+  const server = httpServer(
     {
       maxHeaderSize: options.headersMaxBytes ?? HEADERS_BYTES_MAX,
-      requestTimeout: options.readTimeoutMs ?? 15 * 60_000,
+      requestTimeout: options.readTimeoutMs ?? READ_MS,
       headersTimeout: options.headersTimeoutMs ?? HEADERS_MS,
       // Node only checks for slow clients at this interval, whatever the timeouts are.
       connectionsCheckingInterval: Math.min(
@@ -90,13 +105,13 @@ async function listenWith(handle: Handle, options: HttpListenerOptions, takesPla
       noDelay: true,
     },
     (request, response) => serve(handle, request, response),
+    tls !== undefined,
   );
   const open = new Set<Socket>();
   const others = server.listeners("connection") as ((socket: Socket) => void)[];
   if (takesPlain) server.removeAllListeners("connection");
   else server.on("connection", encodeTargets);
   let max = options.connectionsPerClientMax;
-  limitConnections(server, () => max, options.room);
   if (takesPlain) {
     const plain = {
       handle,
@@ -125,45 +140,20 @@ async function listenWith(handle: Handle, options: HttpListenerOptions, takesPla
     if (turns?.served?.complete) turns.lastWords = words;
     else if (socket.writable) socket.end(words);
   });
-  const port = await listen(server, options.address, options.port, BACKLOG);
+  const guard = (owner: Server): void => limitConnections(owner, () => max, options.room);
+  const listener = await listen(server, { address: options.address, port: options.port, backlog: BACKLOG, tls, guard });
   return {
-    port,
+    port: listener.port,
     limit: (value) => {
       max = value;
     },
-    close: () =>
-      new Promise((resolve) => {
-        server.close(() => resolve());
-        server.closeAllConnections();
-        for (const socket of open) socket.destroy();
-      }),
+    close: () => {
+      const closing = listener.close();
+      server.closeAllConnections();
+      for (const socket of open) socket.destroy();
+      return closing;
+    },
   };
-}
-
-/** Listens and returns the port. @throws OperationalError with the address if it cannot be bound. */
-export function listen(server: Server, address: string, port: number, backlog: number): Promise<number> {
-  return new Promise((resolve, reject) => {
-    const failed = (error: NodeJS.ErrnoException): void => reject(listenError(error, address, port));
-    server.once("error", failed);
-    server.listen({ host: address, port, backlog }, () => {
-      server.off("error", failed);
-      resolve((server.address() as { port: number }).port);
-    });
-  });
-}
-
-/** Builds an error that names the address that could not be bound, and how to fix it. */
-export function listenError(error: NodeJS.ErrnoException, address: string, port: number): OperationalError {
-  const where = `${address.includes(":") ? `[${address}]` : address}:${port}`;
-  const why =
-    error.code === "EADDRINUSE"
-      ? "the port is in use; stop the other process or choose another port"
-      : error.code === "EADDRNOTAVAIL"
-        ? "this machine has no such address"
-        : error.code === "EACCES"
-          ? "no permission to listen on this port"
-          : error.message;
-  return new OperationalError("unreachable", `listen ${where}: ${why}`, { cause: error });
 }
 
 function limitConnections(server: Server, max: () => number, room: DescriptorBudget | undefined): void {

@@ -1,14 +1,18 @@
 // Streams between agents on raw sockets. A stream is one HTTP request and response whose chunked bodies last as long as
 // the connection. `node:http` costs several times as much for the same bytes. The calling side works with every
 // runtime's server. The listening side takes over a connection before `node:http` sees it.
-import { connect, type Socket } from "node:net";
+import type { Socket } from "node:net";
+import { encodeError } from "../../src/rpc/envelope.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import { type LinkSink, PeerLink } from "../peer-link.ts";
 import { serveStream, STREAM_PATH, STREAM_TYPE } from "../peer-stream-server.ts";
-import type { OpenPeerStream } from "../peer-streams.ts";
+import type { OpenPeerStream, OpenStream, StreamEvents } from "../peer-streams.ts";
 import type { PeerHandle } from "../peer-handle.ts";
+import type { CallSecurity } from "./call-listener.ts";
+import { type Dial, dial } from "./dialler.ts";
 
 const OPEN_MS = 3000;
+const LAST_REPLIES_MS = 500;
 const HEAD_BYTES_MAX = 8192;
 /** A chunk's length must have fewer hex digits than this. */
 const LENGTH_DIGITS_MAX = 8;
@@ -129,11 +133,17 @@ function connectLink(socket: Socket, link: PeerLink, rest: Uint8Array): void {
   if (rest.length > 0) took(rest);
 }
 
-/** Opens a stream. */
-export const openPeerSocket: OpenPeerStream = (address, events) =>
+/** Opens streams with `connect`, in the background. Calls use single requests until the stream is open. */
+export const peerSocketOpener =
+  (connect: Dial): OpenPeerStream =>
+  async (address, events) =>
+    startStream(await connect(address, { timeoutMs: OPEN_MS, isBackground: true }), address, events);
+
+/** Opens a stream without TLS. */
+export const openPeerSocket: OpenPeerStream = peerSocketOpener(dial);
+
+const startStream = (socket: Socket, address: string, events: StreamEvents): Promise<OpenStream> =>
   new Promise((resolve, reject) => {
-    const { host, port } = splitAddress(address);
-    const socket = connect({ host, port, noDelay: true });
     let head: Buffer = Buffer.alloc(0);
     const fail = (why: string): void => {
       clearTimeout(timer);
@@ -160,8 +170,6 @@ export const openPeerSocket: OpenPeerStream = (address, events) =>
     };
     socket.on("data", headCame).on("error", failed).on("close", closed);
     socket.write(`${STREAM_START.toString("latin1")}Host: ${address}\r\n${STREAM_HEADERS}\r\n`);
-    // No call waits for the stream. Calls use single requests until it is open.
-    socket.unref();
     timer.unref();
   });
 
@@ -174,6 +182,7 @@ export function takeStreams(
   socket: Socket,
   others: (socket: Socket) => void,
   open: Set<Socket>,
+  security?: CallSecurity,
 ): void {
   let head: Buffer = Buffer.alloc(0);
   const closed = (): void => void open.delete(socket);
@@ -198,7 +207,12 @@ export function takeStreams(
       socket.resume();
       return;
     }
-    if (end === -1 || !/\r\ntransfer-encoding: *chunked/i.test(head.subarray(0, end).toString("latin1"))) {
+    const isAllowed = security === undefined || security.refusal(socket, STREAM_PATH) === null;
+    if (
+      !isAllowed ||
+      end === -1 ||
+      !/\r\ntransfer-encoding: *chunked/i.test(head.subarray(0, end).toString("latin1"))
+    ) {
       // A peer that never closes its side would otherwise keep the connection and the listener open forever.
       socket.on("error", failed).on("close", closed).end(REFUSED);
       socket.destroySoon();
@@ -206,7 +220,8 @@ export function takeStreams(
     }
     socket.on("close", closed);
     socket.write(ACCEPTED);
-    const link = serveStream(handle, socket.remoteAddress ?? "", new ChunkSink(socket));
+    const serve = security === undefined ? handle : guarded(handle, socket, security);
+    const link = serveStream(serve, socket.remoteAddress ?? "", new ChunkSink(socket));
     connectLink(socket, link, head.subarray(end + END_OF_HEAD.length));
   };
   socket.on("data", came).on("error", failed).on("close", closed);
@@ -214,8 +229,14 @@ export function takeStreams(
 /** Idle timeout for a connection whose kind is not known yet. */
 const HEAD_MS = 10_000;
 
-/** Splits `host:port` or `[host]:port`. */
-export function splitAddress(address: string): { host: string; port: number } {
-  const colon = address.lastIndexOf(":");
-  return { host: address.slice(0, colon).replace(/^\[(.*)\]$/, "$1"), port: Number(address.slice(colon + 1)) };
+/** Checks every call on a stream, since each has its own path and a reload can change the rules. */
+function guarded(handle: PeerHandle, socket: Socket, security: CallSecurity): PeerHandle {
+  return (path, body, from) => {
+    const why = security.refusal(socket, path);
+    if (why === null) return handle(path, body, from);
+    security.refused(socket, why);
+    // If the whole stream is no longer allowed, make the caller reconnect once it has this reply.
+    if (security.refusal(socket, STREAM_PATH) !== null) setTimeout(() => socket.destroy(), LAST_REPLIES_MS).unref();
+    return Promise.resolve(encodeError(new OperationalError("unreachable", why)));
+  };
 }

@@ -1,7 +1,9 @@
 // Calls between agents using `fetch`, `Request` and `Response`, which are fast on Bun and Deno but not on Node.
 import { Readable } from "node:stream";
 import type { Peers } from "../../src/platform.ts";
+import { CERTIFICATE_REQUIRED } from "../../src/rpc/tls-policy.ts";
 import { OperationalError } from "../../src/types/error.ts";
+import { text } from "../../src/util/bytes.ts";
 import { apiIsElsewhere, isForeignPage, isPeerPath, PEER_BODY_BYTES_MAX, type PeerHandle } from "../peer-handle.ts";
 import { CALL_BYTES_MAX } from "../peer-frames.ts";
 import { type LinkSink, PeerLink } from "../peer-link.ts";
@@ -116,6 +118,8 @@ export const fetchPeers: Peers = {
       });
       const bytes = new Uint8Array(await response.arrayBuffer());
       if (response.ok) return bytes;
+      if (response.status === CERTIFICATE_REQUIRED)
+        throw new OperationalError("unreachable", `${address}: ${text(bytes)}`);
       throw new OperationalError("outcome-unknown", `${address}: it answered ${response.status}`);
     } catch (error) {
       if (error instanceof OperationalError) throw error;

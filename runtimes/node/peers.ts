@@ -1,16 +1,27 @@
 // Calls between agents on Node. Frequent calls use streams (peer-sockets.ts), and the rest are `node:http` POSTs on
 // pooled connections. The server port accepts both. Raft has its own connections, so forwarded requests cannot delay
 // it.
-import { Agent, createServer, request, type IncomingMessage, type ServerResponse } from "node:http";
+import { Agent, type AgentOptions, request, type IncomingMessage, type ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import type { Readable } from "node:stream";
 import type { Peers } from "../../src/platform.ts";
+import { CERTIFICATE_REQUIRED, ENROLL_PATH } from "../../src/rpc/tls-policy.ts";
 import { OperationalError } from "../../src/types/error.ts";
+import { text } from "../../src/util/bytes.ts";
 import { BodyBudget } from "../body-budget.ts";
 import { isForeignPage, isPeerPath, PEER_BODY_BYTES_MAX, type PeerHandle } from "../peer-handle.ts";
 import { StreamPeers } from "../peer-streams.ts";
-import { openPeerSocket, splitAddress, takeStreams } from "./peer-sockets.ts";
-import { answerCall, type CallListenerOptions, openCallListener, refuseCall, refuseOther } from "./call-listener.ts";
+import { type Dial, splitAddress } from "./dialler.ts";
+import { openPeerSocket, peerSocketOpener, takeStreams } from "./peer-sockets.ts";
+import {
+  admitCall,
+  answerCall,
+  type CallListenerOptions,
+  openCallListener,
+  refuseCall,
+  refuseOther,
+} from "./call-listener.ts";
+import { httpServer } from "./http-server.ts";
 
 export type { PeerHandle } from "../peer-handle.ts";
 
@@ -29,19 +40,29 @@ const HEADERS_MS = 10_000;
 const RAFT_PREFIX = "/raft/";
 const RAFT_SOCKETS_MAX = 16;
 const FREE_SOCKETS_MAX = 64;
+const DIAL_MS = 10_000;
+/** Anybody may ask to enrol, so the call must be small. */
+const ENROLL_BYTES_MAX = 256 * 1024;
 const NOTHING = new Uint8Array(0);
 
 /** Starts the listener. @throws OperationalError with the address if it cannot be bound. */
 export async function listenPeers(handle: PeerHandle, options: CallListenerOptions): Promise<PeerListener> {
-  const server = createServer(
+  const server = httpServer(
     { keepAliveTimeout: LISTENER_IDLE_MS, requestTimeout: BODY_MS, headersTimeout: HEADERS_MS, noDelay: true },
-    (message, response) => void serve(handle, message, response),
+    (message, response) => admitCall(options.security, message, response) && void serve(handle, message, response),
+    options.security !== undefined,
   );
   const streams = new Set<Socket>();
   const requests = server.listeners("connection") as ((socket: Socket) => void)[];
   server.removeAllListeners("connection");
   server.on("connection", (socket: Socket) =>
-    takeStreams(handle, socket, (other) => requests.forEach((take) => take.call(server, other)), streams),
+    takeStreams(
+      handle,
+      socket,
+      (other) => requests.forEach((take) => take.call(server, other)),
+      streams,
+      options.security,
+    ),
   );
   return openCallListener(server, options, () => {
     for (const socket of streams) socket.destroy();
@@ -53,6 +74,8 @@ async function serve(handle: PeerHandle, message: IncomingMessage, response: Ser
     if (!isPeerPath(message.url as string)) return refuseOther(response, message.url as string);
     if (message.method !== "POST") return refuseCall(response, 405);
     if (isForeignPage(message.headers.origin, message.headers["sec-fetch-site"])) return refuseCall(response, 403);
+    if (message.url === ENROLL_PATH && !(Number(message.headers["content-length"]) <= ENROLL_BYTES_MAX))
+      return refuseCall(response, 413);
     const answer = await handle(message.url as string, await readCall(message), message.socket.remoteAddress ?? "");
     answerCall(response, answer);
   } catch {
@@ -86,10 +109,32 @@ export function readBody(message: Readable): Promise<Uint8Array> {
   });
 }
 
+/** Creates a pool of HTTP connections, which `dial` opens if it is given. */
+export function connectionPool(options: AgentOptions, dial?: Dial): Agent {
+  const agent = new Agent({ keepAlive: true, maxFreeSockets: FREE_SOCKETS_MAX, timeout: CLIENT_IDLE_MS, ...options });
+  if (dial === undefined) return agent;
+  agent.createConnection = ({ host, port }, callback) => {
+    const done = callback as (error: Error | null, socket?: Socket) => void;
+    dial(host?.includes(":") ? `[${host}]:${port}` : `${host}:${port}`, { timeoutMs: DIAL_MS }).then(
+      (socket) => done(null, socket),
+      (error: Error) => done(new OperationalError("unreachable", error.message, { cause: error })),
+    );
+    return undefined;
+  };
+  return agent;
+}
+
 /** Calls other agents. */
 class HttpPeers implements Peers {
-  readonly #raft = new Agent({ keepAlive: true, maxSockets: RAFT_SOCKETS_MAX, timeout: CLIENT_IDLE_MS });
-  readonly #others = new Agent({ keepAlive: true, maxFreeSockets: FREE_SOCKETS_MAX, timeout: CLIENT_IDLE_MS });
+  readonly #raft: Agent;
+  readonly #others: Agent;
+
+  constructor(dial?: Dial) {
+    // Deno resends a request if a reused connection breaks (see peers-fetch.ts).
+    const keepAlive = !("Deno" in globalThis);
+    this.#raft = connectionPool({ keepAlive, maxSockets: RAFT_SOCKETS_MAX }, dial);
+    this.#others = connectionPool({ keepAlive }, dial);
+  }
 
   call(address: string, path: string, body: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
     return new Promise((resolve, reject) => {
@@ -115,13 +160,16 @@ class HttpPeers implements Peers {
       });
       call.on("error", (error) => {
         clearTimeout(timer);
-        fail(error.message, "outcome-unknown", error);
+        if (error instanceof OperationalError) reject(error);
+        else fail(error.message, "outcome-unknown", error);
       });
       call.on("response", (response) => {
         readBody(response)
           .then(
             (bytes) => {
               if (response.statusCode === 200) resolve(bytes);
+              else if (response.statusCode === CERTIFICATE_REQUIRED)
+                reject(new OperationalError("unreachable", `${address}: ${text(bytes)}`));
               else fail(`it answered ${response.statusCode}`, "outcome-unknown");
             },
             (error: unknown) => fail("the connection ended before its answer", "outcome-unknown", error),
@@ -135,3 +183,6 @@ class HttpPeers implements Peers {
 
 /** Creates this runtime's transport for calls to other agents. */
 export const httpPeers = (): StreamPeers => new StreamPeers(new HttpPeers(), openPeerSocket);
+
+/** Creates a transport whose connections `dial` opens. It works on all three runtimes. */
+export const dialledPeers = (dial: Dial): StreamPeers => new StreamPeers(new HttpPeers(dial), peerSocketOpener(dial));

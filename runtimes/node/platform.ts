@@ -1,10 +1,11 @@
 // The platform of Node, Bun and Deno: clocks, the timer, sockets and subprocesses, all built on `node:*` modules.
 import { lookup } from "node:dns/promises";
 import { connect } from "node:net";
-import { connect as connectTls } from "node:tls";
+import { connect as connectTls, type ConnectionOptions } from "node:tls";
 import { arch, cpus, freemem, hostname, loadavg, platform as osPlatform, release, totalmem, uptime } from "node:os";
 import { TIMER_MS_MAX } from "../../src/util/duration.ts";
 import type {
+  AgentTls,
   Blobs,
   Cipher,
   DnsClient,
@@ -18,17 +19,17 @@ import type {
   ReportEvent,
   TcpProbe,
 } from "../../src/platform.ts";
-import type { CheckTls } from "../../src/check/spec.ts";
 import { checkLookup } from "./checks/check-lookup.ts";
 import { checkTlsOptions } from "./checks/check-tls.ts";
 import { cipher } from "./cipher.ts";
 import { dialError, dialTimeout } from "./dial-error.ts";
 import { withGossip } from "./gossip-peers.ts";
-import { http2Probe } from "./checks/http2-probe.ts";
-import { httpProbe } from "./checks/http-probe.ts";
+import { http2ProbeBy } from "./checks/http2-probe.ts";
+import { httpProbeBy } from "./checks/http-probe.ts";
 import { recurse } from "./dns.ts";
 import { runProgram } from "./checks/run-program.ts";
 import { httpPeers } from "./peers.ts";
+import type { NodeTls } from "./tls/agent-tls.ts";
 import { openWebSocket } from "./web-socket.ts";
 import { OperationalError } from "../../src/types/error.ts";
 
@@ -42,6 +43,10 @@ export interface NodePlatformOptions {
   wake(): void;
   /** The transport for calls to other agents. Defaults to Node's. */
   peers?: Peers;
+  /** Set by the `agent` command, which also secures its listeners with it. */
+  tls?: NodeTls | undefined;
+  /** The caller implements `auto_reload_config`. */
+  watchesConfig?: boolean;
 }
 
 /** The platform that Node, Deno and Bun share. */
@@ -51,9 +56,11 @@ export class NodePlatform implements Platform {
   readonly raftFiles?: NonNullable<Platform["raftFiles"]>;
   readonly report: (event: ReportEvent) => void;
   readonly peers: Peers;
-  readonly http: HttpProbe = httpProbe;
-  readonly http2: Http2Probe = http2Probe;
-  readonly tcp: TcpProbe = { connect: connectTcp };
+  readonly http: HttpProbe;
+  readonly http2: Http2Probe;
+  readonly tcp: TcpProbe;
+  readonly tls?: AgentTls;
+  readonly watchesConfig: boolean;
   readonly dns: DnsClient = { recurse };
   readonly exec: Exec = { run: runProgram };
   readonly host: HostFacts = { hostname: hostname(), facts: hostFacts, memory: () => this.#memory() };
@@ -70,7 +77,15 @@ export class NodePlatform implements Platform {
     if (options.raftFiles !== undefined) this.raftFiles = options.raftFiles;
     this.report = options.report;
     this.#wake = options.wake;
-    this.peers = withGossip(options.peers ?? httpPeers());
+    this.watchesConfig = options.watchesConfig ?? false;
+    if (options.tls !== undefined) this.tls = options.tls;
+    this.peers = options.tls?.peers ?? withGossip(options.peers ?? httpPeers());
+    const tlsOptions = options.tls?.checkOptions ?? checkTlsOptions;
+    this.http = httpProbeBy(process.env, tlsOptions);
+    this.http2 = http2ProbeBy(tlsOptions);
+    this.tcp = {
+      connect: (host, port, timeoutMs, tls) => connectTcp(host, port, timeoutMs, tls && tlsOptions(tls, host)),
+    };
   }
 
   now(): number {
@@ -121,11 +136,11 @@ export class NodePlatform implements Platform {
   }
 }
 
-function connectTcp(host: string, port: number, timeoutMs: number, tls?: CheckTls): Promise<void> {
+function connectTcp(host: string, port: number, timeoutMs: number, tls?: ConnectionOptions): Promise<void> {
   const address = host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
   return new Promise((resolve, reject) => {
     const to = { host, port, autoSelectFamily: true, lookup: checkLookup };
-    const socket = tls === undefined ? connect(to) : connectTls({ ...to, ...checkTlsOptions(tls, host) });
+    const socket = tls === undefined ? connect(to) : connectTls({ ...to, ...tls });
     const timer = setTimeout(() => {
       socket.destroy();
       reject(dialTimeout(address));

@@ -6,6 +6,7 @@ import type { AgentConfig, ListenAddress } from "../../src/config/agent-config.t
 import { MemoryBlobs, MemoryLogStore } from "../../src/host/memory-store.ts";
 import type { GossipPoolConfig } from "../../src/config/config-types.ts";
 import { lonelyAdvice, refusalAdvice } from "../../src/config/start-advice.ts";
+import { tlsSettingInUse, usesTlsBetweenAgents } from "../../src/config/tls-config.ts";
 import { CLUSTER_ID_BLOB } from "../../src/agent/pool/cluster-id.ts";
 import { createAgent, type RunningAgent } from "../../src/index.ts";
 import type { Blobs, LogStore, Peers } from "../../src/platform.ts";
@@ -17,6 +18,8 @@ import { interfaceAddresses, readConfig } from "./config-files.ts";
 import type { CallListenerOptions } from "./call-listener.ts";
 import { acquireDataDir, type DataDirLock } from "./storage/data-dir-lock.ts";
 import { descriptorLimit, DescriptorBudget } from "./descriptors.ts";
+import { ConfigWatch, tlsPaths } from "./config-watch.ts";
+import { listenDnsTcp } from "./dns-tcp.ts";
 import { listenGateway } from "./gateway.ts";
 import { listenGossip } from "./gossip.ts";
 import { heapWatch } from "./heap-watch.ts";
@@ -24,9 +27,10 @@ import type { HttpListener, HttpListenerOptions, Handle } from "./http.ts";
 import { openLogStore } from "./storage/log-store.ts";
 import { LogSink, print } from "./log-output.ts";
 import { withNodeId } from "./storage/node-id.ts";
-import type { PeerHandle, PeerListener } from "./peers.ts";
+import { listenPeers, type PeerHandle, type PeerListener } from "./peers.ts";
 import { NodePlatform } from "./platform.ts";
 import { keepSpareDescriptors } from "./spare-descriptors.ts";
+import type { NodeTls } from "./tls/agent-tls.ts";
 
 /** The parts that differ between runtimes. */
 export interface Runtime {
@@ -86,6 +90,10 @@ class AgentProcess {
   readonly #listeners: Closable[] = [];
   readonly #http: HttpListener[] = [];
   readonly #room = new DescriptorBudget(descriptorLimit(), (message) => this.#running?.agent.log.error(message));
+  readonly #watch: ConfigWatch | null;
+  /** The TLS files of the configuration that was read last. */
+  #tlsPaths: readonly string[];
+  #tls: NodeTls | undefined;
   #lock: DataDirLock | null = null;
   /** The PID file's path; "" until it has been written. */
   #pidFile = "";
@@ -97,6 +105,8 @@ class AgentProcess {
     this.#config = config;
     this.#flags = flags;
     this.#runtime = runtime;
+    this.#tlsPaths = tlsPaths(config);
+    this.#watch = config.autoReloadConfig ? new ConfigWatch(() => [...flags.configPaths, ...this.#tlsPaths]) : null;
   }
 
   async run(warnings: readonly string[]): Promise<number> {
@@ -111,6 +121,10 @@ class AgentProcess {
     // Watch the heap during startup too. Bun is skipped because it does not use V8.
     const warn = (message: string): void => sink.report({ type: "log", level: "warn", module: "agent", message });
     if (this.#runtime.name !== "bun") setInterval(heapWatch(warn), HEAP_CHECK_MS).unref();
+    if (tlsSettingInUse(this.#config) !== null) {
+      const { NodeTls } = await import("./tls/agent-tls.ts");
+      this.#tls = new NodeTls(this.#config, sink.report);
+    }
     const { raftFiles, ...stores } = await this.#storage((message) =>
       sink.report({ type: "log", level: "warn", module: "agent.server.raft", message }),
     );
@@ -126,6 +140,8 @@ class AgentProcess {
       report: sink.report,
       wake: () => this.#running?.wake(),
       peers: this.#runtime.httpPeers(),
+      tls: this.#tls,
+      watchesConfig: true,
     });
     print(`==> Starting Proconsul agent...\n${banner(config, this.#runtime)}\n`);
     if (advice !== null) print(`==> ${advice}\n`);
@@ -137,7 +153,7 @@ class AgentProcess {
     });
     await this.#listenToPeers(async (path, body, from) => (await started).peer(path, body, from), config);
     if (config.server && config.ports.gateway > 0) {
-      const at = { address: config.bindAddress, port: config.ports.gateway, room: this.#room };
+      const at = { address: config.bindAddress, port: config.ports.gateway, ...this.#protection() };
       await this.#open(
         "ports.gateway, -bind",
         listenGateway(async () => (await started).gateway, at),
@@ -189,22 +205,25 @@ class AgentProcess {
 
   async #listen(running: RunningAgent, config: AgentConfig): Promise<void> {
     const { httpConfig, limits } = config;
+    const httpOptions = (at: { host: string; port: number }): HttpListenerOptions => ({
+      address: at.host,
+      port: at.port,
+      connectionsPerClientMax: limits.httpMaxConnsPerClient,
+      readTimeoutMs: httpConfig.readTimeoutMs,
+      headersTimeoutMs: httpConfig.readHeaderTimeoutMs,
+      idleTimeoutMs: httpConfig.idleTimeoutMs,
+      room: this.#room,
+      ...(httpConfig.headerBytesMax > 0 ? { headersMaxBytes: httpConfig.headerBytesMax } : {}),
+    });
     for (const at of config.addresses.http.map(tcpOnly)) {
       this.#http.push(
         await this.#runtime.listenHttp(running.handle, {
-          address: at.host,
-          port: at.port,
-          connectionsPerClientMax: limits.httpMaxConnsPerClient,
-          readTimeoutMs: httpConfig.readTimeoutMs,
-          headersTimeoutMs: httpConfig.readHeaderTimeoutMs,
-          idleTimeoutMs: httpConfig.idleTimeoutMs,
-          room: this.#room,
+          ...httpOptions(at),
           spokeTls: (from) =>
             running.agent.logs.log("warn", "agent.http", "a client attempted TLS on a plain HTTP port", {
               from,
               advice: `the client's URL for this agent must begin with http://, as in http://${at.host}:${at.port}`,
             }),
-          ...(httpConfig.headerBytesMax > 0 ? { headersMaxBytes: httpConfig.headerBytesMax } : {}),
         }),
       );
     }
@@ -212,14 +231,28 @@ class AgentProcess {
       const options = { address: at.host, port: at.port, room: this.#room };
       this.#listeners.push(await this.#runtime.listenDns(running.dns, options));
     }
+    const tls = this.#tls;
+    if (tls === undefined) return;
+    for (const at of config.addresses.https.map(tcpOnly))
+      this.#http.push(await tls.listenHttps(running.handle, httpOptions(at)));
+    for (const at of config.addresses.dnsTls.map(tcpOnly)) {
+      const options = { address: at.host, port: at.port, room: this.#room };
+      await this.#open("ports.dns_tls", listenDnsTcp(running.dns, options, tls.dnsAcceptor()));
+    }
+  }
+
+  /** The options that protect one port for calls between agents. */
+  #protection(): Pick<CallListenerOptions, "room" | "security"> {
+    return { room: this.#room, security: this.#tls?.callSecurity() };
   }
 
   async #listenToPeers(peer: PeerHandle, config: AgentConfig): Promise<void> {
-    const room = this.#room;
+    // The native servers of Bun and Deno do not reveal the caller's certificate.
+    const listen = usesTlsBetweenAgents(config) ? listenPeers : this.#runtime.listenPeers;
     if (config.server && config.ports.server > 0)
       await this.#open(
         "-server-port, -bind",
-        this.#runtime.listenPeers(peer, { address: config.bindAddress, port: config.ports.server, room }),
+        listen(peer, { address: config.bindAddress, port: config.ports.server, ...this.#protection() }),
       );
     if (config.gossipLan.port > 0) await this.#listenGossip(peer, "lan", config.gossipLan);
     if (config.server && config.gossipWan !== null) await this.#listenGossip(peer, "wan", config.gossipWan);
@@ -233,7 +266,7 @@ class AgentProcess {
     const path = `/gossip/1/${kind}`;
     return this.#open(
       `-serf-${kind}-port, -serf-${kind}-bind`,
-      listenGossip(peer, { address, port, path, room: this.#room }),
+      listenGossip(peer, { address, port, path, ...this.#protection() }),
     );
   }
 
@@ -273,20 +306,25 @@ class AgentProcess {
     };
     const interrupt = (): void => stop("interrupt", !this.#config.skipLeaveOnInterrupt);
     const terminate = (): void => stop("terminated", this.#config.leaveOnTerminate);
-    const hangUp = (): void => {
-      log.info("Caught", { signal: "hangup" });
+    const reload = (): void => {
       try {
         this.#reload(running, sink);
       } catch (error) {
-        // The configuration error has been logged, and a signal has no caller to report to.
+        // The configuration error has been logged, and there is no caller to report to.
         if (!(error instanceof OperationalError)) throw error;
       }
     };
+    const hangUp = (): void => {
+      log.info("Caught", { signal: "hangup" });
+      reload();
+    };
+    const stopWatching = this.#watch?.start(reload);
     running.agent.onReload = () => this.#reload(running, sink);
     process.on("SIGINT", interrupt).on("SIGTERM", terminate).on("SIGHUP", hangUp);
     const stopLooking = whenShellEnds(terminate);
     return () => {
       stopLooking();
+      stopWatching?.();
       process.off("SIGINT", interrupt).off("SIGTERM", terminate).off("SIGHUP", hangUp);
     };
   }
@@ -301,8 +339,12 @@ class AgentProcess {
     }
     sink.level = read.config.logLevel;
     this.#warn(running, read.warnings, read.config);
+    this.#tlsPaths = tlsPaths(read.config);
     try {
+      refuseEnablingTls(this.#config, read.config);
+      const useCertificates = this.#tls?.prepareReload(read.config);
       running.reload({ ...read.config, nodeId: running.agent.config.nodeId });
+      useCertificates?.();
     } catch (error) {
       running.agent.log.error("Reloading the configuration failed", { error });
       throw error;
@@ -317,6 +359,13 @@ class AgentProcess {
     for (const warning of warnings) if (!this.#warnings.includes(warning)) agent.log.warn(warning);
     this.#warnings = warnings;
   }
+}
+
+/** Ports that were opened without TLS stay that way, so such a reload must not appear to succeed. */
+function refuseEnablingTls(before: AgentConfig, after: AgentConfig): void {
+  const isFirstUse = tlsSettingInUse(before) === null && tlsSettingInUse(after) !== null;
+  if (isFirstUse || (usesTlsBetweenAgents(after) && !usesTlsBetweenAgents(before)))
+    throw new OperationalError("refused", "tls: a reload cannot turn TLS on; restart the agent");
 }
 
 function tcpOnly(at: ListenAddress): { host: string; port: number } {
@@ -356,10 +405,22 @@ function banner(config: AgentConfig, runtime: Runtime): string {
     ],
     ["Cluster Addr", `${config.advertiseAddress} (LAN: ${ports.serfLan}, WAN: ${ports.serfWan})`],
     ["Gossip Encryption", String(config.encrypt !== "")],
-    ["Auto-Encrypt-TLS", "false"],
+    ["Auto-Encrypt-TLS", String(config.settings.get("auto_encrypt.tls") === true)],
+    ...(tlsSettingInUse(config) === null ? [] : tlsRows(config)),
     ["ACL Enabled", String(config.acl.enabled)],
     ["ACL Default Policy", config.acl.defaultPolicy],
   ];
   const width = Math.max(...rows.map(([name]) => name.length)) + 6;
   return `${rows.map(([name, value]) => `${name.padStart(width)}: ${value}`).join("\n")}\n\n==> Log data will now stream in as it occurs:\n`;
+}
+
+function tlsRows({ tls: { https, internalRpc: rpc, verifyGossip } }: AgentConfig): [string, string][] {
+  const outgoing = `Verify Outgoing: ${rpc.verifyOutgoing} (Verify Hostname: ${rpc.verifyServerHostname})`;
+  return [
+    ["HTTPS TLS", `Verify Incoming: ${https.verifyIncoming}, Min Version: ${https.minVersion}`],
+    [
+      "Internal RPC TLS",
+      `Verify Incoming: ${rpc.verifyIncoming}, ${outgoing}, Verify Gossip: ${verifyGossip}, Min Version: ${rpc.minVersion}`,
+    ],
+  ];
 }

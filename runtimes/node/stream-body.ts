@@ -3,12 +3,14 @@ import type { Writable } from "node:stream";
 
 /**
  * Passes each chunk of `body` to `write`, which returns false when `to` needs to drain.
+ * @param abort destroys `to` if reading the body fails
  * @returns whether the whole body was written. If not, `to` is destroyed.
  */
 export async function pump(
   body: ReadableStream<Uint8Array>,
   to: Writable,
   write: (piece: Uint8Array) => boolean,
+  abort: (to: Writable) => void = () => to.destroy(),
 ): Promise<boolean> {
   const reader = body.getReader();
   const gone = (): void => void reader.cancel().catch(() => {});
@@ -25,7 +27,7 @@ export async function pump(
       if (!write(value)) await drained(to);
     }
   } catch {
-    to.destroy();
+    abort(to);
     return false;
   } finally {
     to.off("close", gone);

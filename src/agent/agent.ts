@@ -41,6 +41,7 @@ import type { PoolConstructors } from "./pool/pool-constructors.ts";
 import { LAST_ANSWERS_MS, ServerRole } from "./serving/server-role.ts";
 import { agentGauges } from "./telemetry/agent-gauges.ts";
 import { agentInstruments, type AgentInstruments } from "./telemetry/agent-metrics.ts";
+import { ExpiryMonitor } from "./telemetry/certificate-expiry.ts";
 import { type Logger, Logs } from "./telemetry/logs.ts";
 import { Metrics } from "./telemetry/metrics.ts";
 import { statistics } from "./telemetry/self.ts";
@@ -85,6 +86,7 @@ export class Agent implements Topology {
   readonly #network: PeerNetwork;
   readonly #dns: AgentDns;
   readonly #instruments: AgentInstruments;
+  readonly #expiry: ExpiryMonitor;
   readonly #watches: ConfiguredWatches;
   readonly #coordinate: CoordinateSync;
   readonly #stopped: (exitCode: number) => void;
@@ -119,6 +121,8 @@ export class Agent implements Topology {
     this.certificates = new AgentCertificates(this, this.#network);
     this.#dns = new AgentDns(this);
     this.metrics.gauges(agentGauges(this));
+    this.#expiry = new ExpiryMonitor(platform, timers, logger);
+    this.metrics.gauges(this.#expiry.gauges);
     const syncing = { timers, random, route, tokens, clusterSize: () => this.lan.pool.members.length };
     this.local = new LocalAgent({ ...syncing, config, platform, logs, failed: (error) => this.#failed(error) });
     this.#coordinate = new CoordinateSync({ ...syncing, logger, nodeName, timings, coordinate: () => this.coordinate });
@@ -264,6 +268,7 @@ export class Agent implements Topology {
     await this.local.start();
     this.events.start(this.config.nodeName, this.local.state.services);
     this.metrics.start();
+    this.#expiry.start();
     this.#watches.set(this.config.watches);
     if (!this.config.disableCoordinates) this.#coordinate.start();
   }
@@ -294,6 +299,7 @@ export class Agent implements Topology {
     this.#serverRole?.server.federation.setKVReplication(config.kvReplication);
     this.#dns.reload(config);
     this.metrics.reload(config.telemetry);
+    this.#expiry.start();
     this.#watches.set(config.watches);
   }
 
@@ -369,6 +375,7 @@ export class Agent implements Topology {
   /** Stops everything at once. Acknowledged writes are durable. */
   async stop(): Promise<void> {
     this.metrics.stop();
+    this.#expiry.stop();
     this.#watches.stop();
     this.#coordinate.stop();
     this.certificates.stop();

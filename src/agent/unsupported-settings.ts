@@ -1,12 +1,18 @@
 // Refuses to start with unimplemented settings that an operator would rely on. Ignoring them would give a false
 // impression of security, or leave the agent without its cluster.
 import type { AgentConfig } from "../config/agent-config.ts";
+import { tlsSettingInUse } from "../config/tls-config.ts";
+import type { Platform } from "../platform.ts";
 import { OperationalError } from "../types/error.ts";
 
+const USE_THE_COMMAND = "remove the setting, or run `proconsul agent` on Node, Bun or Deno";
 const INSTEAD_OF_TLS = "give all agents the same encrypt key (proconsul keygen prints one)";
 
-/** @throws OperationalError `unsupported`, naming the setting and what to do instead. */
-export function refuseUnsupported(config: AgentConfig): void {
+/**
+ * @param platform if given, settings that this platform cannot honour are refused too
+ * @throws OperationalError `unsupported`, naming the setting and what to do instead.
+ */
+export function refuseUnsupported(config: AgentConfig, platform?: Platform): void {
   const refuse = (setting: string, why: string): never => {
     throw new OperationalError("unsupported", `${setting}: ${why}`);
   };
@@ -21,20 +27,15 @@ export function refuseUnsupported(config: AgentConfig): void {
         `this build does not support cloud auto-join (${provider.split(" ")[0]}); list the server addresses instead`,
       );
   }
-  const { https, internalRpc, grpc } = config.tls;
-  if (config.ports.https > 0)
-    refuse("ports.https", "HTTPS is not in this build; put a proxy that terminates TLS in front of the HTTP port");
-  if (https.verifyIncoming || internalRpc.verifyIncoming || grpc.verifyIncoming)
-    refuse("tls.verify_incoming", "TLS is not in this build, so nothing would be verified; remove it");
   for (const setting of ["auto_encrypt.tls", "auto_config.enabled"])
     if (config.settings.get(setting) === true)
       refuse(
         setting,
         `this build gets neither certificates nor settings from servers; remove it, and ${INSTEAD_OF_TLS}`,
       );
-  // Calls to an HTTPS anchor do use verified TLS, so the remaining settings are honoured.
-  if (config.anchor.startsWith("https:")) return;
-  const inTheClear = `TLS is not in this build, so agents would talk in the clear; remove it, and ${INSTEAD_OF_TLS}`;
-  if (internalRpc.verifyServerHostname) refuse("tls.verify_server_hostname", inTheClear);
-  if (internalRpc.verifyOutgoing || https.verifyOutgoing) refuse("tls.verify_outgoing", inTheClear);
+  if (platform === undefined) return;
+  const tlsSetting = platform.tls === undefined ? tlsSettingInUse(config) : null;
+  if (tlsSetting !== null) refuse(tlsSetting, `this platform cannot apply TLS settings; ${USE_THE_COMMAND}`);
+  if (config.autoReloadConfig && platform.watchesConfig !== true)
+    refuse("auto_reload_config", `this platform has no configuration files to watch; ${USE_THE_COMMAND}`);
 }

@@ -58,8 +58,10 @@ export class AddressResolver {
       https: this.#listen("https", clients, ports.https),
       grpc: this.#listen("grpc", clients, ports.grpc),
       grpcTls: this.#listen("grpc_tls", clients, ports.grpcTls),
+      dnsTls: this.#listen("dns_tls", clients, ports.dnsTls),
     };
-    if (addresses.dns.some(({ type }) => type === "unix")) this.#fault("DNS address cannot be a unix socket");
+    if ([...addresses.dns, ...addresses.dnsTls].some(({ type }) => type === "unix"))
+      this.#fault("DNS address cannot be a unix socket");
     this.#refuseDuplicates(addresses, formatIp(lan), formatIp(wan), ports);
     return {
       bindAddress: formatIp(bind),
@@ -246,6 +248,7 @@ export class AddressResolver {
       else used.set(`${address.type}:${shown}`, name);
     };
     for (const address of addresses.dns) claim("DNS", address);
+    for (const address of addresses.dnsTls) claim("DNS over TLS", address);
     for (const address of addresses.http) claim("HTTP", address);
     for (const address of addresses.https) claim("HTTPS", address);
     if (ports.server > 0) claim("RPC Advertise", { type: "tcp", host: lan, port: ports.server });

@@ -221,6 +221,7 @@ function portsOf(reader: SettingReader): types.AgentConfig["ports"] {
     https: reader.port("ports.https"),
     grpc: reader.port("ports.grpc"),
     grpcTls,
+    dnsTls: reader.port("ports.dns_tls"),
     server: reader.port("ports.server"),
     serfLan: reader.port("ports.serf_lan"),
     serfWan: reader.port("ports.serf_wan"),

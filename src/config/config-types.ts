@@ -145,6 +145,7 @@ export interface TlsListener {
   keyFile: string;
   minVersion: string;
   cipherSuites: string[];
+  ecdhCurves: string[];
   verifyIncoming: boolean;
   verifyOutgoing: boolean;
   verifyServerHostname: boolean;
@@ -237,6 +238,7 @@ export interface AgentConfig {
     https: ListenAddress[];
     grpc: ListenAddress[];
     grpcTls: ListenAddress[];
+    dnsTls: ListenAddress[];
   };
   /** -1 disables a port. */
   ports: {
@@ -245,6 +247,7 @@ export interface AgentConfig {
     https: number;
     grpc: number;
     grpcTls: number;
+    dnsTls: number;
     server: number;
     serfLan: number;
     serfWan: number;
@@ -342,7 +345,19 @@ export interface AgentConfig {
 
   // Security
   acl: AclConfig;
-  tls: { internalRpc: TlsListener; https: TlsListener; grpc: TlsListener };
+  tls: {
+    internalRpc: TlsListener;
+    https: TlsListener;
+    grpc: TlsListener;
+    /** Gossip requires TLS and a certificate, in both directions. */
+    verifyGossip: boolean;
+    /** `enable_agent_tls_for_checks` */
+    forChecks: boolean;
+    /** This client agent gets its certificate from the servers (`auto_encrypt` or `auto_config`). */
+    enrols: boolean;
+    /** This server gives certificates to client agents. */
+    allowsEnrolment: boolean;
+  };
   serverName: string;
   connect: ConnectConfig;
   /** "allow" or "deny". If it is empty, the default ACL policy applies. */

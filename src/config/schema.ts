@@ -82,7 +82,7 @@ add("supported", "", "string", {
   alt_domain: {},
 });
 add("supported", "", "string-map", { node_meta: { reload }, tagged_addresses: {} });
-add("supported", "addresses.", "string", names("dns http https grpc grpc_tls"));
+add("supported", "addresses.", "string", names("dns dns_tls http https grpc grpc_tls"));
 add("supported", "ports.", "int", {
   dns: { default: 8600 },
   http: { default: 8500 },
@@ -92,6 +92,7 @@ add("supported", "ports.", "int", {
   serf_wan: { default: 8302 },
   // Not in Consul, nor are `remote_datacenters`, `witness` and `gateway_token`.
   gateway: { default: -1 },
+  dns_tls: { default: -1 },
 });
 add("supported", "", "any-maps", { remote_datacenters: { reload } });
 add("supported", "witness.", "string", names("address token"));
@@ -212,9 +213,7 @@ add("supported", "", "bool", {
   disable_http_unprintable_char_filter: { default: false },
 });
 add("accepted", "", "bool", {
-  auto_reload_config: { default: false },
   enable_debug: { default: false, dev: true, reload },
-  enable_agent_tls_for_checks: { default: false },
   enable_central_service_config: { default: true },
   use_streaming_backend: { default: true },
   "rpc.enable_streaming": {},
@@ -278,8 +277,6 @@ add("accepted", "limits.", "int", { rpc_max_conns_per_client: { default: 100, re
 add("supported", "limits.", "float", { rpc_rate: { default: -1, reload } });
 add("accepted", "limits.", "duration", {
   rpc_client_timeout: { default: "60s", reload },
-  rpc_handshake_timeout: { default: "5s" },
-  https_handshake_timeout: { default: "5s" },
 });
 add("supported", "limits.request_limits.", "string", { mode: { default: "disabled", reload } });
 add("supported", "limits.request_limits.", "float", {
@@ -347,8 +344,8 @@ add("enterprise", "acl.", "bool", { msp_disable_bootstrap: {} });
 add("enterprise", "acl.tokens.", "any-maps", { managed_service_provider: {} });
 
 // ---- TLS
-const tls: Support = "accepted";
 for (const listener of ["defaults", "internal_rpc", "https", "grpc"]) {
+  const tls = listener === "grpc" ? "accepted" : "supported";
   add(tls, `tls.${listener}.`, "string", {
     ...names("ca_file ca_path cert_file key_file tls_cipher_suites", { reload }),
     tls_min_version: listener === "defaults" ? { default: "TLSv1_2", reload } : { reload },
@@ -357,9 +354,13 @@ for (const listener of ["defaults", "internal_rpc", "https", "grpc"]) {
     ...names("verify_incoming verify_outgoing verify_server_hostname", { reload }),
     use_auto_cert: {},
   });
-  add("accepted", `tls.${listener}.`, "strings", { tls_ecdh_curves: { reload } });
+  add(tls, `tls.${listener}.`, "strings", { tls_ecdh_curves: { reload } });
 }
-add(tls, "", "string", { server_name: {} });
+add("supported", "", "string", { server_name: {} });
+add("supported", "", "bool", names("auto_reload_config enable_agent_tls_for_checks", { default: false }));
+add("supported", "limits.", "duration", names("rpc_handshake_timeout https_handshake_timeout", { default: "5s" }));
+// Not in Consul, whose gossip never uses TLS.
+add("supported", "tls.internal_rpc.", "bool", { verify_gossip: { reload } });
 
 // ---- Service mesh, peering, federation through gateways, automatic configuration
 add("supported", "connect.", "bool", { enabled: { dev: true } });
@@ -461,7 +462,7 @@ add(acl, "", "bool", {
   acl_enable_key_list_policy: { replacedBy: "acl.enable_key_list_policy" },
   acl_enforce_version_8: {},
 });
-add(tls, "", "string", {
+add("supported", "", "string", {
   ca_file: { replacedBy: "tls.defaults.ca_file" },
   ca_path: { replacedBy: "tls.defaults.ca_path" },
   cert_file: { replacedBy: "tls.defaults.cert_file" },
@@ -469,7 +470,7 @@ add(tls, "", "string", {
   tls_cipher_suites: { replacedBy: "tls.defaults.tls_cipher_suites" },
   tls_min_version: { replacedBy: "tls.defaults.tls_min_version" },
 });
-add(tls, "", "bool", {
+add("supported", "", "bool", {
   verify_incoming: { replacedBy: "tls.defaults.verify_incoming" },
   verify_incoming_https: { replacedBy: "tls.https.verify_incoming" },
   verify_incoming_rpc: { replacedBy: "tls.internal_rpc.verify_incoming" },

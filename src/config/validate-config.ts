@@ -7,6 +7,7 @@ import type { AgentConfig } from "./config-types.ts";
 import { connectRules } from "./connect.ts";
 import { nodeMetadataFault } from "./metadata.ts";
 import { gatewayRules } from "./remote-datacenters.ts";
+import { tlsRules } from "./tls-config.ts";
 import { witnessRules } from "./witness.ts";
 
 /** Appends to `errors` and `warnings`. Well-known messages keep Consul's wording. */
@@ -19,6 +20,7 @@ export function validateConfig(config: AgentConfig, errors: string[], warnings: 
   mesh(config, errors, warnings);
   gatewayRules(config, errors, warnings);
   anchorRules(config, errors, warnings);
+  tlsRules(config, errors, warnings);
   witnessRules(config, warnings);
   if (config.server && config.advertiseReconnectTimeoutMs !== 0) {
     errors.push("advertise_reconnect_timeout can only be used on a client");

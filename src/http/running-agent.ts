@@ -43,7 +43,7 @@ export interface RunningAgent {
  * @throws OperationalError that explains the problem and how to fix it.
  */
 export async function startAgent(options: AgentOptions, pools: PoolConstructors | null): Promise<RunningAgent> {
-  refuseUnsupported(options.config);
+  refuseUnsupported(options.config, options.platform);
   // Only servers write these entries, but client agents validate them too.
   if (!options.config.server) bootstrapEntries(options.config);
   const agent = new Agent(options, pools);
@@ -58,7 +58,7 @@ export async function startAgent(options: AgentOptions, pools: PoolConstructors 
     gateway: agent.gateway,
     wake: () => agent.wake(),
     reload: (config) => {
-      refuseUnsupported(config);
+      refuseUnsupported(config, options.platform);
       agent.reload(config);
       app.reload(config);
     },

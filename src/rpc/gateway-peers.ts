@@ -2,14 +2,16 @@
 // token. These calls rely on TLS and are not sealed. Calls to any other address use the normal transport.
 import { WITNESS_PREFIX } from "../config/witness.ts";
 import type { Timers } from "../host/timers.ts";
-import type { Peers, Platform } from "../platform.ts";
+import type { Peers } from "../platform.ts";
 import { OperationalError } from "../types/error.ts";
+import { text } from "../util/bytes.ts";
+import { CERTIFICATE_REQUIRED } from "./tls-policy.ts";
 
 /** Dependencies of `GatewayPeers`. */
 export interface GatewayPeersOptions {
   /** The transport for addresses that are not gateways. */
   readonly others: Peers;
-  readonly fetch: Platform["fetch"];
+  fetch(request: Request, address: string): Promise<Response>;
   readonly timers: Timers;
   /** Returns the token for an address: "" if it needs none, null if it is not a gateway. */
   token(address: string): string | null;
@@ -22,6 +24,7 @@ const UNSENT =
   /ECONNREFUSED|ConnectionRefused|EHOSTUNREACH|ENETUNREACH|ENOTFOUND|EAI_AGAIN|CONNECT_TIMEOUT|Connection refused|Unable to connect|dns error|connect error|certificate|CERT_|SELF_SIGNED|ERR_TLS|ERR_SSL/i;
 /** Captures the human-readable part of an OpenSSL error. */
 const OPENSSL = /^[0-9A-F]+:error:[0-9A-F]+:[^:]*:[^:]*:([^:]*):[\s\S]*$/;
+const REASON_BYTES_MAX = 300;
 const BAD_REQUEST = 400;
 const UNAUTHORIZED = 401;
 const FORBIDDEN = 403;
@@ -39,11 +42,18 @@ export class GatewayPeers implements Peers {
   }
 
   /** @throws as `Peers.call`. */
-  call(address: string, path: string, body: Uint8Array, timeoutMs: number, sending?: () => void): Promise<Uint8Array> {
+  call(
+    address: string,
+    path: string,
+    body: Uint8Array,
+    timeoutMs: number,
+    sending?: () => void,
+    datacenter?: string,
+  ): Promise<Uint8Array> {
     const { others, token } = this.#options;
     const secret = address.startsWith("http") ? token(address) : null;
     return secret === null
-      ? others.call(address, path, body, timeoutMs, sending)
+      ? others.call(address, path, body, timeoutMs, sending, datacenter)
       : this.#post(address, path, body, timeoutMs, secret);
   }
 
@@ -81,9 +91,12 @@ export class GatewayPeers implements Peers {
           redirect: "manual",
           signal,
         }),
+        address,
       );
       const bytes = new Uint8Array(await response.arrayBuffer());
       if (response.ok) return bytes;
+      if (response.status === CERTIFICATE_REQUIRED)
+        throw new OperationalError("unreachable", `${address}: ${text(bytes.subarray(0, REASON_BYTES_MAX))}`);
       throw refusal(address, response.status);
     } catch (error) {
       if (error instanceof OperationalError) throw error;

@@ -114,7 +114,7 @@ export class PeerClient {
     const request = allocate(head.length + body.length);
     request.set(head);
     request.set(body, head.length);
-    return decodeReply(await this.#peers.call(peer.address, path, request, timeoutMs));
+    return decodeReply(await this.#peers.call(peer.address, path, request, timeoutMs, undefined, peer.datacenter));
   }
 
   /** Returns the request head, which is the same for every call to one agent and path. */

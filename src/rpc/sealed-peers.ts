@@ -82,6 +82,7 @@ export class SealedPeers implements Peers {
     body: Uint8Array,
     timeoutMs: number,
     sending?: () => void,
+    datacenter?: string,
   ): Promise<Uint8Array> {
     const { seal, now } = this.#options;
     const endMs = now() + timeoutMs;
@@ -95,7 +96,7 @@ export class SealedPeers implements Peers {
       const target = known?.version === version ? known : null;
       const key = target?.key ?? (ring[lacking % ring.length] as RingKey);
       const request = await seal.request(path, target?.life ?? NOBODY, target === null ? EMPTY : body, key);
-      const answer = await this.#exchange(address, path, request, target, leftMs, sending);
+      const answer = await this.#exchange(address, path, request, target, leftMs, sending, datacenter);
       if (typeof answer === "number") {
         // During key rotation the peer may not have the newest key yet, so try the next one.
         lacking += 1;
@@ -120,10 +121,11 @@ export class SealedPeers implements Peers {
     target: Target | null,
     timeoutMs: number,
     sending: (() => void) | undefined,
+    datacenter: string | undefined,
   ): Promise<OpenedAnswer | number> {
     let reply: Uint8Array;
     try {
-      reply = await this.#peers.call(address, path, request.bytes, timeoutMs, sending);
+      reply = await this.#peers.call(address, path, request.bytes, timeoutMs, sending, datacenter);
     } catch (error) {
       // A probe has no effect, so the real call certainly did not arrive.
       if (target !== null || !(error instanceof OperationalError)) throw error;

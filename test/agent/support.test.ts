@@ -5,6 +5,7 @@ import { OperationalError } from "../../src/types/error.ts";
 import { startTestAgent, testConfig, TestPlatform } from "../support/agent.ts";
 
 const CLIENT = ["-data-dir=/data"];
+const FILES = { ca_file: "ca.pem", cert_file: "cert.pem", key_file: "key.pem" };
 const SERVER = ["-server", "-bootstrap-expect=1", "-data-dir=/data"];
 
 const REFUSED: readonly [name: string, flags: readonly string[], settings: Record<string, unknown>, says: RegExp][] = [
@@ -16,13 +17,18 @@ const REFUSED: readonly [name: string, flags: readonly string[], settings: Recor
     /^retry_join_wan:/,
   ],
   ["HTTPS", SERVER, { ports: { https: 8501 } }, /^ports.https:/],
-  ["verifying who calls", SERVER, { verify_incoming: true }, /^tls.verify_incoming:/],
-  ["verifying servers", CLIENT, { verify_outgoing: true }, /^tls.verify_outgoing: .+ encrypt key/],
-  ["verifying servers' names", CLIENT, { verify_server_hostname: true }, /^tls.verify_server_hostname: .+ encrypt key/],
+  ["verifying who calls", SERVER, { ...FILES, verify_incoming: true }, /^tls.verify_incoming:/],
+  ["verifying servers", CLIENT, { ...FILES, verify_outgoing: true }, /^tls.verify_outgoing: this platform/],
+  [
+    "verifying servers' names",
+    CLIENT,
+    { ...FILES, verify_server_hostname: true },
+    /^tls.verify_server_hostname: this platform/,
+  ],
   [
     "verifying servers' names between agents alone",
     SERVER,
-    { tls: { internal_rpc: { verify_server_hostname: true } } },
+    { tls: { internal_rpc: { ...FILES, verify_server_hostname: true } } },
     /^tls.verify_server_hostname:/,
   ],
   ["verifying by tls.https", SERVER, { tls: { https: { verify_outgoing: true } } }, /^tls.verify_outgoing:/],
@@ -50,7 +56,7 @@ for (const [name, flags, settings, says] of REFUSED)
   });
 
 test("what is refused is refused with a group of servers handed in, too", async () => {
-  for (const [settings, says] of [[{ verify_incoming: true }, /^tls.verify_incoming:/]] as const) {
+  for (const [settings, says] of [[{ ...FILES, verify_incoming: true }, /^tls.verify_incoming:/]] as const) {
     const config = testConfig({ settings });
     const made = createAgent({ config, platform: new TestPlatform({}), bootstrap: { servers: [] }, stopped: () => {} });
     await assert.rejects(made, unsupported(says));
@@ -60,7 +66,7 @@ test("what is refused is refused with a group of servers handed in, too", async 
 test("a reload refuses it as a start does", async () => {
   const { running, stop } = await startTestAgent();
   try {
-    const config = testConfig({ settings: { verify_outgoing: true } });
+    const config = testConfig({ settings: { ...FILES, verify_outgoing: true } });
     assert.throws(() => running.reload(config), unsupported(/^tls.verify_outgoing:/));
   } finally {
     await stop();

@@ -273,20 +273,23 @@ const settings: readonly [string, Given, Pick, unknown][] = [
   [
     "tls: a listener has its own or the default",
     client({
-      tls: { defaults: { ca_file: "ca", verify_incoming: true }, https: { verify_incoming: false, cert_file: "c" } },
+      tls: {
+        defaults: { ca_file: "ca", cert_file: "d", key_file: "k", verify_incoming: true },
+        https: { verify_incoming: false, cert_file: "c" },
+      },
     }),
     (c) => [c.tls.https.caFile, c.tls.https.certFile, c.tls.https.verifyIncoming, c.tls.internalRpc.verifyIncoming],
     ["ca", "c", false, true],
   ],
   [
     "tls: checking names implies TLS",
-    client({ tls: { defaults: { verify_server_hostname: true } } }),
+    client({ tls: { defaults: { ca_file: "ca", verify_server_hostname: true } } }),
     (c) => [c.tls.internalRpc.verifyServerHostname, c.tls.internalRpc.verifyOutgoing, c.tls.https.verifyServerHostname],
     [true, true, false],
   ],
   [
     "tls: gRPC never calls out",
-    client({ tls: { defaults: { verify_outgoing: true } } }),
+    client({ tls: { defaults: { ca_file: "ca", verify_outgoing: true } } }),
     (c) => [c.tls.https.verifyOutgoing, c.tls.grpc.verifyOutgoing],
     [true, false],
   ],
@@ -883,9 +886,9 @@ const doubts: readonly [string, Given, string[]][] = [
     ["these configuration keys have no effect in this build: telemetry.statsd_address, xds.update_max_per_second"],
   ],
   [
-    "files that are to be watched, and limits that nobody keeps to",
+    "limits that nobody keeps to",
     client({ auto_reload_config: true, limits: { rpc_max_conns_per_client: 5 } }),
-    ["these configuration keys have no effect in this build: auto_reload_config, limits.rpc_max_conns_per_client"],
+    ["these configuration keys have no effect in this build: limits.rpc_max_conns_per_client"],
   ],
   [
     "a web page",

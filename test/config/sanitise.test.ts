@@ -79,7 +79,7 @@ const config = built({
     data_dir = "d"
     encrypt = "AAAAAAAAAAAAAAAAAAAAAA=="
     acl { tokens { default = "${secret}" agent = "${secret}" initial_management = "${secret}" dns = "${secret}" } }
-    tls { defaults { key_file = "${secret}" } https { key_file = "${secret}" } }
+    tls { defaults { cert_file = "c" key_file = "${secret}" } https { key_file = "${secret}" } }
     retry_join = ["provider=x secret_access_key=${secret} region=eu"]
     retry_join_wan = ["provider=x token=${secret}"]
     node_meta { api_key = "${secret}" rack = "r1" }

@@ -5,7 +5,7 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { mock, test } from "node:test";
 import { checkLookup } from "../../runtimes/node/checks/check-lookup.ts";
-import { httpProbe } from "../../runtimes/node/checks/http-probe.ts";
+import { httpProbeBy } from "../../runtimes/node/checks/http-probe.ts";
 import { NodePlatform } from "../../runtimes/node/platform.ts";
 import { MemoryBlobs, MemoryLogStore } from "../../src/host/memory-store.ts";
 
@@ -24,7 +24,7 @@ test("a check of localhost asks nobody for its address", async () => {
       wake: () => {},
     });
     await platform.tcp.connect("localhost", port, 60_000);
-    const answer = await httpProbe.request({
+    const answer = await httpProbeBy({}).request({
       url: `http://localhost:${port}/`,
       method: "GET",
       headers: [],

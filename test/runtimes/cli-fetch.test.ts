@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { createServer } from "node:http";
 import { after, before, test } from "node:test";
 import { cliFetch } from "../../runtimes/node/cli-fetch.ts";
-import { listen } from "../../runtimes/node/http.ts";
+import { listen } from "../../runtimes/node/listener.ts";
 
 const server = createServer((request, response) => {
   const [, status, location = ""] = /^\/(\d{3})\/(.*)$/.exec(request.url ?? "") ?? [];
@@ -17,7 +17,7 @@ const server = createServer((request, response) => {
 });
 let base = "";
 before(async () => {
-  base = `http://127.0.0.1:${await listen(server, "127.0.0.1", 0, 8)}`;
+  base = `http://127.0.0.1:${(await listen(server, { address: "127.0.0.1", port: 0 })).port}`;
 });
 after(() => server.close());
 

@@ -4,7 +4,7 @@ import { createServer, type IncomingMessage, type Server, type ServerResponse } 
 import { createServer as createTlsServer } from "node:https";
 import { connect, createServer as createTcpServer, type AddressInfo, type Socket } from "node:net";
 import { after, before, test } from "node:test";
-import { httpProbe, httpProbeBy } from "../../runtimes/node/checks/http-probe.ts";
+import { httpProbeBy } from "../../runtimes/node/checks/http-probe.ts";
 import { proxyFor } from "../../runtimes/node/checks/proxy-environment.ts";
 import type { HttpProbeRequest } from "../../src/platform.ts";
 import { certificate } from "../support/certificate.ts";
@@ -78,7 +78,7 @@ async function ask(
   path: string,
   more: Partial<HttpProbeRequest> = {},
 ): Promise<{ status: number; reason: string; said: Said }> {
-  const { status, reason, body } = await httpProbe.request(asked(path, more));
+  const { status, reason, body } = await httpProbeBy({}).request(asked(path, more));
   const text = body === null ? "" : await new Response(body).text();
   return { status, reason, said: text.startsWith("{") ? (JSON.parse(text) as Said) : ({ body: text } as Said) };
 }
@@ -105,7 +105,7 @@ test("status and reason come as the server gave them", async () => {
 });
 
 test("the head of an answer is there before its body has ended, and a reader may go", async () => {
-  const { status, body } = await httpProbe.request(asked("/endless"));
+  const { status, body } = await httpProbeBy({}).request(asked("/endless"));
   assert.equal(status, 200);
   const reader = (body as ReadableStream<Uint8Array>).getReader();
   assert.equal(new TextDecoder().decode((await reader.read()).value), "begins");
@@ -172,8 +172,8 @@ test("a server that breaks off before its head is a rejection, and one after it 
   await new Promise<void>((resolve) => broken.listen(0, "127.0.0.1", resolve));
   open.push(broken);
   const base = `http://127.0.0.1:${(broken.address() as AddressInfo).port}`;
-  await assert.rejects(httpProbe.request(asked(`${base}/none`)));
-  const { status, body } = await httpProbe.request(asked(`${base}/head`));
+  await assert.rejects(httpProbeBy({}).request(asked(`${base}/none`)));
+  const { status, body } = await httpProbeBy({}).request(asked(`${base}/head`));
   assert.equal(status, 200);
   await assert.rejects(new Response(body).text());
 });
@@ -198,11 +198,11 @@ test("an answer as a few lines of shell make it counts: Go reads it", async () =
 
 test("an abort ends a request that waits, and the reading of an answer", async () => {
   const waiting = new AbortController();
-  const request = httpProbe.request(asked("/silent", { signal: waiting.signal }));
+  const request = httpProbeBy({}).request(asked("/silent", { signal: waiting.signal }));
   setTimeout(() => waiting.abort(), 20);
   await assert.rejects(request);
   const reading = new AbortController();
-  const { body } = await httpProbe.request(asked("/endless", { signal: reading.signal }));
+  const { body } = await httpProbeBy({}).request(asked("/endless", { signal: reading.signal }));
   setTimeout(() => reading.abort(), 20);
   await assert.rejects(new Response(body).text());
 });

@@ -6,11 +6,12 @@ import { type AddressInfo, createServer as createTcpServer, type Server } from "
 import { after, before, test } from "node:test";
 import type { Readable } from "node:stream";
 import { fileURLToPath } from "node:url";
-import { http2Probe } from "../../runtimes/node/checks/http2-probe.ts";
+import { http2ProbeBy } from "../../runtimes/node/checks/http2-probe.ts";
 import { NodePlatform } from "../../runtimes/node/platform.ts";
 import { MemoryBlobs, MemoryLogStore } from "../../src/host/memory-store.ts";
 import type { Http2Place } from "../../src/platform.ts";
 
+const http2Probe = http2ProbeBy();
 const skip = { tlsServerName: "", tlsSkipVerify: true };
 const verify = { tlsServerName: "", tlsSkipVerify: false };
 let servers: ChildProcess;

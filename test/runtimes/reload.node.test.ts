@@ -26,7 +26,7 @@ test("reload: faulty files do not end the agent, and warnings are said once", { 
       /Reloading the configuration failed: .*Scripts are disabled/,
     );
     const edge = { name: "edge", address: "http://127.0.0.1:1" };
-    const warning = /\[WARN\].*remote_datacenters: what is said to "edge" goes in the clear/g;
+    const warning = /\[WARN\].*remote_datacenters: .*"edge" goes in the clear/g;
     await reload({ remote_datacenters: [edge] }, /goes in the clear/);
     await reload({ remote_datacenters: [edge, { ...edge, name: "other" }] }, /to "other" goes in the clear/);
     assert.equal(agent.log().match(warning)?.length, 1);

@@ -29,7 +29,10 @@ export interface TestAgentOptions {
   blobs?: Blobs;
   /** What else the platform has: `fetch`, `tcp`, `exec`, `host`, `peers`. */
   platform?: Partial<
-    Pick<Platform, "fetch" | "tcp" | "exec" | "host" | "peers" | "cipher" | "resolve" | "barrier" | "checkRefusal">
+    Pick<
+      Platform,
+      "fetch" | "tcp" | "exec" | "host" | "peers" | "cipher" | "resolve" | "barrier" | "checkRefusal" | "tls" | "wall"
+    >
   >;
   /** When virtual time begins, milliseconds since the epoch. */
   startMs?: number;

@@ -13,6 +13,7 @@ import { parseJson } from "../../src/util/json.ts";
 import { toolFile } from "./built.ts";
 import { childEnvironment, freePorts, type RuntimeName, runtimeCommand } from "../conformance/agent-process.ts";
 
+export { eventually, temporaryDir } from "./eventually.ts";
 export { type RuntimeName, RUNTIMES } from "../conformance/agent-process.ts";
 
 export interface AgentOptions {
@@ -235,25 +236,4 @@ function processState(pid: number): string {
   } catch {
     return "";
   }
-}
-
-/** Waits until `holds` gives something other than false, null and undefined, and gives it. @throws Error after `withinMs`. */
-export async function eventually<T>(
-  what: string,
-  holds: () => T | Promise<T>,
-  withinMs = 20_000,
-): Promise<NonNullable<Exclude<T, false>>> {
-  const deadline = performance.now() + withinMs;
-  for (;;) {
-    const value = await holds();
-    if (value !== false && value !== null && value !== undefined) return value as NonNullable<Exclude<T, false>>;
-    if (performance.now() > deadline) throw new Error(`not within ${withinMs} ms: ${what}`);
-    await sleep(20);
-  }
-}
-
-/** A folder for a test, which removes it. */
-export function temporaryDir(): { path: string; remove(): void } {
-  const path = mkdtempSync(join(tmpdir(), "proconsul-test-"));
-  return { path, remove: () => rmSync(path, { recursive: true, force: true }) };
 }

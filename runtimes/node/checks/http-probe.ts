@@ -6,27 +6,33 @@ import { Readable } from "node:stream";
 import { followRedirects, type Redirectable } from "../../../src/agent/local/probe-redirects.ts";
 import type { HttpProbe, HttpProbeRequest } from "../../../src/platform.ts";
 import { checkLookup } from "./check-lookup.ts";
-import { checkTlsOptions } from "./check-tls.ts";
+import { type CheckTlsOptions, checkTlsOptions } from "./check-tls.ts";
 import { requestByProxy, requestByTunnel } from "./http-proxy.ts";
 import { type Environment, proxyFor } from "./proxy-environment.ts";
 
 /** Creates an HTTP probe that uses the proxies named in `environment`. */
-export const httpProbeBy = (environment: Environment): HttpProbe => ({
+export const httpProbeBy = (environment: Environment, tlsOptions: CheckTlsOptions = checkTlsOptions): HttpProbe => ({
   takesCaCert: true,
-  request: (asked) => followRedirects(asked, (next) => answered(next, environment)),
+  request: (asked) =>
+    followRedirects(asked, (next) => answered(next, environment, asked.isWatch ? checkTlsOptions : tlsOptions)),
 });
 
-/** The HTTP probe for this process's environment. */
-export const httpProbe: HttpProbe = httpProbeBy(process.env);
-
-async function answered(asked: HttpProbeRequest, environment: Environment): Promise<Redirectable> {
-  const answer = await send(asked, environment);
+async function answered(
+  asked: HttpProbeRequest,
+  environment: Environment,
+  tlsOptions: CheckTlsOptions,
+): Promise<Redirectable> {
+  const answer = await send(asked, environment, tlsOptions);
   const { statusCode = 0, statusMessage = "", headers } = answer;
   const body = Readable.toWeb(answer) as ReadableStream<Uint8Array>;
   return { status: statusCode, reason: statusMessage, body, location: headers.location ?? null };
 }
 
-async function send(asked: HttpProbeRequest, environment: Environment): Promise<IncomingMessage> {
+async function send(
+  asked: HttpProbeRequest,
+  environment: Environment,
+  tlsOptions: CheckTlsOptions,
+): Promise<IncomingMessage> {
   const url = new URL(asked.url);
   const isSecure = url.protocol === "https:";
   if (!isSecure && url.protocol !== "http:")
@@ -42,7 +48,7 @@ async function send(asked: HttpProbeRequest, environment: Environment): Promise<
     signal: asked.signal,
   };
   const trusted = asked.caCert === undefined ? {} : { ca: asked.caCert };
-  const tls = isSecure ? { ...checkTlsOptions(asked, url.hostname), ...trusted } : {};
+  const tls = isSecure ? { ...tlsOptions(asked, url.hostname), ...trusted } : {};
   const proxy = proxyFor(url, environment);
   if (proxy === null) return answerTo((isSecure ? httpsRequest : httpRequest)(url, { ...options, ...tls }), asked.body);
   const sent = isSecure ? await requestByTunnel(proxy, url, tls, options) : requestByProxy(proxy, url, options);

@@ -1,22 +1,22 @@
 // gRPC and H2PING checks using `node:http2`, on Node, Bun and Deno.
 import { type ClientHttp2Session, connect } from "node:http2";
-import type { CheckTls } from "../../../src/check/spec.ts";
+import type { ConnectionOptions } from "node:tls";
 import type { Http2Place, Http2Probe } from "../../../src/platform.ts";
 import { concat } from "../../../src/util/bytes.ts";
 import { checkLookup } from "./check-lookup.ts";
-import { checkTlsOptions } from "./check-tls.ts";
+import { type CheckTlsOptions, checkTlsOptions } from "./check-tls.ts";
 
 /** Longer responses are rejected. */
 const BODY_BYTES_MAX = 65_536;
 
-/** The HTTP/2 probe for checks. */
-export const http2Probe: Http2Probe = {
+/** Creates the HTTP/2 probe for checks. */
+export const http2ProbeBy = (tlsOptions: CheckTlsOptions = checkTlsOptions): Http2Probe => ({
   ping: (to) =>
-    withSession<void>(to, (session, resolve, reject) => {
+    withSession<void>(to, tlsOptions, (session, resolve, reject) => {
       session.ping((error) => (error === null ? resolve() : reject(error)));
     }),
   post: (to, path, headers, body) =>
-    withSession(to, (session, resolve, reject) => {
+    withSession(to, tlsOptions, (session, resolve, reject) => {
       const stream = session.request({ ":method": "POST", ":path": path, ...headers });
       const said: Record<string, string> = {};
       const hear = (each: object): void => {
@@ -36,15 +36,19 @@ export const http2Probe: Http2Probe = {
       stream.on("end", () => ":status" in said && resolve({ headers: said, body: concat(chunks) }));
       stream.end(body);
     }),
-};
+});
 
 /** Runs `use` on a dedicated connection until it settles or the signal aborts. */
 async function withSession<T>(
   { address, tls, signal }: Http2Place,
+  tlsOptions: CheckTlsOptions,
   use: (session: ClientHttp2Session, resolve: (value: T) => void, reject: (error: Error) => void) => void,
 ): Promise<T> {
   const url = new URL(`${tls === null ? "http" : "https"}://${address}`);
-  const session = connect(url, { lookup: checkLookup, ...(tls === null ? {} : tlsOptions(tls, url.hostname)) });
+  const session = connect(url, {
+    lookup: checkLookup,
+    ...(tls === null ? {} : withoutEmptyName(tlsOptions(tls, url.hostname))),
+  });
   try {
     return await new Promise<T>((resolve, reject) => {
       signal.addEventListener("abort", () => reject(new Error("aborted")), { once: true });
@@ -59,7 +63,6 @@ async function withSession<T>(
 }
 
 /** Deno rejects an empty server name, and needs none for an IP address. */
-function tlsOptions(tls: CheckTls, hostname: string): Partial<ReturnType<typeof checkTlsOptions>> {
-  const { servername, ...rest } = checkTlsOptions(tls, hostname);
+function withoutEmptyName({ servername = "", ...rest }: ConnectionOptions): ConnectionOptions {
   return servername === "" ? rest : { servername, ...rest };
 }

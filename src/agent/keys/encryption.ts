@@ -66,9 +66,9 @@ export class Encryption {
       (message, fields) => logger.warn(message, fields),
     );
     this.peers = {
-      call: (address, path, body, timeoutMs, sending) => {
+      call: (address, path, body, timeoutMs, sending, datacenter) => {
         assert(this.#isStarted, "keys must be loaded before the first call");
-        return this.#out.call(address, path, body, timeoutMs, sending);
+        return this.#out.call(address, path, body, timeoutMs, sending, datacenter);
       },
     };
     this.sealed = { call: (...args) => this.#sealedOut.call(...args) };

@@ -9,7 +9,7 @@ import { GatewayPeers } from "../../rpc/gateway-peers.ts";
 export interface GatewayTokensOptions {
   /** The transport for all other addresses. */
   readonly others: Peers;
-  readonly platform: Pick<Platform, "fetch">;
+  readonly platform: Pick<Platform, "fetch" | "tls">;
   readonly timers: Timers;
   readonly config: Pick<AgentConfig, "anchor" | "datacenter" | "gatewayToken" | "witness">;
   /** Returns the current list, which a reload can change. */
@@ -22,7 +22,12 @@ export function gatewayPeers(options: GatewayTokensOptions): GatewayPeers {
   const { anchor, datacenter, gatewayToken, witness } = config;
   return new GatewayPeers({
     others,
-    fetch: (request) => platform.fetch(request),
+    fetch(request, at) {
+      const remote = remoteDatacenters().find(({ address }) => address === at);
+      return remote === undefined || platform.tls === undefined
+        ? platform.fetch(request)
+        : platform.tls.fetchGateway(request, remote.name);
+    },
     timers,
     token(at) {
       if (at === anchor) return gatewayToken;

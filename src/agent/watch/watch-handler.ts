@@ -73,7 +73,16 @@ async function sendTo(
   if (!headers.some(([name]) => name.toLowerCase() === "content-type"))
     headers.push(["Content-Type", "application/json"]);
   headers.push(["X-Consul-Index", index]);
-  const asked = { url, method, headers, body: `${body}\n`, followRedirects: true, tlsServerName: "", tlsSkipVerify };
+  const asked = {
+    url,
+    method,
+    headers,
+    body: `${body}\n`,
+    followRedirects: true,
+    tlsServerName: "",
+    tlsSkipVerify,
+    isWatch: true,
+  };
   const answer = await exchange(asked, { timeoutMs, bodyBytesMax: OUTPUT_BYTES }, means, signal);
   const captured = text(answer.body);
   if (answer.status < 200 || answer.status > 299) throw new Error(`status ${answer.status}: ${captured}`);

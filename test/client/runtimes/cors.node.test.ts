@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { createServer } from "node:http";
 import { test } from "node:test";
-import { listen } from "../../../runtimes/node/http.ts";
+import { listen } from "../../../runtimes/node/listener.ts";
 import { type AgentProcess, RUNTIMES, startAgent } from "../../support/process.ts";
 import { findChromium, page, reporting, visit } from "./chromium.ts";
 import { bundle } from "./harness.ts";
@@ -23,7 +23,7 @@ test(
       if (request.url === "/report") reported(Buffer.concat(chunks as Buffer[]).toString());
       return response.end();
     });
-    const origin = `http://127.0.0.1:${await listen(server, "127.0.0.1", 0, 8)}`;
+    const origin = `http://127.0.0.1:${(await listen(server, { address: "127.0.0.1", port: 0 })).port}`;
     const agents: AgentProcess[] = [];
     const agentOf = async (runtime: (typeof RUNTIMES)[number], allowed: string): Promise<string> => {
       const config = { http_config: { response_headers: { "Access-Control-Allow-Origin": allowed } } };

@@ -1,0 +1,41 @@
+// Creates the `node:http` server of a port. Behind TLS it does not listen itself but is handed its connections, and Bun
+// and Deno then need help to behave as Node does.
+import { createServer, type RequestListener, type Server, type ServerOptions } from "node:http";
+import type { Socket } from "node:net";
+
+/** Like `createServer`. @param isBehindTls whether `listen` will be given a TLS acceptor */
+export function httpServer(options: ServerOptions, serve: RequestListener, isBehindTls: boolean): Server {
+  const server = createServer(options, serve);
+  if (!isBehindTls) return server;
+  // Deno closes a connection after each reply unless the server is listening.
+  if ("Deno" in globalThis) Object.defineProperty(server, "listening", { value: true });
+  if ("Bun" in globalThis) enforceTimeouts(server, options);
+  return server;
+}
+
+/** Bun applies no timeouts to a connection that it did not accept. */
+function enforceTimeouts(
+  server: Server,
+  { headersTimeout = 0, requestTimeout = 0, keepAliveTimeout = 0 }: ServerOptions,
+): void {
+  const connections = new WeakMap<Socket, { active: number; timer: NodeJS.Timeout | undefined }>();
+  const after = (ms: number, fire: () => void) => (ms > 0 ? setTimeout(fire, ms).unref() : undefined);
+  server.on("connection", (socket: Socket) => {
+    const connection = { active: 0, timer: after(headersTimeout, () => socket.destroy()) };
+    connections.set(socket, connection);
+    socket.once("close", () => clearTimeout(connection.timer));
+  });
+  server.prependListener("request", (message, response) => {
+    const { socket } = message;
+    const connection = connections.get(socket);
+    if (connection === undefined) return;
+    clearTimeout(connection.timer);
+    connection.active += 1;
+    const reading = after(requestTimeout, () => message.complete || socket.destroy());
+    response.once("close", () => {
+      clearTimeout(reading);
+      if (--connection.active === 0 && !socket.destroyed)
+        connection.timer = after(keepAliveTimeout, () => socket.destroy());
+    });
+  });
+}

@@ -1,0 +1,89 @@
+// Opens every TCP port of an agent, with TLS as an option. The protocol's server does not know about TLS: it is given
+// each connection after the handshake.
+import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
+import { OperationalError } from "../../src/types/error.ts";
+
+/** Performs the handshake on a new connection. Calls `ready` with the socket to serve, or closes the connection. */
+export type TlsAcceptor = (socket: Socket, ready: (socket: Socket) => void) => void;
+
+/** Options for `listen`. */
+export interface ListenOptions {
+  address: string;
+  port: number;
+  /** Length of the kernel's queue of pending connections. */
+  backlog?: number;
+  tls?: TlsAcceptor | undefined;
+  /** Installs connection limits on the server that owns the port, so that they apply before any handshake. */
+  guard?(server: Server): void;
+}
+
+/** An open port. */
+export interface Listener {
+  readonly port: number;
+  /** Stops listening, and resolves once all connections have closed. */
+  close(): Promise<void>;
+}
+
+/** Serves a port with `server`. @throws OperationalError with the address if it cannot be bound. */
+export async function listen(server: Server, options: ListenOptions): Promise<Listener> {
+  const { tls, guard } = options;
+  if (tls === undefined) {
+    guard?.(server);
+    return bind(server, options);
+  }
+  const front = createServer({ noDelay: true, allowHalfOpen: true });
+  const open = new Set<Socket>();
+  const track = (socket: Socket): void => {
+    if (open.has(socket)) return;
+    open.add(socket);
+    socket.on("error", () => socket.destroy()).once("close", () => open.delete(socket));
+  };
+  guard?.(front);
+  front.on("connection", (raw: Socket) => {
+    track(raw);
+    if (raw.destroyed || raw.writableEnded) return;
+    tls(raw, (socket) => {
+      track(socket);
+      server.emit("connection", socket);
+      socket.resume();
+    });
+  });
+  const listener = await bind(front, options);
+  // `node:http` starts to enforce its timeouts on this event.
+  server.emit("listening");
+  return {
+    port: listener.port,
+    close: () => {
+      server.close(() => {});
+      for (const socket of [...open].reverse()) socket.destroy();
+      return listener.close();
+    },
+  };
+}
+
+function bind(server: Server, { address, port, backlog }: ListenOptions): Promise<Listener> {
+  return new Promise((resolve, reject) => {
+    // The handler stays. A later error is a failed accept, which leaves the port open.
+    server.on("error", (error) => reject(listenError(error, address, port)));
+    server.listen({ host: address, port, backlog }, () =>
+      resolve({
+        port: (server.address() as AddressInfo).port,
+        close: () => new Promise((closed) => server.close(() => closed())),
+      }),
+    );
+  });
+}
+
+/** Builds an error that names the address that could not be bound, and how to fix it. */
+export function listenError(error: NodeJS.ErrnoException, address: string, port: number): OperationalError {
+  const where = `${address.includes(":") ? `[${address}]` : address}:${port}`;
+  const why =
+    error.code === "EADDRINUSE"
+      ? "the port is in use; stop the other process or choose another port"
+      : error.code === "EADDRNOTAVAIL"
+        ? "this machine has no such address"
+        : error.code === "EACCES"
+          ? "no permission to listen on this port"
+          : error.message;
+  return new OperationalError("unreachable", `listen ${where}: ${why}`, { cause: error });
+}

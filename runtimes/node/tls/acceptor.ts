@@ -1,0 +1,77 @@
+// The listening side of the handshake. The first byte of a connection tells TLS from plain text, so one port can take
+// both while a datacenter migrates.
+import type { Socket } from "node:net";
+import { createServer, type TlsOptions, type TLSSocket } from "node:tls";
+import { tlsReason } from "../dialler.ts";
+import type { TlsAcceptor } from "../listener.ts";
+import type { Certificates, TlsBlock, TlsState } from "./certificates.ts";
+
+/** The first byte of a TLS connection. */
+const HANDSHAKE = 0x16;
+
+/** How a port treats its connections. */
+export interface AcceptorOptions {
+  readonly block: TlsBlock;
+  /** The time from accepting a connection to the end of its handshake. 0 means no limit. */
+  readonly handshakeMs: number;
+  /** What a connection without TLS is told before it is closed. Null if such connections are served. */
+  readonly plainReply: string | null;
+  serverOptions(state: TlsState): TlsOptions;
+  /** Inspects a finished handshake. Returns a reason to close the connection, or null. */
+  secured(socket: TLSSocket, state: TlsState): string | null;
+  failed(from: string, why: string): void;
+}
+
+/** Creates the acceptor for one port. */
+export function tlsAcceptor(certificates: Certificates, options: AcceptorOptions): TlsAcceptor {
+  const { block, handshakeMs, plainReply, failed } = options;
+  /** Handshakes in progress. No portable API leads from a TLS socket to the socket that it wraps. */
+  const pending = new Map<string, (socket: Socket) => void>();
+  // Each state gets its own server and thus new ticket keys. A session cannot be resumed after its root is removed.
+  const currentServer = certificates.derive((state) => {
+    if (state[block].pair === null) return null;
+    const server = createServer({ ...state[block].options, ...options.serverOptions(state) }, (socket) => {
+      socket.on("error", () => socket.destroy());
+      // Renegotiation could replace the certificate that is inspected here.
+      socket.disableRenegotiation();
+      const ready = pending.get(endpoints(socket));
+      const why = options.secured(socket, state);
+      if (why !== null) failed(socket.remoteAddress ?? "", why);
+      if (why === null && ready !== undefined) ready(socket);
+      else socket.destroy();
+    });
+    return server.on("tlsClientError", (error, socket) => {
+      failed(socket.remoteAddress ?? "", String(socket.authorizationError ?? tlsReason(error)));
+      socket.destroy();
+    });
+  });
+  return (raw, ready) => {
+    const key = endpoints(raw);
+    const close = (): void => void raw.destroy();
+    const timer = handshakeMs > 0 ? setTimeout(close, handshakeMs) : undefined;
+    const settle = (): void => {
+      clearTimeout(timer);
+      if (pending.get(key) === serve) pending.delete(key);
+    };
+    const serve = (socket: Socket): void => {
+      settle();
+      ready(socket);
+    };
+    raw.once("close", settle).once("end", close);
+    raw.once("data", (first: Buffer) => {
+      const isTls = first[0] === HANDSHAKE;
+      if (!isTls && plainReply !== null) return void raw.end(plainReply);
+      raw.off("end", close).pause().unshift(first);
+      if (!isTls) return serve(raw);
+      const server = currentServer();
+      if (server === null) {
+        if (plainReply !== null) failed(raw.remoteAddress ?? "", "this agent has no certificate (cert_file)");
+        return close();
+      }
+      pending.set(key, serve);
+      server.emit("connection", raw);
+    });
+  };
+}
+
+const endpoints = (socket: Socket): string => `${socket.remoteAddress} ${socket.remotePort} ${socket.localAddress}`;

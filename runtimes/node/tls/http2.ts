@@ -1,0 +1,172 @@
+// The HTTP API over HTTP/2 (RFC 9113), for TLS connections that negotiate it. It uses the stream API of `node:http2`
+// directly, because the compatibility layer would add two objects to every request.
+import { constants, createServer, type IncomingHttpHeaders, type ServerHttp2Stream } from "node:http2";
+import type { Socket } from "node:net";
+import type { Reply } from "../../../src/http/reply.ts";
+import type { HttpRequest } from "../../../src/http/request.ts";
+import { joined, tooLarge } from "../../../src/http/web-request.ts";
+import { OperationalError } from "../../../src/types/error.ts";
+import { type Handle, HEADERS_BYTES_MAX, type HttpListenerOptions, IDLE_MS, READ_MS } from "../http.ts";
+import { percentEncoded } from "../raw-targets.ts";
+import { pump } from "../stream-body.ts";
+
+/** Concurrent requests per connection, as in Go. */
+const STREAMS_MAX = 250;
+/** A connection refuses new requests while it has this many megabytes of unsent replies. */
+const SESSION_MEGABYTES_MAX = 256;
+/** How long a client may keep sending a body after its request was answered. */
+const DISCARD_MS = 10_000;
+const HOP_BY_HOP = new Set(["connection", "keep-alive", "proxy-connection", "te", "transfer-encoding", "upgrade"]);
+const NOTHING = new Uint8Array(0);
+const ignore = (): void => {};
+
+/** Returns a function that serves a connection whose handshake is complete. */
+export function http2Server(handle: Handle, options: HttpListenerOptions): (socket: Socket) => void {
+  const { idleTimeoutMs = IDLE_MS, readTimeoutMs = READ_MS, headersMaxBytes = HEADERS_BYTES_MAX } = options;
+  const server = createServer({
+    maxSessionMemory: SESSION_MEGABYTES_MAX,
+    settings: { maxConcurrentStreams: STREAMS_MAX, maxHeaderListSize: headersMaxBytes },
+  });
+  server.on("sessionError", ignore).on("session", (session) => {
+    const from = session.socket.remoteAddress ?? "";
+    let active = 0;
+    const closeIfIdle = (): void => void (active === 0 && session.destroy());
+    const idle = idleTimeoutMs > 0 ? setTimeout(closeIfIdle, idleTimeoutMs).unref() : undefined;
+    const finished = (): void => {
+      if (--active === 0 && !session.destroyed) idle?.refresh();
+    };
+    session.once("close", () => clearTimeout(idle));
+    session.on("stream", (stream, headers, flags) => {
+      active += 1;
+      stream.on("error", ignore).on("close", finished);
+      const hasBody = (flags & constants.NGHTTP2_FLAG_END_STREAM) === 0;
+      const request = new Http2Request(stream, headers, from, hasBody ? readTimeoutMs : null);
+      const answer = handle(request);
+      if (answer instanceof Promise) void answer.then((reply) => request.reply(reply));
+      else request.reply(answer);
+    });
+  });
+  return (socket) => {
+    // HTTP/2 has no half-closed connections, and would not notice that the client has gone.
+    socket.allowHalfOpen = false;
+    socket.once("end", () => socket.destroy());
+    server.emit("connection", socket);
+  };
+}
+
+class Http2Request implements HttpRequest {
+  readonly method: string;
+  readonly target: string;
+  readonly remoteAddress: string;
+  readonly #stream: ServerHttp2Stream;
+  readonly #headers: IncomingHttpHeaders;
+  /** The time allowed for the body. Null if there is no body. */
+  readonly #readMs: number | null;
+
+  constructor(stream: ServerHttp2Stream, headers: IncomingHttpHeaders, from: string, readMs: number | null) {
+    this.method = headers[":method"] ?? "";
+    this.target = percentEncoded(headers[":path"] ?? "/");
+    this.remoteAddress = from;
+    this.#stream = stream;
+    this.#headers = headers;
+    this.#readMs = readMs;
+  }
+
+  header(name: string): string | null {
+    const value = name === "host" ? (this.#headers[":authority"] ?? this.#headers.host) : this.#headers[name];
+    return value === undefined ? null : typeof value === "string" ? value : value.join(", ");
+  }
+
+  body(limitBytes: number): Promise<Uint8Array> {
+    if (this.#readMs === null) return Promise.resolve(NOTHING);
+    const stream = this.#stream;
+    const declared = Number(this.#headers["content-length"] ?? 0);
+    if (declared > limitBytes) return Promise.reject(tooLarge(declared, limitBytes));
+    if (stream.destroyed) return Promise.reject(endedEarly());
+    if (this.#readMs > 0) this.#limitBodyTime(this.#readMs);
+    return new Promise((resolve, reject) => {
+      const chunks: Uint8Array[] = [];
+      let total = 0;
+      const take = (chunk: Uint8Array): void => {
+        total += chunk.length;
+        if (total <= limitBytes) return void chunks.push(chunk);
+        stream.off("data", take).off("end", ended);
+        reject(tooLarge(total, limitBytes));
+      };
+      const early = (): void => reject(endedEarly());
+      const ended = (): void => {
+        stream.off("close", early);
+        // A stream that was reset also emits "end".
+        if (stream.aborted || stream.closed || stream.destroyed || total < declared) early();
+        else resolve(joined(chunks, total));
+      };
+      stream.on("data", take).on("end", ended).on("close", early);
+    });
+  }
+
+  onGone(gone: () => void): () => void {
+    this.#stream.once("close", gone);
+    return () => this.#stream.off("close", gone);
+  }
+
+  reply(reply: Reply): void {
+    const stream = this.#stream;
+    const { body } = reply;
+    const endStream = body === null || this.method === "HEAD" || reply.status === 204 || reply.status === 304;
+    const isSent = this.#respond(reply, endStream);
+    if (!isSent || endStream) {
+      if (body instanceof ReadableStream) void body.cancel().catch(ignore);
+    } else if (body instanceof ReadableStream)
+      void pump(body, stream, (piece) => stream.write(piece), abort).then((isWhole) => isWhole && stream.end());
+    else stream.end(body);
+  }
+
+  #respond(reply: Reply, endStream: boolean): boolean {
+    const stream = this.#stream;
+    if (stream.destroyed || stream.closed) return false;
+    // Some clients read the reply only after they have sent the whole body.
+    if (this.#readMs !== null && !stream.readableEnded) this.#limitBodyTime(DISCARD_MS);
+    stream.resume();
+    try {
+      stream.respond(headersOf(reply), { endStream });
+      return true;
+    } catch {
+      // The connection has just closed, or a configured response header is not valid in HTTP/2.
+      abort(stream);
+      return false;
+    }
+  }
+
+  #limitBodyTime(ms: number): void {
+    const timer = setTimeout(abort, ms, this.#stream);
+    const cancel = (): void => clearTimeout(timer);
+    this.#stream.once("end", cancel).once("close", cancel);
+  }
+}
+
+/** Resets a stream with an error code. Without one, the client would take a partial body for a whole one. */
+const abort = (stream: { destroy(error: Error): void }): void => stream.destroy(new Error("aborted"));
+
+const endedEarly = (): OperationalError =>
+  new OperationalError("invalid-request", "The request ended early: its connection was closed");
+
+type Fields = Record<string, string | number | string[]>;
+
+/** Cached, because many requests can share one reply. */
+const cachedHeaders = new WeakMap<Reply, Fields>();
+
+function headersOf(reply: Reply): Fields {
+  let fields = cachedHeaders.get(reply);
+  if (fields !== undefined) return fields;
+  const { status, headers, body } = reply;
+  fields = { ":status": status };
+  for (let at = 0; at < headers.length; at += 2) {
+    const name = (headers[at] as string).toLowerCase();
+    const value = headers[at + 1] as string;
+    if (!HOP_BY_HOP.has(name))
+      fields[name] = Object.hasOwn(fields, name) ? [fields[name] as string, value].flat() : value;
+  }
+  if (!(body instanceof ReadableStream)) fields["content-length"] = body === null ? 0 : Buffer.byteLength(body);
+  cachedHeaders.set(reply, fields);
+  return fields;
+}

@@ -1,0 +1,26 @@
+// Waiting and scratch folders, for tests with real sockets and files.
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+
+/** Waits until `holds` gives something other than false, null and undefined, and gives it. @throws Error after `withinMs`. */
+export async function eventually<T>(
+  what: string,
+  holds: () => T | Promise<T>,
+  withinMs = 20_000,
+): Promise<NonNullable<Exclude<T, false>>> {
+  const deadline = performance.now() + withinMs;
+  for (;;) {
+    const value = await holds();
+    if (value !== false && value !== null && value !== undefined) return value as NonNullable<Exclude<T, false>>;
+    if (performance.now() > deadline) throw new Error(`not within ${withinMs} ms: ${what}`);
+    await sleep(20);
+  }
+}
+
+/** A folder for a test, which removes it. */
+export function temporaryDir(): { path: string; remove(): void } {
+  const path = mkdtempSync(join(tmpdir(), "proconsul-test-"));
+  return { path, remove: () => rmSync(path, { recursive: true, force: true }) };
+}
