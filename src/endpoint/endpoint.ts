@@ -1,10 +1,11 @@
 // The meaning of a request, however it arrived. A query reads the store, a command becomes one entry of the log, and an
 // action works on an agent. Each has a name, so that it can be forwarded, and declares the permissions that it needs.
 import type { Asker, Need, Rights } from "../acl/rights.ts";
-import type { Command, CommandResult } from "../state/command.ts";
+import type { Command, CommandResult, WriteName } from "../state/command.ts";
 import type { Read } from "../state/read.ts";
 import type { StateStore } from "../state/store.ts";
 import type { Session } from "../types/records.ts";
+import type { AclPlacement, AclView } from "./acl/view.ts";
 import type { FederationView } from "./federation.ts";
 import type { ServerGroup } from "./server-group.ts";
 
@@ -34,6 +35,8 @@ export const everything = <R>(value: R): R => value;
 /** Reads the replicated store. It is pure: the same store and arguments give the same answer. */
 export interface QueryEndpoint<A, R> extends Guarded<A, R, StateStore> {
   readonly kind: "query";
+  /** Marks an endpoint that exists only while ACLs are on. */
+  readonly acl?: AclPlacement<A>;
   visible(value: R, rights: Rights, args: A, state: StateStore): R;
   /** Whether the asker is told that results were left out. By default it is whenever `visible` returned a copy. */
   isFiltered?(shown: R, whole: R): boolean;
@@ -48,6 +51,8 @@ export interface QueryEndpoint<A, R> extends Guarded<A, R, StateStore> {
 /** Changes the replicated store through the log. Runs on the leader. */
 export interface CommandEndpoint<A, R> extends Guarded<A, R, StateStore> {
   readonly kind: "command";
+  /** Marks an endpoint that exists only while ACLs are on. */
+  readonly acl?: AclPlacement<A>;
   /** Only the primary datacenter runs it. `A` then has the fields of `ForPrimary`. */
   readonly isForPrimary?: true;
   /** It changes nothing, so any server may answer it when it is asked as `stale`. */
@@ -55,9 +60,14 @@ export interface CommandEndpoint<A, R> extends Guarded<A, R, StateStore> {
   /**
    * Checks the arguments against the leader's store and builds the command, or answers without the log. Anything that
    * depends on time or randomness is decided here, so that all servers apply the same thing.
+   * @param request absent when one endpoint delegates to another.
    * @throws OperationalError if the request is refused.
    */
-  prepare(context: PrepareContext, args: A): Prepared<R>;
+  prepare(
+    context: PrepareContext,
+    args: A,
+    request?: { readonly asker: Asker; readonly write: WriteName | null },
+  ): Prepared<R>;
 }
 
 /** A command to propose with the function that reads its result, or an answer that needs no log entry. */
@@ -81,6 +91,7 @@ export interface PrepareContext {
   readonly group: ServerGroup;
   /** The primary datacenter and the status of replication. */
   readonly federation: FederationView;
+  readonly acl: AclView;
   /** The `session_ttl_min` setting. */
   readonly sessionTtlMinMs: number;
 }

@@ -10,7 +10,7 @@ const refused = (message: string): OperationalError => new OperationalError("ref
 
 /** The status of one replication link from another datacenter. Times are epoch milliseconds, or null for never. */
 export interface LinkStatus {
-  kind: "config-entries" | "primary" | "kv";
+  kind: "config-entries" | "acl" | "primary" | "kv";
   source: string;
   /** KV links only. */
   prefix: string;
@@ -42,6 +42,14 @@ export interface FederationStatus {
   /** The other known datacenters. */
   known: string[];
   links: LinkStatus[];
+  /** Absent while ACLs are off. `hasAllTokens` is false until the first copy of the global tokens is complete. */
+  acl?: { replicatesTokens: boolean; hasReplicationToken: boolean; hasAllTokens: boolean };
+}
+
+/** Why making this datacenter the primary would lose global tokens, or "" if it would not. */
+export function missingTokens({ datacenter, acl }: FederationStatus): string {
+  if (acl?.replicatesTokens === true && acl.hasAllTokens) return "";
+  return `${datacenter} does not have the global ACL tokens: enable ACLs and acl.enable_token_replication on its servers, give them a replication token, and wait until they have caught up`;
 }
 
 /** The origin of a write that a secondary forwards to the primary. */
@@ -135,6 +143,8 @@ export const primarySeize: CommandEndpoint<SeizeArgs, Primary> = {
     const { primary } = federation;
     if (to !== datacenter) throw refused(`${datacenter} cannot make ${to} the primary by force`);
     if (primary.Datacenter === datacenter) throw refused(`${datacenter} is the primary`);
+    const problem = federation.status.acl === undefined ? "" : missingTokens(federation.status);
+    if (problem !== "") throw refused(problem);
     return moved(primary, datacenter, to, epoch, above);
   },
 };

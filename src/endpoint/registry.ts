@@ -2,6 +2,11 @@
 import type { Usage } from "../state/read.ts";
 import type { CommandEndpoint, QueryEndpoint } from "./endpoint.ts";
 import * as ca from "./ca.ts";
+import * as aclLogin from "./acl/login.ts";
+import * as aclPolicies from "./acl/policies.ts";
+import * as aclReplication from "./acl/replication.ts";
+import * as aclTokenReads from "./acl/token-reads.ts";
+import * as aclTokenWrites from "./acl/token-writes.ts";
 import * as catalog from "./catalog.ts";
 import * as configEntry from "./config-entry.ts";
 import * as coordinate from "./coordinate.ts";
@@ -35,6 +40,11 @@ const isEndpoint = (value: unknown): value is StoreEndpoint =>
 
 const areas: readonly object[] = [
   ca,
+  aclLogin,
+  aclPolicies,
+  aclReplication,
+  aclTokenReads,
+  aclTokenWrites,
   catalog,
   configEntry,
   coordinate,

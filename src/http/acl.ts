@@ -1,53 +1,175 @@
-// /v1/acl: https://developer.hashicorp.com/consul/api-docs/acl. This build has no ACLs, so every route replies as
-// Consul does when they are disabled.
+// /v1/acl: https://developer.hashicorp.com/consul/api-docs/acl. The routes for tokens are in acl-tokens.ts.
+import { POLICY_TEMPLATES, type PolicyTemplate } from "../acl/templates.ts";
+import { authorize } from "../agent/actions/action.ts";
+import { aclRead } from "../endpoint/acl/endpoint.ts";
+import {
+  aclMethodDelete,
+  aclMethodGet,
+  aclMethodList,
+  aclMethodSet,
+  aclRuleDelete,
+  aclRuleGet,
+  aclRuleList,
+  aclRuleSet,
+} from "../endpoint/acl/login.ts";
+import {
+  aclPolicyDelete,
+  aclPolicyGet,
+  aclPolicyList,
+  aclPolicySet,
+  aclRoleDelete,
+  aclRoleGet,
+  aclRoleList,
+  aclRoleSet,
+  type IdOrName,
+} from "../endpoint/acl/policies.ts";
+import { aclReplicationStatus } from "../endpoint/acl/replication.ts";
+import { syntheticPolicy } from "../endpoint/acl/token-reads.ts";
+import type { CommandEndpoint, QueryEndpoint } from "../endpoint/endpoint.ts";
+import type { AclAuthMethod, AclBindingRule, AclPolicy, AclRole } from "../types/acl.ts";
 import { OperationalError } from "../types/error.ts";
+import { formatDuration, nsPerMs } from "../util/duration.ts";
+import { stringifyJson } from "../util/json.ts";
+import { ACL_ZERO_TIME, methodBody, policyBody, roleBody, ruleBody, variablesBody } from "./acl-body.ts";
+import { aclReadRoute, aclRecord, aclRoute, agreedId } from "./acl-route.ts";
+import { aclTokenRoutes } from "./acl-tokens.ts";
 import type { Context } from "./context.ts";
+import { jsonEncoding } from "./json-encoding.ts";
 import type { Reply } from "./reply.ts";
-import type { Method, RouteRow } from "./route-table.ts";
+import type { RouteRow } from "./route-table.ts";
 
-/** Each row has a path under /v1, its methods and, if the path ends in `/*`, the name of its argument. */
-const ROUTES: readonly (readonly [string, readonly Method[], string?])[] = [
-  ["acl/bootstrap", ["PUT"]],
-  ["acl/login", ["POST"]],
-  ["acl/logout", ["POST"]],
-  ["acl/replication", ["GET"]],
-  ["acl/policies", ["GET"]],
-  ["acl/policy", ["PUT"]],
-  ["acl/policy/name/*", ["GET"], "policy"],
-  ["acl/policy/*", ["GET", "PUT", "DELETE"], "policy"],
-  ["acl/roles", ["GET"]],
-  ["acl/role", ["PUT"]],
-  ["acl/role/name/*", ["GET"], "role"],
-  ["acl/role/*", ["GET", "PUT", "DELETE"], "role"],
-  ["acl/binding-rules", ["GET"]],
-  ["acl/binding-rule", ["PUT"]],
-  ["acl/binding-rule/*", ["GET", "PUT", "DELETE"], "rule"],
-  ["acl/auth-methods", ["GET"]],
-  ["acl/auth-method", ["PUT"]],
-  ["acl/auth-method/*", ["GET", "PUT", "DELETE"], "method"],
-  ["acl/tokens", ["GET"]],
-  ["acl/token", ["PUT"]],
-  ["acl/token/self", ["GET"]],
-  ["acl/token/*", ["GET", "PUT", "DELETE"], "token"],
-  ["acl/templated-policies", ["GET"]],
-  ["acl/templated-policy/name/*", ["GET"], "policy"],
-  ["acl/templated-policy/preview/*", ["POST"], "policy"],
+/** The routes that manage ACL records. */
+export const aclRoutes: readonly RouteRow[] = [
+  ...aclTokenRoutes,
+  aclRoute("GET replication", "Reports the status of ACL replication", replication),
+
+  aclReadRoute("policies", "Lists policies", (c) => c.readJson(aclPolicyList, null)),
+  aclReadRoute("policy/name/:policy", "Reads a policy by name", byName("policy", aclPolicyGet)),
+  ...recordRoutes({ noun: "policy", key: "ID", get: aclPolicyGet, put: putPolicy, remove: aclPolicyDelete }),
+
+  aclReadRoute("roles", "Lists roles", listRoles, ["policy"]),
+  aclReadRoute("role/name/:role", "Reads a role by name", byName("role", aclRoleGet)),
+  ...recordRoutes({ noun: "role", key: "ID", get: aclRoleGet, put: putRole, remove: aclRoleDelete }),
+
+  aclReadRoute("binding-rules", "Lists binding rules", listRules, ["authmethod"]),
+  ...recordRoutes({ noun: "binding rule", key: "ID", get: aclRuleGet, put: putRule, remove: aclRuleDelete }),
+
+  aclReadRoute("auth-methods", "Lists auth methods", (c) => c.read(aclMethodList, null, methodList(c.pretty))),
+  ...recordRoutes<AclAuthMethod>({
+    noun: "auth method",
+    key: "name",
+    get: aclMethodGet,
+    put: putMethod,
+    remove: aclMethodDelete,
+    shape: methodShape,
+  }),
+
+  aclRoute("GET templated-policies", "Lists policy templates", listTemplates),
+  aclRoute("GET templated-policy/name/:policy", "Reads a policy template", getTemplate),
+  aclRoute("POST templated-policy/preview/:policy", "Renders a policy template", preview),
 ];
 
-export const aclRoutes: readonly RouteRow[] = ROUTES.flatMap(([path, methods, tail]) =>
-  methods.map((method) => ({
-    method,
-    path: `/v1/${path}`,
-    ...(tail === undefined ? {} : { tail }),
-    params: [],
-    summary: "Access control lists (not supported)",
-    handle: disabled,
-  })),
+interface RecordKind<R> {
+  noun: string;
+  key: "ID" | "name";
+  get: QueryEndpoint<{ id: string }, R | null>;
+  put(c: Context): Promise<R>;
+  remove: CommandEndpoint<{ id: string }, true>;
+  shape?(row: R): unknown;
+}
+
+function recordRoutes<R>({ noun, key, get, put, remove, shape = (row) => row }: RecordKind<R>): RouteRow[] {
+  const base = noun.replace(" ", "-");
+  const path = `${base}/:${noun.split(" ").at(-1)}`;
+  const args = (c: Context): { id: string } => ({ id: c.requireTail(`Missing ${noun} ${key}`) });
+  const write = async (c: Context): Promise<Reply> => c.reply(shape(await put(c)));
+  return [
+    aclRoute(`PUT ${base}`, `Creates an ACL ${noun}`, write),
+    aclReadRoute(path, `Reads an ACL ${noun}`, (c) => c.read(get, args(c), aclRecord(c, noun, shape))),
+    aclRoute(`PUT ${path}`, `Replaces an ACL ${noun}`, write),
+    aclRoute(`DELETE ${path}`, `Deletes an ACL ${noun}`, async (c) => c.reply(await c.command(remove, args(c)))),
+  ];
+}
+
+function byName<R>(noun: string, get: QueryEndpoint<IdOrName, R | null>): RouteRow["handle"] {
+  return (c) => c.read(get, { name: c.requireTail(`Missing ${noun} Name`) }, aclRecord<R>(c, noun));
+}
+
+function listRoles(c: Context): Reply | Promise<Reply> {
+  return c.readJson(aclRoleList, { policy: c.query.get("policy") ?? "" });
+}
+
+function listRules(c: Context): Reply | Promise<Reply> {
+  return c.readJson(aclRuleList, { method: c.query.get("authmethod") ?? "" });
+}
+
+async function putPolicy(c: Context): Promise<AclPolicy> {
+  const draft = await c.json(policyBody, "Policy decoding failed");
+  if (c.tail === "" && draft.ID !== "")
+    throw new OperationalError("invalid-request", "Cannot specify the ID when creating a new policy");
+  return c.command(aclPolicySet, { ...draft, ID: agreedId(c.tail, draft.ID, "Policy ID") });
+}
+
+async function putRole(c: Context): Promise<AclRole> {
+  const draft = await c.json(roleBody, "Role decoding failed");
+  return c.command(aclRoleSet, { ...draft, ID: agreedId(c.tail, draft.ID, "Role ID") });
+}
+
+async function putRule(c: Context): Promise<AclBindingRule> {
+  const draft = await c.json(ruleBody, "BindingRule decoding failed");
+  return c.command(aclRuleSet, { ...draft, ID: agreedId(c.tail, draft.ID, "BindingRule ID") });
+}
+
+async function putMethod(c: Context): Promise<AclAuthMethod> {
+  const draft = await c.json(methodBody, "AuthMethod decoding failed");
+  return c.command(aclMethodSet, { ...draft, Name: agreedId(c.tail || draft.Name, draft.Name, "AuthMethod Name") });
+}
+
+function methodShape(method: Omit<AclAuthMethod, "Config">): unknown {
+  const ttlMs = method.MaxTokenTTL;
+  return ttlMs === undefined ? method : { ...method, MaxTokenTTL: formatDuration(Math.round(ttlMs * nsPerMs)) };
+}
+
+const methodList = jsonEncoding<Omit<AclAuthMethod, "Config">[]>("methods", (methods, pretty) =>
+  stringifyJson(methods.map(methodShape), pretty),
 );
 
-function disabled(c: Context): Reply {
-  if (!c.agent.config.acl.enabled) throw new OperationalError("unsupported", "ACL support disabled", { status: 401 });
-  throw new OperationalError("unsupported", "This build does not have ACLs; acl.enabled must be false", {
-    status: 501,
+const MISSING_TEMPLATE = "Missing templated policy Name";
+
+const templateShape = ({ TemplateID: _id, ...shown }: PolicyTemplate): unknown => shown;
+
+async function listTemplates(c: Context): Promise<Reply> {
+  await c.act(authorize, aclRead());
+  return c.reply(Object.fromEntries(Array.from(POLICY_TEMPLATES, ([name, each]) => [name, templateShape(each)])));
+}
+
+async function getTemplate(c: Context): Promise<Reply> {
+  await c.act(authorize, aclRead());
+  const template = POLICY_TEMPLATES.get(c.requireTail(MISSING_TEMPLATE));
+  if (template === undefined) throw new OperationalError("invalid-request", `Invalid templated policy Name: ${c.tail}`);
+  return c.reply(templateShape(template));
+}
+
+async function preview(c: Context): Promise<Reply> {
+  await c.act(authorize, aclRead());
+  const name = c.requireTail(MISSING_TEMPLATE);
+  return c.reply(syntheticPolicy(name, await c.optionalJson(variablesBody, "Failed to decode request body")));
+}
+
+async function replication(c: Context): Promise<Reply> {
+  const { link, withTokens } = await c.command(aclReplicationStatus, null);
+  const time = (ms: number | null = null): string => (ms === null ? ACL_ZERO_TIME : new Date(ms).toISOString());
+  const index = link?.index ?? 0;
+  return c.reply({
+    Enabled: link !== null,
+    Running: link !== null && link.state !== "failing",
+    SourceDatacenter: link?.source ?? "",
+    ReplicationType: link === null ? "" : withTokens ? "tokens" : "policies",
+    ReplicatedIndex: index,
+    ReplicatedRoleIndex: index,
+    ReplicatedTokenIndex: withTokens ? index : 0,
+    LastSuccess: time(link?.lastSuccessMs),
+    LastError: time(link?.lastErrorMs),
+    LastErrorMessage: link?.lastError ?? "",
   });
 }

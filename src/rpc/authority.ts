@@ -28,6 +28,8 @@ export interface Authority {
   };
   /** `advice` explains why the group has no leader and what to do, if that is known. */
   readonly group?: { readonly recovery: { readonly advice: string } };
+  /** Requests wait for `settingUp` while a new leader creates the initial management token. */
+  readonly aclDuties?: { readonly settingUp: Promise<void> | null };
   /** True while reads here are linearizable without asking another server. */
   readonly readable: boolean;
   /** This server leads and has applied everything from earlier terms. */

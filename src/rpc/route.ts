@@ -193,7 +193,8 @@ export class Route {
     const { endpoint, args } = request;
     const { at, isWrite } = endpoint;
     const run = (): R | Promise<R> => gate.run(request, agent, () => endpoint.run(agent, args, request), !isWrite);
-    const here = (): R | Promise<R> => gate.load(request)?.then(run) ?? run();
+    const here = (): R | Promise<R> =>
+      this.#server?.aclDuties?.settingUp?.then(here) ?? gate.load(request)?.then(run) ?? run();
     const canRun = at === "datacenter" || (at === "server" && this.#server !== null);
     if (at === "agent" || (canRun && !this.#isRemote(request))) return here();
     return this.#deliver(request, { isWrite, here, call: callAction<A, R> });

@@ -1,5 +1,6 @@
 // The options of a server.
 import type { Asker } from "../acl/rights.ts";
+import type { AclConfig } from "../config/config-types.ts";
 import type { Timers } from "../host/timers.ts";
 import type { Platform } from "../platform.ts";
 import type { Configuration, RaftTimings } from "../raft/types.ts";
@@ -33,6 +34,7 @@ export interface ServerOptions {
   address(id: string): string | null;
   timings: RaftTimings;
   sessionTtlMinMs: number;
+  acl: AclConfig;
   /** Authorizes requests. */
   gate: Gate;
   /** The token with which this server reads from other datacenters. */

@@ -15,6 +15,8 @@ import type { StateStore } from "../state/store.ts";
 import { Watches } from "../state/watch.ts";
 import { assert } from "../util/assert.ts";
 import { Random, seedOf } from "../util/random.ts";
+import { AclDuties } from "./acl/acl-duties.ts";
+import { AclRequests } from "./acl/acl-requests.ts";
 import { AppliedStore, type OwnWrite } from "./applied-store.ts";
 import { Consensus } from "./consensus/consensus.ts";
 import { operatorLog } from "./consensus/operator-log.ts";
@@ -46,6 +48,7 @@ export class Server implements Authority, BlockingHost {
   readonly cache: ReadCache = new ReadCache(this.watches, SHARED_ANSWERS_MAX);
   readonly group: RaftMembers;
   readonly federation: Federation;
+  readonly aclDuties: AclDuties;
   readonly reads: Reads;
   readonly writes: Writes;
   readonly restores: RestoreWriter = new RestoreWriter(this);
@@ -54,6 +57,7 @@ export class Server implements Authority, BlockingHost {
   readonly #store: AppliedStore;
   readonly #leadership: ServerLeadership;
   readonly #blocking: Blocking = new Blocking(this);
+  readonly #acl: AclRequests;
   readonly #duties: LeaderDuties;
   readonly #transport: RaftTransport;
   readonly #snapshots: SnapshotTaker;
@@ -73,6 +77,8 @@ export class Server implements Authority, BlockingHost {
     this.#leadership = this.#makeLeadership();
     this.group = this.#makeGroup();
     this.federation = new Federation({ ...options, server: this, random: this.random });
+    this.#acl = new AclRequests({ ...options, server: this });
+    this.aclDuties = new AclDuties({ ...options, server: this });
     this.#transport = this.#makeTransport();
     const blocking = this.#blocking;
     this.reads = new Reads({ server: this, timers, client, blocking, electionTimeoutMs, platform, consensus });
@@ -83,6 +89,7 @@ export class Server implements Authority, BlockingHost {
       store: this.#store,
       group: this.group,
       federation: this.federation,
+      acl: this.#acl,
       duties: this.#duties,
       instruments: this.#instruments,
       consensus,
@@ -159,6 +166,10 @@ export class Server implements Authority, BlockingHost {
   // ------------------------------------------------------------------------------------------------------ requests
 
   query<A, R>(request: QueryRequest<A, R>): Answer<R> | Promise<Answer<R>> {
+    const { settingUp } = this.aclDuties;
+    if (settingUp !== null) return settingUp.then(() => this.query(request));
+    const ofPrimary = request.endpoint.acl === undefined ? null : this.#acl.query(request);
+    if (ofPrimary !== null) return ofPrimary;
     this.#instruments.requests.add(1);
     this.#instruments.queries.add(1);
     const loading = this.gate.load(this.gate.effective(request, this.state));
@@ -166,6 +177,10 @@ export class Server implements Authority, BlockingHost {
   }
 
   command<A, R>(request: CommandRequest<A, R>): R | Promise<R> {
+    const { settingUp } = this.aclDuties;
+    if (settingUp !== null) return settingUp.then(() => this.command(request));
+    const ofPrimary = request.endpoint.acl === undefined ? null : this.#acl.command(request);
+    if (ofPrimary !== null) return ofPrimary;
     return this.gate.load(request)?.then(() => this.#command(request)) ?? this.#command(request);
   }
 
@@ -289,6 +304,7 @@ export class Server implements Authority, BlockingHost {
       pointAt: (logIndex) => this.#running.pointAt(logIndex),
       changed: (changes, topics, index) => {
         this.#duties.changed(changes);
+        this.aclDuties.changed(changes);
         this.federation.changed(changes);
         this.watches.notify(topics, index);
       },
@@ -296,7 +312,10 @@ export class Server implements Authority, BlockingHost {
         this.group.stateCheck.note(logIndex, this.state.hash());
         this.reads.applied(logIndex);
       },
-      commandDone: (bytes) => this.#snapshots.applied(bytes),
+      commandDone: (bytes) => {
+        this.#snapshots.applied(bytes);
+        this.aclDuties.applied();
+      },
       otherDone: () => this.#leadership.establish(),
       replaced: (logIndex) => {
         this.cache.clear();
@@ -307,6 +326,7 @@ export class Server implements Authority, BlockingHost {
       },
       restored: () => {
         this.#duties.restart();
+        if (this.leading) this.aclDuties.start();
         // The log now holds a whole store, so compact it.
         void this.#snapshots.take();
       },
@@ -320,6 +340,7 @@ export class Server implements Authority, BlockingHost {
       instruments: this.#instruments,
       gained: () => {
         this.#duties.start();
+        this.aclDuties.start();
         this.group.led();
         this.federation.led();
       },
@@ -327,6 +348,7 @@ export class Server implements Authority, BlockingHost {
         this.group.stateCheck.stop();
         this.federation.stop();
         this.#duties.stop();
+        this.aclDuties.stop();
         // Cached answers can be out of date as soon as another server leads.
         this.cache.clear();
         if (!this.#isStopping) this.#blocking.abandon();

@@ -1,5 +1,6 @@
 // Turns commands into entries of the log: it runs the endpoint's `prepare`, checks the result and proposes it.
 import { encode } from "../codec/value.ts";
+import type { AclView } from "../endpoint/acl/view.ts";
 import type { PrepareContext } from "../endpoint/endpoint.ts";
 import type { ForPrimary } from "../endpoint/federation.ts";
 import type { ConfigurationChange } from "../raft/types.ts";
@@ -25,6 +26,7 @@ export interface WritesHost extends Pick<ServerOptions, "platform" | "datacenter
   readonly store: AppliedStore;
   readonly group: RaftMembers;
   readonly federation: Federation;
+  readonly acl: AclView;
   readonly duties: LeaderDuties;
   readonly instruments: ServerInstruments;
   consensus(): Consensus;
@@ -43,12 +45,13 @@ export class Writes {
   }
 
   /** Runs a command on the leader. */
-  run<A, R>({ endpoint, args, write }: Pick<CommandRequest<A, R>, "endpoint" | "args" | "write">): R | Promise<R> {
+  run<A, R>(request: Pick<CommandRequest<A, R>, "endpoint" | "args" | "write" | "asker">): R | Promise<R> {
+    const { endpoint, args, write } = request;
     const { platform, instruments, federation } = this.#host;
     const sample = instruments.commands.get(endpoint.name) ?? null;
     const startedMs = platform.now();
     if (endpoint.isForPrimary === true) federation.admit(args as ForPrimary);
-    const prepared = endpoint.prepare(this.#context, args);
+    const prepared = endpoint.prepare(this.#context, args, request);
     if ("answer" in prepared) {
       sample?.add(platform.now() - startedMs);
       return prepared.answer;
@@ -58,10 +61,11 @@ export class Writes {
   }
 
   /** Runs a command on any server. @throws OperationalError `not-leader` unless its endpoint allows that. */
-  answer<A, R>({ endpoint, args }: CommandRequest<A, R>): R | Promise<R> {
+  answer<A, R>(request: CommandRequest<A, R>): R | Promise<R> {
+    const { endpoint, args } = request;
     // Some commands act without a log entry, such as renewing a session. Only a confirmed leader may run those.
     if (endpoint.allowsStale !== true) throw notLeader();
-    const prepared = endpoint.prepare(this.#context, args);
+    const prepared = endpoint.prepare(this.#context, args, request);
     if ("answer" in prepared) return prepared.answer;
     throw notLeader();
   }
@@ -108,6 +112,7 @@ function prepareContext(host: WritesHost): PrepareContext {
     datacenter,
     group,
     federation,
+    acl: host.acl,
     sessionTtlMinMs,
   };
 }

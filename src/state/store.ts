@@ -8,7 +8,7 @@ import { readableLevel } from "../version.ts";
 import { AppliedWrites } from "./applied-writes.ts";
 import { applyCommand } from "./apply.ts";
 import type { Change } from "./change.ts";
-import type { Command, CommandResult, CommandValues, TxnOperation, TxnOutcome } from "./command.ts";
+import type { Command, CommandResult, CommandValues, TxnOperation, TxnOutcome, WriteName } from "./command.ts";
 import { federationRestored } from "./federation.ts";
 import type { Read, ResolvedQuery, Usage } from "./read.ts";
 import { AclReads } from "./reads/acl.ts";
@@ -81,6 +81,11 @@ export class StateStore extends AclReads {
     const result = applyCommand(tx, this.topics, command);
     if (once !== undefined) this.#writes.add(once, result);
     return { result: result as Result, changes: tx.changes, topics: this.#settle(tx) };
+  }
+
+  /** The result of a forwarded write, if it was already applied. */
+  resultOf(write: WriteName): CommandResult | undefined {
+    return this.#writes.resultOf(write);
   }
 
   /** The group's level: see `LEVELS` in version.ts. */

@@ -37,5 +37,5 @@ export const ACL_COMMANDS: { [A in AclAction as A["type"]]: A } = {
   "acl.policy-delete": { type: "acl.policy-delete", id: "P" },
   "acl.role-delete": { type: "acl.role-delete", id: "R" },
   "acl.binding-rule-delete": { type: "acl.binding-rule-delete", id: "B" },
-  "acl.auth-method-delete": { type: "acl.auth-method-delete", id: "M" },
+  "acl.auth-method-delete": { type: "acl.auth-method-delete", id: "M", isPrimary: true },
 };

@@ -37,7 +37,7 @@ export async function writeBootstrapEntries(
   }
   for (const entry of entries) {
     try {
-      await server.writes.run({ endpoint: configEntrySet, args: { entry, cas: 0 }, write: null });
+      await server.writes.run({ endpoint: configEntrySet, args: { entry, cas: 0 }, asker: "", write: null });
     } catch (error) {
       log.error("failed to bootstrap configuration entry", { kind: entry.Kind, name: entry.Name, error });
     }

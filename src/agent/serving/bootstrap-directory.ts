@@ -6,9 +6,6 @@
 // its disk, unless it saw all the others empty (founders.ts). It gets no configuration and waits for an operator.
 import { decode, encode } from "../../codec/value.ts";
 import type { Timer, Timers } from "../../host/timers.ts";
-import type { ClusterId } from "../pool/cluster-id.ts";
-import type { Founders } from "./founders.ts";
-import { type GroupLevel, type SpokenLevels, spokenLevels } from "./group-level.ts";
 import { isConfiguration, makeConfiguration } from "../../raft/configuration.ts";
 import type { Configuration } from "../../raft/types.ts";
 import type { Peer, PeerClient, PeerDoor } from "../../rpc/peer-door.ts";
@@ -17,6 +14,9 @@ import type { Server } from "../../server/server.ts";
 import { OperationalError } from "../../types/error.ts";
 import { isUuid } from "../../util/bytes.ts";
 import { LEVELS, VERSION } from "../../version.ts";
+import type { ClusterId } from "../pool/cluster-id.ts";
+import type { Founders } from "./founders.ts";
+import { type GroupLevel, spokenLevels, type SpokenLevels } from "./group-level.ts";
 
 /** The path by which servers introduce themselves. */
 const HELLO_PATH = "/rpc/1/hello";
@@ -25,6 +25,8 @@ const TIMEOUT_MS = 2000;
 /** Poll intervals before and after the group has formed. */
 const FORMING_MS = 250;
 const FORMED_MS = 5000;
+/** A new leader that needs a higher level polls this many times at the faster rate, because requests wait for it. */
+const QUICK_ROUNDS = 8;
 
 /** A server's description of itself. */
 interface Hello {
@@ -103,6 +105,7 @@ export class BootstrapDirectory {
   /** Ids of the servers for which a refusal has already been logged. */
   readonly #refusals = new Set<string>();
   #timer: Timer | null = null;
+  #quickRounds = 0;
   #stopped = true;
   #isAsking = false;
   #changing = false;
@@ -140,6 +143,9 @@ export class BootstrapDirectory {
   /** Called on becoming leader. A lone server does not poll, so it must check here whether its address changed. */
   led(): void {
     if (!this.#stopped) void this.#change(new Map());
+    if (!this.#options.level.isDue || this.#options.peers().length === 0) return;
+    this.#quickRounds = QUICK_ROUNDS;
+    this.memberChanged();
   }
 
   /** Called when a server changes in the pool. Schedules a poll. */
@@ -175,7 +181,8 @@ export class BootstrapDirectory {
     if (this.#stopped || peers().length === 0) return;
     this.#bootstrap();
     void this.#change(levels);
-    this.#timer = timers.after(server.isVirgin ? FORMING_MS : FORMED_MS, () => void this.#round());
+    const isUrgent = server.isVirgin || (this.#options.level.isDue && this.#quickRounds-- > 0);
+    this.#timer = timers.after(isUrgent ? FORMING_MS : FORMED_MS, () => void this.#round());
   }
 
   #hello(): Hello {

@@ -63,6 +63,11 @@ export class GroupLevel {
     return Math.max(this.#proposed, this.#server.state.level);
   }
 
+  /** True if this server leads and needs a higher level. */
+  get isDue(): boolean {
+    return this.#server.leading && this.#server.state.level < this.#wanted;
+  }
+
   /**
    * Takes the reports of one round. The level rises when every server has reported the higher level twice within one
    * run. That proves that they all supported it at the same moment.

@@ -6,7 +6,13 @@
 // yields when it learns of it, and loses the writes that it took in the meantime.
 import type { Asker } from "../../acl/rights.ts";
 import { configEntryList } from "../../endpoint/config-entry.ts";
-import { federationStatus, type FederationStatus, primarySeize, primaryStepDown } from "../../endpoint/federation.ts";
+import {
+  federationStatus,
+  type FederationStatus,
+  missingTokens,
+  primarySeize,
+  primaryStepDown,
+} from "../../endpoint/federation.ts";
 import type { Timers } from "../../host/timers.ts";
 import type { Platform } from "../../platform.ts";
 import { differingEntries } from "../../replicator/config-entries.ts";
@@ -103,6 +109,8 @@ export async function planPrimaryMove(agent: Mover, to: string): Promise<Primary
   else if (target.status.primary.Datacenter === to)
     plan.impossible =
       primary.Datacenter === to ? `${to} is the primary` : `${to} follows no other datacenter: it is its own primary`;
+  else if (seen.some(({ status }) => status?.acl !== undefined && status.primary.Family === primary.Family))
+    plan.impossible = missingTokens(target.status);
   if (plan.impossible !== "" || target?.status == null) return plan;
   if (primary.Datacenter === to) {
     plan.refusals.push(
@@ -121,10 +129,24 @@ export async function planPrimaryMove(agent: Mover, to: string): Promise<Primary
     );
     return plan;
   }
+  plan.refusals.push(...aclRefusals(source.status, target.status));
   const [there, here] = await Promise.all([entriesOf(agent, primary.Datacenter), entriesOf(agent, to)]);
   plan.behind = differingEntries(there, here);
   if (plan.behind > 0) plan.refusals.push(`${to} is behind by ${plan.behind} configuration entries`);
   return plan;
+}
+
+function aclRefusals({ datacenter, acl }: FederationStatus, target: FederationStatus): string[] {
+  if (acl === undefined) return [];
+  // The target takes over only after a last copy, which needs the same permissions as its links.
+  const refusals = target.links
+    .filter(({ kind, state }) => (kind === "acl" || kind === "config-entries") && state === "failing")
+    .map(({ kind, lastError }) => `${kind} replication to ${target.datacenter} is failing: ${lastError}`);
+  if (!acl.replicatesTokens || !acl.hasReplicationToken)
+    refusals.push(
+      `${datacenter} could not follow the new primary's ACLs: give its servers a replication token and set acl.enable_token_replication`,
+    );
+  return refusals;
 }
 
 async function entriesOf({ route, asker }: Mover, datacenter: string): Promise<readonly ConfigEntry[]> {

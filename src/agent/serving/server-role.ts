@@ -150,6 +150,7 @@ export class ServerRole {
       address: (id) => this.#servers.addressOf(id),
       timings: raftTimings(config.raft),
       sessionTtlMinMs: config.sessionTtlMinMs,
+      acl: config.acl,
       gate: options.gate,
       replicationToken: () => options.tokens.replication,
       snapshotThreshold: config.raft.snapshotThreshold,

@@ -11,6 +11,7 @@ import { Replicator, type ReplicatorEffect, type ReplicatorInput } from "../../r
 import type { QueryOptions } from "../../rpc/answer.ts";
 import { newRequest, type Origin } from "../../rpc/request.ts";
 import type { Route } from "../../rpc/route.ts";
+import { OperationalError } from "../../types/error.ts";
 import type { Random } from "../../util/random.ts";
 
 /** Sends requests to other datacenters. */
@@ -122,18 +123,15 @@ export class DatacenterLink<B> implements Link {
     );
   }
 
-  async #ask({ datacenter, endpoint, args, index }: Question): Promise<QuestionAnswer> {
+  async #ask(question: Question): Promise<QuestionAnswer> {
     await this.#options.prepare?.(this.isFailing);
     const isHeld = !this.rests;
     const options: QueryOptions = {
       consistency: "default",
-      index: isHeld ? index : 0,
+      index: isHeld ? question.index : 0,
       waitMs: isHeld ? QUESTION_WAIT_MS : 0,
     };
-    const answer = await this.#host
-      .remote()
-      .query(newRequest(endpoint, args, replicationOrigin(this.#host, datacenter), options));
-    return { value: answer.shared.read.value, index: answer.index };
+    return await askSource(this.#host, question, options);
   }
 
   /** The replication lag in milliseconds, or null if the link has never caught up. */
@@ -190,3 +188,20 @@ export const replicationOrigin = (host: LinkHost, datacenter: string): Origin =>
   asker: host.replicationToken(),
   datacenter,
 });
+
+/** Reads with the replication token. @throws OperationalError if rows were hidden, because they would look deleted. */
+export async function askSource<A, R>(
+  host: LinkHost,
+  { datacenter, endpoint, args }: Omit<Question<A, R>, "index">,
+  options: QueryOptions,
+): Promise<QuestionAnswer<R>> {
+  const { shared, index } = await host
+    .remote()
+    .query(newRequest(endpoint, args, replicationOrigin(host, datacenter), options));
+  if (shared.isFiltered === true)
+    throw new OperationalError(
+      "permission-denied",
+      `ACLs in ${datacenter} hide some of the data: set a replication token that can read all of it`,
+    );
+  return { value: shared.read.value, index };
+}

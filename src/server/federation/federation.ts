@@ -1,8 +1,9 @@
 // Federation as seen by one server. Every server knows the primary datacenter, which takes the writes that apply to all
 // datacenters. The leader runs the replicators: it reads the primary's identity from every other datacenter,
-// configuration entries from the primary, and keys according to `kv_replication`.
+// configuration entries and ACLs from the primary, and keys according to `kv_replication`.
 // Moving the primary is safe because the epoch only increases in each datacenter's log, the old primary commits its
 // step-down first, and the new primary copies all of its entries before taking over.
+import type { AclConfig } from "../../config/config-types.ts";
 import { configEntryList } from "../../endpoint/config-entry.ts";
 import {
   federationGet,
@@ -25,7 +26,15 @@ import { sameData } from "../../state/equal.ts";
 import type { StateStore } from "../../state/store.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { ConfigEntry, KVRule, KVRuleInput, Primary } from "../../types/records.ts";
-import { DatacenterLink, type Link, type LinkHost, type LinkOptions, replicationOrigin } from "./datacenter-link.ts";
+import { aclLinkOptions, copyAcls } from "./acl-link.ts";
+import {
+  askSource,
+  DatacenterLink,
+  type Link,
+  type LinkHost,
+  type LinkOptions,
+  replicationOrigin,
+} from "./datacenter-link.ts";
 
 /** How long the stamp of a deleted key is retained, and how often to check for expired stamps. */
 const REMEMBERED_MS = 7 * 24 * 3_600_000;
@@ -43,6 +52,7 @@ export interface FederationHost extends LinkHost {
   readonly primaryDatacenter: string;
   /** The configured `kv_replication` at startup. */
   readonly kvReplication: readonly KVRuleInput[];
+  readonly acl: Pick<AclConfig, "enabled" | "enableTokenReplication">;
   readonly server: {
     readonly state: StateStore;
     readonly leading: boolean;
@@ -115,13 +125,20 @@ export class Federation implements FederationView {
   }
 
   get status(): FederationStatus {
-    const { datacenter, primaryDatacenter } = this.#host;
+    const { datacenter, primaryDatacenter, acl, server, replicationToken } = this.#host;
     return {
       datacenter,
       primary: this.primary,
       configured: primaryDatacenter,
       known: this.#others(),
       links: [...this.#links.values()].map(({ status }) => status).sort(inOrder),
+      ...(acl.enabled && {
+        acl: {
+          replicatesTokens: acl.enableTokenReplication,
+          hasReplicationToken: replicationToken() !== "",
+          hasAllTokens: server.state.aclResetIndex() > 0,
+        },
+      }),
     };
   }
 
@@ -326,6 +343,17 @@ export class Federation implements FederationView {
             write: (batch: EntriesBatch) => this.#write(batch, primary, null),
           }),
       );
+      if (host.acl.enabled) {
+        const key = `acl ${source} ${primary.Epoch}`;
+        const options = {
+          ...aclLinkOptions(host, primary, host.acl.enableTokenReplication),
+          ...this.#pace(source, key),
+        };
+        wanted.set(
+          `${key} ${pace.rests}`,
+          () => new DatacenterLink(host, { ...options, prepare: this.#confirming(primary) }),
+        );
+      }
     }
     for (const rule of this.#host.server.state.federation().value?.Rules ?? [])
       wanted.set(`kv ${JSON.stringify(rule)} ${this.#rests(rule.From)}`, () => this.#kvLink(rule));
@@ -433,11 +461,11 @@ export class Federation implements FederationView {
   /** Copies the old primary's final entries, then becomes the primary. */
   async #takeOver(known: Primary, primary: Primary, from: string): Promise<void> {
     const options = { consistency: "consistent", index: 0, waitMs: 0 } as const;
-    const { shared } = await this.#host
-      .remote()
-      .query(newRequest(configEntryList, { kind: "", filter: "" }, replicationOrigin(this.#host, from), options));
+    if (this.#host.acl.enabled) await copyAcls(this.#host, { ...known, Datacenter: from });
+    const question = { datacenter: from, endpoint: configEntryList, args: { kind: "", filter: "" } };
+    const { value: entries } = await askSource(this.#host, question, options);
     for (;;) {
-      const batch = entriesBatch(shared.read.value, this.#entries);
+      const batch = entriesBatch(entries, this.#entries);
       if (batch === null) break;
       await this.#write(batch, known, null);
     }
@@ -445,7 +473,7 @@ export class Federation implements FederationView {
   }
 }
 
-const KINDS: readonly LinkStatus["kind"][] = ["primary", "config-entries", "kv"];
+const KINDS: readonly LinkStatus["kind"][] = ["primary", "acl", "config-entries", "kv"];
 
 /** Sorts links so that dependencies come first. */
 const inOrder = (a: LinkStatus, b: LinkStatus): number =>

@@ -26,6 +26,7 @@ export interface ReadsHost extends Omit<FollowerReadsHost, "leaderPeer" | "appli
     readonly leader: string | null;
     readonly leaderPeer: ReturnType<FollowerReadsHost["leaderPeer"]>;
     readonly appliedIndex: number;
+    readonly aclDuties: { readonly settingUp: Promise<void> | null };
     untilChange(timeoutMs: number): Promise<void>;
   };
   readonly platform: Pick<Platform, "now" | "barrier">;
@@ -160,6 +161,8 @@ export class Reads {
   #readIndex(consistent: boolean): number | Promise<number> {
     const { server, consensus } = this.#host;
     if (!server.leading) throw notLeader();
+    const { settingUp } = server.aclDuties;
+    if (settingUp !== null) return settingUp.then(() => this.#readIndex(consistent));
     // The follower is about to wait for this commit, so announce it now.
     consensus().notice();
     return !consistent && server.readable ? server.appliedIndex : consensus().readIndex();

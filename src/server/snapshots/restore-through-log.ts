@@ -101,7 +101,8 @@ export class RestoreWriter {
       if (store.level > this.#host.state.level)
         throw new OperationalError(
           "refused",
-          "the snapshot was taken by a newer version than some servers of this datacenter run: upgrade all of them first",
+          `the snapshot is at level ${store.level} and this datacenter's servers are at level ${this.#host.state.level}: ` +
+            "upgrade all of them first, and enable ACLs or the certificate authority as in the snapshot's datacenter",
         );
       await this.#writeParts(snapshot);
     } finally {

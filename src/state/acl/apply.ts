@@ -41,7 +41,7 @@ function dispatch(tx: Transaction, command: AclAction): Outcome {
     case "acl.auth-method-set":
       return methodSet(tx, command);
     case "acl.auth-method-delete":
-      return methodDelete(tx, command.id);
+      return methodDelete(tx, command);
     case "acl.binding-rule-set":
       return ruleSet(tx, command);
     case "acl.binding-rule-delete":
@@ -92,11 +92,14 @@ function methodSet(tx: Transaction, { method }: Of<"auth-method-set">): Outcome 
   return putAclRow(tx, "aclAuthMethods", method.Name, method);
 }
 
-function methodDelete(tx: Transaction, name: string): Outcome {
+function methodDelete(tx: Transaction, { id: name, isPrimary }: Of<"auth-method-delete">): Outcome {
   const { aclBindingRules, aclTokens } = tx.tables;
   for (const rule of aclBindingRules.ofMethod(name)) dropAclRow(tx, "aclBindingRules", rule.ID);
-  for (const token of aclTokens.ofMethod(name)) dropAclRow(tx, "aclTokens", token.AccessorID);
-  return dropAclRow(tx, "aclAuthMethods", name) ?? nothingToDelete("auth method");
+  for (const token of aclTokens.ofMethod(name))
+    if (token.Local || isPrimary) dropAclRow(tx, "aclTokens", token.AccessorID);
+  return (
+    (isPrimary ? notPrimary(tx) : null) ?? dropAclRow(tx, "aclAuthMethods", name) ?? nothingToDelete("auth method")
+  );
 }
 
 function ruleSet(tx: Transaction, { rule, isNew }: Of<"binding-rule-set">): Outcome {
@@ -125,8 +128,10 @@ function initialize(tx: Transaction, { policies, anonymous, management }: Of<"in
 
 function replicate(tx: Transaction, { epoch, changes }: Of<"replicate">): Outcome {
   if (!followsEpoch(tx, epoch)) return { code: "conflict", message: "the primary was moved during the write" };
-  // If this datacenter becomes the primary, it must not offer a second bootstrap.
-  if (tx.tables.aclBootstrap.record === null) markBootstrapped(tx);
+  if (changes === null) {
+    markBootstrapped(tx);
+    return "";
+  }
   if (changes.table !== "aclTokens") {
     for (const id of changes.deleted) dropAclRow(tx, changes.table, id);
     for (const row of changes.rows) putAclRow(tx, changes.table, row.ID, row);

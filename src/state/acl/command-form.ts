@@ -20,7 +20,7 @@ export const ACL_COMMAND_FIELDS: { readonly [A in AclAction as A["type"]]: Field
   "acl.role-set": { role: aclRoleForm, isNew: flag },
   "acl.role-delete": { id: text },
   "acl.auth-method-set": { method: aclAuthMethodForm },
-  "acl.auth-method-delete": { id: text },
+  "acl.auth-method-delete": { id: text, isPrimary: flag },
   "acl.binding-rule-set": { rule: aclBindingRuleForm, isNew: flag },
   "acl.binding-rule-delete": { id: text },
   "acl.login": { token: aclTokenForm, methodIndex: integer },
@@ -28,10 +28,12 @@ export const ACL_COMMAND_FIELDS: { readonly [A in AclAction as A["type"]]: Field
   "acl.initialize": { policies: list(aclPolicyForm), anonymous: aclTokenForm, management: nullable(aclTokenForm) },
   "acl.replicate": {
     epoch: integer,
-    changes: oneOf<AclChanges, "table">("table", {
-      aclPolicies: { rows: list(aclPolicyForm), deleted },
-      aclRoles: { rows: list(aclRoleForm), deleted },
-      aclTokens: { rows: list(aclTokenForm), deleted },
-    }),
+    changes: nullable(
+      oneOf<AclChanges, "table">("table", {
+        aclPolicies: { rows: list(aclPolicyForm), deleted },
+        aclRoles: { rows: list(aclRoleForm), deleted },
+        aclTokens: { rows: list(aclTokenForm), deleted },
+      }),
+    ),
   },
 };

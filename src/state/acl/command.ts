@@ -16,7 +16,8 @@ export type AclAction =
   | { type: "acl.role-set"; role: Input<AclRole>; isNew: boolean }
   | { type: "acl.role-delete"; id: string }
   | { type: "acl.auth-method-set"; method: Input<AclAuthMethod> }
-  | { type: "acl.auth-method-delete"; id: string }
+  /** In a secondary, global tokens stay: they come from a method of the same name in the primary. */
+  | { type: "acl.auth-method-delete"; id: string; isPrimary: boolean }
   | { type: "acl.binding-rule-set"; rule: Input<AclBindingRule>; isNew: boolean }
   | { type: "acl.binding-rule-delete"; id: string }
   /** `methodIndex` is the ModifyIndex of the auth method that verified the login. */
@@ -30,8 +31,11 @@ export type AclAction =
       anonymous: Input<AclToken>;
       management: Input<AclToken> | null;
     }
-  /** Applies changes from the primary, provided that its epoch is still `epoch`. */
-  | { type: "acl.replicate"; epoch: number; changes: AclChanges };
+  /**
+   * Applies changes from the primary, provided that its epoch is still `epoch`. Null records that the first copy of all
+   * tokens is complete, which counts as this datacenter's bootstrap.
+   */
+  | { type: "acl.replicate"; epoch: number; changes: AclChanges | null };
 
 /** Rows to write and IDs to delete, in one of the tables that are replicated between datacenters. */
 export type AclChanges =

@@ -43,7 +43,14 @@ export function tokenDelete(tx: Transaction, id: string): string | Refusal {
 
 /** Creates the first management token, or another one after a reset. */
 export function tokenBootstrap(tx: Transaction, token: Unindexed<AclToken>, resetIndex: number): string | Refusal {
-  const expected = tx.tables.aclBootstrap.record?.ModifyIndex ?? 0;
+  const refusal = bootstrapRefusal(tx.tables.aclBootstrap.record?.ModifyIndex ?? 0, resetIndex);
+  if (refusal !== null) return refusal;
+  markBootstrapped(tx);
+  return tokenSet(tx, token, true);
+}
+
+/** Why a bootstrap is refused, or null. `expected` is the store's reset index. */
+export function bootstrapRefusal(expected: number, resetIndex: number): Refusal | null {
   if (expected !== 0 && resetIndex === 0)
     return {
       code: "permission-denied",
@@ -51,8 +58,7 @@ export function tokenBootstrap(tx: Transaction, token: Unindexed<AclToken>, rese
     };
   if (expected !== 0 && resetIndex !== expected)
     return aclRefusal(`Invalid bootstrap reset index (specified ${resetIndex}, reset index: ${expected})`);
-  markBootstrapped(tx);
-  return tokenSet(tx, token, true);
+  return null;
 }
 
 /** Closes the bootstrap. This entry's index becomes the reset index. */

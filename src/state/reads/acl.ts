@@ -2,12 +2,20 @@
 // policy or role that was renamed or deleted.
 
 import type { AclAuthMethod, AclBindingRule, AclPolicy, AclRole, AclToken } from "../../types/acl.ts";
+import {
+  aclDigest,
+  aclPages,
+  type AclRange,
+  type AclRangeDigest,
+  type GlobalAclRow,
+  REPLICATED_ACL_TABLES,
+} from "../acl/ranges.ts";
 import type { Read } from "../read.ts";
 import { ACL_AUTH_METHODS_TOPIC, aclAuthMethodTopic } from "../tables/acl-auth-methods.ts";
 import { ACL_BINDING_RULES_TOPIC, aclBindingRuleTopic } from "../tables/acl-binding-rules.ts";
 import { ACL_POLICIES_TOPIC, aclPolicyTopic } from "../tables/acl-policies.ts";
 import { ACL_ROLES_TOPIC, aclRoleTopic } from "../tables/acl-roles.ts";
-import { ACL_TOKENS_TOPIC, aclTokenTopic } from "../tables/acl-tokens.ts";
+import { ACL_GLOBAL_TOKENS_TOPIC, ACL_TOKENS_TOPIC, aclTokenTopic } from "../tables/acl-tokens.ts";
 import { FederationReads } from "./federation.ts";
 
 /** The ACL reads of `StateStore`. */
@@ -50,6 +58,23 @@ export class AclReads extends FederationReads {
   }
   aclRoles(): Read<readonly AclRole[]> {
     return this.read(this.tables.aclRoles.all(), ACL_ROLES_TOPIC);
+  }
+
+  /** The rows of a range, without local tokens. */
+  aclRange({ table, from, to }: AclRange): GlobalAclRow[] {
+    const rows: GlobalAclRow[] = [];
+    this.tables[table].records.visit(from, to, (row: GlobalAclRow) => {
+      if (!("Local" in row && row.Local)) rows.push(row);
+    });
+    return rows;
+  }
+  /** The digests of the pages that other datacenters replicate. */
+  aclDigests(withTokens: boolean): Read<AclRangeDigest[]> {
+    const digests = REPLICATED_ACL_TABLES.filter((table) => withTokens || table !== "aclTokens")
+      .map((table) => ({ table, from: "", to: null }))
+      .flatMap((whole) => aclPages(whole, this.aclRange(whole)))
+      .map(({ rows, ...range }) => ({ ...range, digest: aclDigest(rows) }));
+    return this.read(digests, ACL_POLICIES_TOPIC, ACL_ROLES_TOPIC, ...(withTokens ? [ACL_GLOBAL_TOKENS_TOPIC] : []));
   }
 
   aclAuthMethod(name: string): Read<AclAuthMethod | null> {

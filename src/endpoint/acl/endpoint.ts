@@ -1,0 +1,65 @@
+// What the endpoints of /v1/acl share: https://developer.hashicorp.com/consul/api-docs/acl
+import { type Asker, type Need, toRead, toWrite } from "../../acl/rights.ts";
+import type { AclAction } from "../../state/acl/command.ts";
+import type { CommandResult } from "../../state/command.ts";
+import type { Read } from "../../state/read.ts";
+import type { StateStore } from "../../state/store.ts";
+import { OperationalError } from "../../types/error.ts";
+import { andThen } from "../../util/and-then.ts";
+import { isUuid } from "../../util/bytes.ts";
+import { type CommandEndpoint, everything, keyOf, type PrepareContext, type QueryEndpoint } from "../endpoint.ts";
+
+/** An ACL error with status 500, which Consul uses for most invalid requests. */
+export const invalidAcl = (message: string): OperationalError => new OperationalError("refused", message);
+
+/** The `needs` of a read of ACL records. */
+export const aclRead = (): readonly Need[] => [toRead("acl")];
+
+/** Returns `id`. @throws OperationalError if it is not a UUID. */
+export function requireAclId(id: string, noun: string): string {
+  if (!isUuid(id)) throw invalidAcl(`${noun} ID is missing or an invalid UUID`);
+  return id;
+}
+
+/** Defines a query that needs acl:read. */
+export function aclQuery<A, R>(name: string, run: (state: StateStore, args: A) => Read<R>): QueryEndpoint<A, R> {
+  const key = (args: A): string => keyOf(name, JSON.stringify(args));
+  return { kind: "query", name, acl: {}, needs: aclRead, visible: everything, run, key };
+}
+
+/** The definition of an ACL write. By default it needs acl:write. */
+interface AclWrite<A, R> extends Partial<Pick<CommandEndpoint<A, R>, "needs" | "isForPrimary" | "acl">> {
+  readonly name: string;
+  /** The type of the command that `build` returns. */
+  readonly type: AclAction["type"];
+  build(context: PrepareContext, args: A, asker: Asker): AclAction | Promise<AclAction>;
+  /** Reads the result for the row that was written. Null if the row is gone. */
+  result(state: StateStore, id: string): R | null;
+}
+
+/** Defines a write. If it is repeated, it answers with the row that the first attempt wrote. */
+export function aclCommand<A, R>({ type, build, result, ...declared }: AclWrite<A, R>): CommandEndpoint<A, R> {
+  const reply = (state: StateStore, applied: CommandResult): R => {
+    if (!applied.ok) throw new OperationalError(applied.error.code, applied.error.message);
+    const { value } = applied;
+    if (typeof value !== "string" || !value.startsWith(`${type} `))
+      throw new OperationalError("invalid-request", "the write name belongs to another write");
+    const found = result(state, value.slice(type.length + 1));
+    if (found === null) throw new OperationalError("conflict", "the record was written, but has since been deleted");
+    return found;
+  };
+  return {
+    kind: "command",
+    acl: {},
+    needs: () => [toWrite("acl")],
+    ...declared,
+    prepare(context, args, { asker, write } = { asker: "", write: null }) {
+      const propose = async (): Promise<CommandResult> => {
+        const command = await build(context, args, asker);
+        return context.acl.propose(write === null ? command : { ...command, once: write });
+      };
+      const earlier = write === null ? undefined : context.state.resultOf(write);
+      return { answer: andThen(earlier ?? propose(), (applied) => reply(context.state, applied)) };
+    },
+  };
+}

@@ -1,0 +1,75 @@
+// The links from tokens and roles to policies and roles. A write resolves them to IDs. A read fills in the current
+// names and leaves out the links whose target was deleted.
+import { normalizeIdentities } from "../../acl/identities.ts";
+import type { Read } from "../../state/read.ts";
+import type { StateStore } from "../../state/store.ts";
+import { ACL_POLICIES_TOPIC } from "../../state/tables/acl-policies.ts";
+import { ACL_ROLES_TOPIC } from "../../state/tables/acl-roles.ts";
+import type { AclGrants, AclLink } from "../../types/acl.ts";
+import { quote } from "../../util/quote.ts";
+import { invalidAcl, requireAclId } from "./endpoint.ts";
+
+/** The sources of a token's or role's rules. */
+export type LinkedGrants = AclGrants & { Roles?: AclLink[] };
+
+/** Validates the grants of a request and returns their stored form. @throws OperationalError `refused` */
+export function resolveGrants(
+  state: StateStore,
+  given: LinkedGrants,
+  owner: "token" | "role",
+  isLocal = false,
+): LinkedGrants {
+  const Policies = resolve("policy", given.Policies, ({ ID, Name }) =>
+    ID ? state.aclPolicy(ID) : state.aclPolicyNamed(Name),
+  );
+  const Roles = resolve("role", owner === "token" ? given.Roles : [], ({ ID, Name }) =>
+    ID ? state.aclRole(ID) : state.aclRoleNamed(Name),
+  );
+  return {
+    ...(Policies.length > 0 && { Policies }),
+    ...(Roles.length > 0 && { Roles }),
+    ...normalizeIdentities(given, owner, isLocal),
+  };
+}
+
+function resolve(
+  noun: string,
+  links: readonly AclLink[] | undefined,
+  find: (link: AclLink) => Read<AclLink | null>,
+): AclLink[] {
+  const found = new Map<string, AclLink>();
+  for (const link of links ?? []) {
+    const target = find(link).value;
+    if (target === null)
+      throw invalidAcl(`No such ACL ${noun} with ${link.ID ? "ID" : "name"} ${quote(link.ID || link.Name)}`);
+    found.set(target.ID, { ID: target.ID, Name: target.Name });
+  }
+  return [...found.values()];
+}
+
+/** A copy of a token or role whose links are up to date. */
+export function withCurrentLinks<T extends LinkedGrants>(state: StateStore, row: T): T {
+  const copy = { ...row };
+  for (const field of ["Policies", "Roles"] as const) {
+    const links = (row[field] ?? []).flatMap(({ ID }) => {
+      const target = (field === "Policies" ? state.aclPolicy(ID) : state.aclRole(ID)).value;
+      return target === null ? [] : [{ ID, Name: target.Name }];
+    });
+    if (links.length > 0) copy[field] = links;
+    else delete copy[field];
+  }
+  return copy;
+}
+
+/** An answer made from `read` that also depends on policies and roles. */
+export function linkedRead<T>(state: StateStore, read: Read<unknown>, value: T): Read<T> {
+  const topics = [...new Set([...read.topics, ACL_POLICIES_TOPIC, ACL_ROLES_TOPIC])];
+  return { value, topics, index: Math.max(...topics.map((topic) => state.topicIndex(topic))) };
+}
+
+/** Builds a list filter for links to `id`. The empty ID matches everything. @throws OperationalError `refused` */
+export function linksTo(id: string, noun: string): (links: readonly AclLink[] | undefined) => boolean {
+  if (id === "") return () => true;
+  const wanted = requireAclId(id, noun).toLowerCase();
+  return (links = []) => links.some(({ ID }) => ID === wanted);
+}

@@ -1,0 +1,53 @@
+// What a secondary reads from the primary to replicate ACLs, and the status of that replication. These answers are
+// never filtered or redacted: an asker gets all of an answer or is refused.
+import { GLOBAL_MANAGEMENT_ID } from "../../acl/builtin.ts";
+import { type Need, toRead, toWrite } from "../../acl/rights.ts";
+import {
+  type AclPage,
+  aclPages,
+  type AclRange,
+  type AclRangeDigest,
+  REPLICATED_ACL_TABLES,
+} from "../../state/acl/ranges.ts";
+import type { StateStore } from "../../state/store.ts";
+import { type CommandEndpoint, noToken, type QueryEndpoint } from "../endpoint.ts";
+import type { LinkStatus } from "../federation.ts";
+import { aclQuery, invalidAcl } from "./endpoint.ts";
+
+const needs = (hasSecrets: boolean): Need[] => [hasSecrets ? toWrite("acl") : toRead("acl")];
+
+/** The digests of all policies and roles, and on request of the global tokens. */
+export const aclDigestList: QueryEndpoint<{ withTokens: boolean }, AclRangeDigest[]> = {
+  ...aclQuery("acl.digests", (state, { withTokens }: { withTokens: boolean }) =>
+    initialized(state).aclDigests(withTokens),
+  ),
+  needs: ({ withTokens }) => needs(withTokens),
+};
+
+/** The first page of the rows in a range. */
+export const aclPageGet: QueryEndpoint<AclRange, AclPage> = {
+  ...aclQuery("acl.page", (state, range: AclRange) => {
+    if (!REPLICATED_ACL_TABLES.includes(range.table)) throw invalidAcl("this table is not replicated");
+    return { value: aclPages(range, initialized(state).aclRange(range))[0]!, index: state.lastIndex, topics: [] };
+  }),
+  needs: ({ table }) => needs(table === "aclTokens"),
+  key: () => null,
+};
+
+/** A store without the built-in records would make a secondary delete all of its own. */
+function initialized(state: StateStore): StateStore {
+  if (state.aclPolicy(GLOBAL_MANAGEMENT_ID).value === null)
+    throw invalidAcl("the primary datacenter has not set up its ACLs yet");
+  return state;
+}
+
+/** The ACL link of this datacenter's leader. The primary has none. */
+export const aclReplicationStatus: CommandEndpoint<null, { link: LinkStatus | null; withTokens: boolean }> = {
+  kind: "command",
+  name: "acl.replication",
+  acl: {},
+  needs: noToken,
+  prepare: ({ federation, acl }) => ({
+    answer: { link: federation.status.links.find(({ kind }) => kind === "acl") ?? null, withTokens: acl.hasTokens },
+  }),
+};

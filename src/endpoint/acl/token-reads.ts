@@ -1,0 +1,121 @@
+// Reads of tokens: https://developer.hashicorp.com/consul/api-docs/acl/tokens
+// A request that a secondary has forwarded sees only global tokens.
+import { policyHash } from "../../acl/hash.ts";
+import type { Rights } from "../../acl/rights.ts";
+import { previewTemplate } from "../../acl/templates.ts";
+import { HIDDEN_SECRET } from "../../state/acl/tokens.ts";
+import { fold } from "../../state/key.ts";
+import type { StateStore } from "../../state/store.ts";
+import type { AclGrants, AclPolicy, AclRole, AclTemplateVariables, AclToken } from "../../types/acl.ts";
+import { hex, utf8 } from "../../util/bytes.ts";
+import { anyToken, everything, keyOf, type QueryEndpoint } from "../endpoint.ts";
+import type { ForPrimary } from "../federation.ts";
+import { aclQuery, requireAclId } from "./endpoint.ts";
+import { linkedRead, linksTo, withCurrentLinks } from "./links.ts";
+
+/** A token, and on request everything that gives it rules. */
+export type TokenDetails = AclToken & { ExpandedPolicies?: AclPolicy[]; ExpandedRoles?: AclRole[] };
+
+/** The filters of the token list. An empty one matches every token. */
+interface TokenFilters extends ForPrimary {
+  policy: string;
+  role: string;
+  authMethod: string;
+  serviceName: string;
+}
+
+type GetArgs = ForPrimary & { id: string; expanded: boolean };
+
+/** Whether a request may see a token. The primary's local tokens do not exist for other datacenters. */
+export const isInReach = (token: AclToken | null, { forwarded }: ForPrimary): token is AclToken =>
+  token !== null && (forwarded === undefined || !token.Local);
+
+const seesSecrets = (rights: Rights): boolean => rights.allows("acl", "", "write");
+const hidden = (token: AclToken): AclToken => ({ ...token, SecretID: HIDDEN_SECRET });
+
+/** One token, by accessor. */
+export const aclTokenGet: QueryEndpoint<GetArgs, TokenDetails | null> = {
+  ...aclQuery("acl.token-get", (state, args: GetArgs) => {
+    const read = state.aclToken(requireAclId(args.id, "Accessor"));
+    const token = isInReach(read.value, args) ? withCurrentLinks(state, read.value) : null;
+    return linkedRead(state, read, token !== null && args.expanded ? expand(state, token) : token);
+  }),
+  acl: { readsTokens: true },
+  visible: (token, rights) => (token === null || seesSecrets(rights) ? token : hidden(token)),
+  isFiltered: () => false,
+};
+
+/** The token with this secret. Knowing the secret is the permission. */
+export const aclTokenSelf: QueryEndpoint<ForPrimary & { secret: string }, AclToken | null> = {
+  kind: "query",
+  name: "acl.token-self",
+  acl: { readsTokens: true },
+  needs: anyToken,
+  visible: everything,
+  run(state, args) {
+    const read = state.aclTokenBySecret(args.secret);
+    return linkedRead(state, read, isInReach(read.value, args) ? withCurrentLinks(state, read.value) : null);
+  },
+  key: () => null,
+};
+
+/** The tokens that match all filters. */
+export const aclTokenList: QueryEndpoint<TokenFilters, AclToken[]> = {
+  ...aclQuery("acl.token-list", (state, args: TokenFilters) => {
+    const [hasPolicy, hasRole] = [linksTo(args.policy, "Policy"), linksTo(args.role, "Role")];
+    const [method, service] = [fold(args.authMethod), fold(args.serviceName)];
+    const read = state.aclTokens();
+    const tokens = read.value
+      .filter((token) => isInReach(token, args) && (method === "" || fold(token.AuthMethod ?? "") === method))
+      .filter((token) => service === "" || servicesOf(token).includes(service))
+      .map((token) => withCurrentLinks(state, token))
+      .filter((token) => hasPolicy(token.Policies) && hasRole(token.Roles));
+    return linkedRead(state, read, tokens);
+  }),
+  acl: { readsTokens: true },
+  visible: (tokens, rights) => (seesSecrets(rights) ? tokens : tokens.map(hidden)),
+  isFiltered: () => false,
+};
+
+function servicesOf({ ServiceIdentities = [], TemplatedPolicies = [] }: AclGrants): (string | undefined)[] {
+  const templated = TemplatedPolicies.filter(({ TemplateName }) => TemplateName === "builtin/service");
+  return [
+    ...ServiceIdentities.map((each) => each.ServiceName),
+    ...templated.map((each) => each.TemplateVariables?.name),
+  ];
+}
+
+function expand(state: StateStore, token: AclToken): TokenDetails {
+  const roles = (token.Roles ?? []).flatMap(({ ID }) => state.aclRole(ID).value ?? []);
+  const policies = [token, ...roles].flatMap((owner) => policiesOf(state, owner));
+  return {
+    ...token,
+    ExpandedPolicies: [
+      ...new Map(policies.map((each) => [keyOf(each.ID, ...(each.Datacenters ?? [])), each])).values(),
+    ],
+    ExpandedRoles: roles.map((role) => withCurrentLinks(state, role)),
+  };
+}
+
+function policiesOf(state: StateStore, grants: AclGrants): AclPolicy[] {
+  const { Policies = [], ServiceIdentities = [], NodeIdentities = [], TemplatedPolicies = [] } = grants;
+  return [
+    ...Policies.flatMap(({ ID }) => state.aclPolicy(ID).value ?? []),
+    ...ServiceIdentities.map((each) =>
+      syntheticPolicy("builtin/service", { name: each.ServiceName }, each.Datacenters),
+    ),
+    ...NodeIdentities.map((each) => syntheticPolicy("builtin/node", { name: each.NodeName }, [each.Datacenter])),
+    ...TemplatedPolicies.map((each) => syntheticPolicy(each.TemplateName, each.TemplateVariables, each.Datacenters)),
+  ];
+}
+
+/** Consul's ID of a synthetic policy is its rules in hexadecimal, followed by the offset basis of FNV-128. */
+const FNV_128_BASIS = "6c62272e07bb014262b821756295c58d";
+
+/** The policy that a template stands for, named as in Consul. @throws OperationalError `invalid-request` */
+export function syntheticPolicy(template: string, variables?: AclTemplateVariables, Datacenters?: string[]): AclPolicy {
+  const preview = previewTemplate(template, variables);
+  const ID = hex(utf8(preview.Rules)) + FNV_128_BASIS;
+  const policy = { ...preview, ID, Name: `synthetic-policy-${ID}`, ...(Datacenters && { Datacenters }) };
+  return { ...policy, Hash: policyHash(policy) };
+}

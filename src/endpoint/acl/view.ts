@@ -1,0 +1,41 @@
+// What a server and its ACL endpoints know about each other.
+import type { MethodDefinition } from "../../acl/auth-method.ts";
+import type { LoginIdentity } from "../../acl/binding.ts";
+import type { Asker } from "../../acl/rights.ts";
+import type { Command, CommandResult } from "../../state/command.ts";
+import type { StateStore } from "../../state/store.ts";
+import { OperationalError } from "../../types/error.ts";
+
+/** Says which datacenter runs an ACL endpoint. By default it is the one that was asked. */
+export interface AclPlacement<A> {
+  /** A query that goes to the primary if this datacenter does not replicate tokens. */
+  readonly readsTokens?: true;
+  /** For a command about a token: whether that token is local. If it is not, the command goes to the primary. */
+  isLocal?(args: A, state: StateStore, asker: Asker): boolean;
+}
+
+/** The ACL services of the leader. */
+export interface AclView {
+  /** True in the primary, and in a secondary that replicates tokens. Only they have local tokens and auth methods. */
+  readonly hasTokens: boolean;
+  readonly authenticator: {
+    check(method: MethodDefinition): Promise<void>;
+    verify(method: MethodDefinition, bearerToken: string): Promise<LoginIdentity>;
+  };
+  /** Returns the number in the bootstrap reset file, or 0 without a file. Deletes the file if it holds `expected`. */
+  takeResetIndex(expected: number): Promise<number>;
+  propose(command: Command): CommandResult | Promise<CommandResult>;
+}
+
+/** The error of every ACL request while ACLs are off. */
+export const aclsDisabled = (): OperationalError =>
+  new OperationalError("unsupported", "ACL support disabled", { status: 401 });
+
+/** @throws OperationalError unless this datacenter can have local tokens and auth methods. */
+export function requireLocalTokens({ hasTokens }: AclView): void {
+  if (!hasTokens)
+    throw new OperationalError(
+      "refused",
+      "Local tokens are disabled: set acl.enable_token_replication on the servers of this datacenter",
+    );
+}

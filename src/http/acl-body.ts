@@ -1,0 +1,97 @@
+// The request bodies of /v1/acl. Fields that only replies have are accepted, so that a record can be written back.
+import type { aclLogin, aclMethodSet, aclRuleSet } from "../endpoint/acl/login.ts";
+import type { aclPolicySet, aclRoleSet } from "../endpoint/acl/policies.ts";
+import type { aclTokenCreate } from "../endpoint/acl/token-writes.ts";
+import type { CommandEndpoint } from "../endpoint/endpoint.ts";
+import type { AclTemplateVariables } from "../types/acl.ts";
+import { bool, DecodeError, type Decoder, duration, list, map, mapped, nullable, raw, string } from "../util/decode.ts";
+import { indexes, record, tenancy } from "./body.ts";
+
+type BodyOf<E> = E extends CommandEndpoint<infer A, unknown> ? Decoder<A> : never;
+
+const RFC_3339 = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d+)?(?:Z|[+-]\d\d:\d\d)$/;
+
+/** Go's zero time, which stands for "none". */
+export const ACL_ZERO_TIME = "0001-01-01T00:00:00Z";
+
+const time: Decoder<number | null> = mapped(string, (given, path) => {
+  if (given === "" || given === ACL_ZERO_TIME) return null;
+  const ms = RFC_3339.test(given) ? Date.parse(given) : Number.NaN;
+  if (Number.isNaN(ms)) throw new DecodeError(`${path} must be a time such as 2030-01-02T15:04:05Z`);
+  return ms;
+});
+
+/** The variables of a template. */
+export const variablesBody: Decoder<AclTemplateVariables> = record({ name: string });
+
+const stored = { ...indexes, ...tenancy, Hash: raw };
+const Datacenters = list(string);
+const links = list(record({ ID: string, Name: string }));
+const grants = {
+  Policies: links,
+  ServiceIdentities: list(record({ ServiceName: string, Datacenters })),
+  NodeIdentities: list(record({ NodeName: string, Datacenter: string })),
+  TemplatedPolicies: list(
+    record({ TemplateName: string, TemplateVariables: variablesBody, Datacenters }, { TemplateID: raw }),
+  ),
+};
+const named = { ID: string, Name: string, Description: string };
+
+/** A token. */
+export const tokenBody: BodyOf<typeof aclTokenCreate> = record(
+  {
+    AccessorID: string,
+    SecretID: string,
+    Description: string,
+    ...grants,
+    Roles: links,
+    Local: bool,
+    AuthMethod: string,
+    ExpirationTime: time,
+    ExpirationTTL: duration,
+  },
+  { ...stored, CreateTime: raw },
+);
+
+/** A policy. */
+export const policyBody: BodyOf<typeof aclPolicySet> = record({ ...named, Rules: string, Datacenters }, stored);
+
+/** A role. */
+export const roleBody: BodyOf<typeof aclRoleSet> = record({ ...named, ...grants }, stored);
+
+/** An auth method. */
+export const methodBody: BodyOf<typeof aclMethodSet> = record(
+  {
+    Name: string,
+    Type: string,
+    DisplayName: string,
+    Description: string,
+    MaxTokenTTL: duration,
+    TokenLocality: string,
+    Config: nullable(map(raw)),
+  },
+  stored,
+);
+
+/** A binding rule. */
+export const ruleBody: BodyOf<typeof aclRuleSet> = record(
+  {
+    ID: string,
+    Description: string,
+    AuthMethod: string,
+    Selector: string,
+    BindType: string,
+    BindName: string,
+    BindVars: nullable(variablesBody),
+  },
+  stored,
+);
+
+/** A login. */
+export const loginBody: BodyOf<typeof aclLogin> = record(
+  { AuthMethod: string, BearerToken: string, Meta: map(string) },
+  tenancy,
+);
+
+/** A bootstrap. */
+export const bootstrapBody: Decoder<{ BootstrapSecret: string }> = record({ BootstrapSecret: string });

@@ -1,0 +1,75 @@
+// What the routes of /v1/acl share: the reply while ACLs are off, and Consul's headers and errors.
+import { NO_SUCH_TOKEN } from "../endpoint/acl/token-writes.ts";
+import { aclsDisabled } from "../endpoint/acl/view.ts";
+import { OperationalError } from "../types/error.ts";
+import { stringifyJson } from "../util/json.ts";
+import type { Context } from "./context.ts";
+import { HttpError } from "./errors.ts";
+import type { Encoding } from "./json-encoding.ts";
+import { jsonReply, type Reply, textReply } from "./reply.ts";
+import { type Method, READ_PARAMS, type RouteRow } from "./route-table.ts";
+
+/** Builds a row from a line such as `GET policy/:policy`. The path is relative to /v1/acl. */
+export function aclRoute(
+  line: `${Method} ${string}`,
+  summary: string,
+  handle: RouteRow["handle"],
+  params: readonly string[] = [],
+): RouteRow {
+  const [method, path, tail] = line.split(/[ :]/) as [Method, string, string?];
+  return {
+    method,
+    ...(tail === undefined ? { path: `/v1/acl/${path}` } : { path: `/v1/acl/${path}*`, tail }),
+    params,
+    summary,
+    handle(c) {
+      if (!c.agent.config.acl.enabled) throw aclsDisabled();
+      return handle(c);
+    },
+  };
+}
+
+const UNANSWERED = ["X-Consul-Index", "1", "X-Consul-Knownleader", "false", "X-Consul-Lastcontact", "0"];
+
+/** Like `aclRoute`, for a blocking query. Consul sends the headers of a read with a 403 too. */
+export function aclReadRoute(
+  path: string,
+  summary: string,
+  handle: RouteRow["handle"],
+  params: readonly string[] = [],
+): RouteRow {
+  const read = async (c: Context): Promise<Reply> => {
+    try {
+      return await handle(c);
+    } catch (error) {
+      throw error instanceof OperationalError && error.code === "permission-denied"
+        ? new HttpError(error, UNANSWERED)
+        : error;
+    }
+  };
+  return aclRoute(`GET ${path}`, summary, read, [...params, ...READ_PARAMS]);
+}
+
+/** Encodes one record, or Consul's reply for a missing one. */
+export function aclRecord<R>(
+  { pretty }: Context,
+  noun: string,
+  shape: (row: R) => unknown = (row) => row,
+): Encoding<R | null> {
+  const [status, missing] =
+    noun === "token" ? [403, NO_SUCH_TOKEN] : [404, `Requested ${noun} does not exist: ACL not found`];
+  return {
+    form: `acl:${pretty}`,
+    encode: (row, headers) =>
+      row === null
+        ? textReply(status, missing, status === 403 ? UNANSWERED : headers)
+        : jsonReply(stringifyJson(shape(row), pretty), headers),
+  };
+}
+
+/** The ID in the path. @throws OperationalError if the body has another one. */
+export function agreedId(inPath: string, inBody: string, field: string): string {
+  if (inBody !== "" && inBody !== inPath)
+    throw new OperationalError("invalid-request", `${field} in URL and payload do not match`);
+  return inPath;
+}

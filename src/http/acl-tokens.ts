@@ -1,0 +1,106 @@
+// The routes of /v1/acl that deal with tokens: https://developer.hashicorp.com/consul/api-docs/acl/tokens
+import { aclLogin, aclLogout } from "../endpoint/acl/login.ts";
+import { aclTokenGet, aclTokenList, aclTokenSelf } from "../endpoint/acl/token-reads.ts";
+import {
+  aclTokenBootstrap,
+  aclTokenClone,
+  aclTokenCreate,
+  aclTokenDelete,
+  aclTokenUpdate,
+  NO_SUCH_TOKEN,
+} from "../endpoint/acl/token-writes.ts";
+import type { AclToken } from "../types/acl.ts";
+import { OperationalError } from "../types/error.ts";
+import { stringifyJson } from "../util/json.ts";
+import { bootstrapBody, loginBody, tokenBody } from "./acl-body.ts";
+import { aclReadRoute, aclRecord, aclRoute, agreedId } from "./acl-route.ts";
+import type { Context } from "./context.ts";
+import { jsonEncoding } from "./json-encoding.ts";
+import type { Reply } from "./reply.ts";
+import type { RouteRow } from "./route-table.ts";
+
+/** The routes for tokens, bootstrap, login and logout. */
+export const aclTokenRoutes: readonly RouteRow[] = [
+  aclRoute("PUT bootstrap", "Creates the first management token", bootstrap),
+  aclRoute("POST login", "Exchanges a bearer token for an ACL token", login),
+  aclRoute("POST logout", "Deletes the request's token, if a login created it", async (c) =>
+    c.reply(await c.command(aclLogout, {})),
+  ),
+  aclReadRoute("tokens", "Lists tokens", listTokens, ["policy", "role", "authmethod", "servicename"]),
+  aclRoute("PUT token", "Creates a token", put),
+  aclReadRoute("token/self", "Reads the request's token", readSelf),
+  aclReadRoute("token/:token", "Reads a token", get, ["expanded"]),
+  aclRoute("PUT token/:token", "Updates a token, or copies it (/clone)", put),
+  aclRoute("DELETE token/:token", "Deletes a token", async (c) =>
+    c.reply(await c.command(aclTokenDelete, { id: accessorOf(c) })),
+  ),
+];
+
+const CLONE = "/clone";
+
+const accessorOf = (c: Context): string => c.requireTail("Missing token AccessorID");
+
+const tokenShape = (token: AclToken): object => ({
+  ...token,
+  ...(token.ExpirationTime !== undefined && { ExpirationTime: new Date(token.ExpirationTime).toISOString() }),
+  CreateTime: new Date(token.CreateTime).toISOString(),
+});
+
+const tokenList = jsonEncoding<AclToken[]>("tokens", (tokens, pretty) => stringifyJson(tokens.map(tokenShape), pretty));
+
+async function bootstrap(c: Context): Promise<Reply> {
+  const { BootstrapSecret: secret } = await c.optionalJson(bootstrapBody, "Request decoding failed");
+  const token = await c.command(aclTokenBootstrap, { secret });
+  return c.reply({ ID: token.SecretID, ...tokenShape(token) });
+}
+
+async function login(c: Context): Promise<Reply> {
+  return c.reply(tokenShape(await c.command(aclLogin, await c.json(loginBody, "Failed to decode request body"))));
+}
+
+async function put(c: Context): Promise<Reply> {
+  const draft = await c.json(tokenBody, "Token decoding failed");
+  if (c.tail === "") return c.reply(tokenShape(await c.command(aclTokenCreate, draft)));
+  const token = c.tail.endsWith(CLONE)
+    ? c.command(aclTokenClone, { id: c.tail.slice(0, -CLONE.length), description: draft.Description })
+    : c.command(aclTokenUpdate, { ...draft, AccessorID: agreedId(c.tail, draft.AccessorID, "Token Accessor ID") });
+  return c.reply(tokenShape(await token));
+}
+
+function listTokens(c: Context): Reply | Promise<Reply> {
+  const given = (name: string): string => c.query.get(name) ?? "";
+  const filters = {
+    policy: given("policy"),
+    role: given("role"),
+    authMethod: given("authmethod"),
+    serviceName: given("servicename"),
+  };
+  return c.read(aclTokenList, filters, tokenList(c.pretty));
+}
+
+async function readSelf(c: Context): Promise<Reply> {
+  try {
+    return await c.read(aclTokenSelf, { secret: c.asker }, aclRecord(c, "token", tokenShape));
+  } catch (error) {
+    const isUnknown = error instanceof OperationalError && error.code === "permission-denied";
+    throw isUnknown ? new OperationalError("permission-denied", NO_SUCH_TOKEN) : error;
+  }
+}
+
+function get(c: Context): Reply | Promise<Reply> {
+  const { acl, nodeName } = c.agent.config;
+  const expanded = c.query.has("expanded");
+  const expandedShape = (token: AclToken): object => ({
+    ...tokenShape(token),
+    NamespaceDefaultPolicyIDs: null,
+    NamespaceDefaultRoleIDs: null,
+    AgentACLDefaultPolicy: acl.defaultPolicy,
+    AgentACLDownPolicy: acl.downPolicy,
+    ResolvedByAgent: nodeName,
+  });
+  return c.read(
+    aclTokenGet,
+    { id: accessorOf(c), expanded },
+    aclRecord(c, "token", expanded ? expandedShape : tokenShape),
+  );
+}

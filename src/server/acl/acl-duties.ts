@@ -1,0 +1,134 @@
+// The leader's ACL work: it creates the built-in records and the initial management token, and deletes expired tokens.
+import { ANONYMOUS_SECRET_ID, anonymousToken, builtinPolicies } from "../../acl/builtin.ts";
+import { managementToken } from "../../endpoint/acl/token-writes.ts";
+import type { Timer } from "../../host/timers.ts";
+import type { Change } from "../../state/change.ts";
+import type { Command } from "../../state/command.ts";
+import type { StateStore } from "../../state/store.ts";
+import { uuid } from "../../util/bytes.ts";
+import type { ServerOptions } from "../server-options.ts";
+
+/** The level that introduced ACLs. */
+export const ACL_LEVEL = 2;
+/** How long a new leader holds requests for the set-up. It ends sooner unless a server is old or down. */
+const HOLD_MS = 3000;
+const RETRY_MS = 1000;
+const REAPED_AT_ONCE = 4096;
+/** Expiry follows the wall clock, which can jump, so a long wait is checked again after this time. */
+const WAIT_MAX_MS = 3_600_000;
+
+interface AclDutiesHost extends Pick<ServerOptions, "acl" | "platform" | "timers" | "log"> {
+  readonly server: {
+    readonly state: StateStore;
+    readonly federation: { readonly isPrimary: boolean };
+    write(command: Command): Promise<unknown>;
+  };
+}
+
+/** Runs while this server leads with ACLs on. */
+export class AclDuties {
+  readonly #host: AclDutiesHost;
+  #isActive = false;
+  #isSetUpDue = false;
+  #isWriting = false;
+  #timer: Timer | null = null;
+  #hold: { done: Promise<void>; release(): void; timer: Timer } | null = null;
+
+  constructor(host: AclDutiesHost) {
+    this.#host = host;
+  }
+
+  /** Requests wait for this, so that the initial management token is valid from the start. Usually null. */
+  get settingUp(): Promise<void> | null {
+    return this.#hold?.done ?? null;
+  }
+
+  /** Called on becoming leader, and after a restore. */
+  start(): void {
+    const { acl, timers } = this.#host;
+    if (!acl.enabled) return;
+    this.#isActive = true;
+    this.#isSetUpDue = !this.#isSetUp;
+    if (this.#isSetUpDue && this.#hold === null) {
+      let release = (): void => {};
+      const done = new Promise<void>((resolve) => (release = resolve));
+      this.#hold = { done, release, timer: timers.after(HOLD_MS, () => this.#release()) };
+    }
+    this.#next();
+  }
+
+  stop(): void {
+    this.#isActive = false;
+    this.#host.timers.cancel(this.#timer);
+    this.#release();
+  }
+
+  /** Called after every command, because a rise of the level changes no row. */
+  applied(): void {
+    if (this.#isSetUpDue) this.#next();
+  }
+
+  changed(changes: readonly Change[]): void {
+    if (this.#isActive && changes.some(({ table }) => table === "aclTokens")) this.#next();
+  }
+
+  get #isSetUp(): boolean {
+    const { state, federation } = this.#host.server;
+    if (state.level < ACL_LEVEL) return false;
+    const secrets = [ANONYMOUS_SECRET_ID, this.#host.acl.tokens.initialManagement];
+    return (
+      !federation.isPrimary || secrets.every((secret) => secret === "" || state.aclTokenBySecret(secret).value !== null)
+    );
+  }
+
+  #release(): void {
+    this.#host.timers.cancel(this.#hold?.timer ?? null);
+    this.#hold?.release();
+    this.#hold = null;
+  }
+
+  /** Starts the write that is due, or sets the timer for the next one. */
+  #next(): void {
+    const { server, timers, platform } = this.#host;
+    if (!this.#isActive || this.#isWriting || server.state.level < ACL_LEVEL) return;
+    timers.cancel(this.#timer);
+    const nowMs = platform.wall();
+    this.#isSetUpDue &&= !this.#isSetUp;
+    if (!this.#isSetUpDue) this.#release();
+    const waitMs = (server.state.aclNextExpiry() ?? Infinity) - nowMs;
+    if (waitMs <= 0) void this.#write({ type: "acl.token-reap", nowMs, limit: REAPED_AT_ONCE });
+    else if (this.#isSetUpDue) void this.#write(this.#initialize(nowMs));
+    // The timer wakes a sleeping server, whose `start` then finds the expired tokens.
+    else if (waitMs < Infinity) this.#timer = timers.after(Math.min(waitMs, WAIT_MAX_MS), () => this.#next(), true);
+  }
+
+  async #write(command: Command): Promise<void> {
+    const { server, timers, log } = this.#host;
+    this.#isWriting = true;
+    try {
+      // The caller may be in the middle of applying an entry.
+      await Promise.resolve();
+      await server.write(command);
+    } catch (error) {
+      if (this.#isActive) {
+        log("error", "failed to write ACL records, will try again", { command: command.type, error });
+        await new Promise<void>((resolve) => void timers.after(RETRY_MS, resolve, true));
+      }
+    }
+    this.#isWriting = false;
+    this.#next();
+  }
+
+  #initialize(CreateTime: number): Command {
+    const { acl, platform } = this.#host;
+    const SecretID = acl.tokens.initialManagement;
+    const fields = {
+      AccessorID: uuid(platform.random(16)),
+      SecretID,
+      Description: "Initial Management Token",
+      CreateTime,
+    };
+    const management = SecretID === "" ? null : managementToken(fields);
+    return { type: "acl.initialize", policies: builtinPolicies(), anonymous: anonymousToken(CreateTime), management };
+  }
+}
