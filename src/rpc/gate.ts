@@ -1,5 +1,5 @@
 // The one place where requests are authorized. The agent that runs an endpoint checks the declared needs against the
-// asker's rights first, and filters the result afterwards. An agent that only forwards a request decides nothing.
+// asker's rights first, and filters the result afterwards. An agent that only forwards a request lends no rights.
 import { ALL_RIGHTS, type Asker, type Need, type Rights } from "../acl/rights.ts";
 import { type Guarded, noToken, type QueryEndpoint } from "../endpoint/endpoint.ts";
 import type { Read } from "../state/read.ts";
@@ -17,6 +17,8 @@ export type RightsUse = "decision" | "linearizable" | "cached";
 
 /** Turns tokens into rights. */
 export interface RightsResolver {
+  /** The store of a server whose group is below the level of ACLs, or else null. */
+  readonly storeWithoutAcls: StateStore | null;
   /** Fetches the asker's rights from another agent if necessary. Null if `rightsOf` can answer now. */
   load(asker: Asker, use: RightsUse): Promise<void> | null;
   /** Returns the same object while it is current. @throws OperationalError `permission-denied` for an invalid token. */
@@ -141,6 +143,22 @@ export class Gate {
       await this.#resolver?.load(asker, "decision");
       return this.run(request, subject, () => value);
     });
+  }
+
+  /**
+   * Forwards a server's command or action to its leader, which normally decides. In a group below the level of ACLs the
+   * leader may let everybody in, so this server decides first.
+   */
+  toLeader<T>(request: AnyRequest, agent: unknown, forward: () => Promise<T>): T | Promise<T> {
+    const resolver = this.#resolver;
+    if (resolver === null || resolver.storeWithoutAcls === null) return forward();
+    const run = (): T | Promise<T> => {
+      const state = resolver.storeWithoutAcls;
+      if (state === null) return forward();
+      const subject = request.endpoint.kind === "action" ? agent : state;
+      return this.run(request as GuardedRequest<unknown, T, unknown>, subject, forward);
+    };
+    return this.load(request)?.then(run) ?? run();
   }
 
   /**

@@ -263,6 +263,8 @@ export class Route {
       return endpoint.kind === "action" ? reply : whileUpstream(options, peer, isWrite, reply);
     };
     const delivery = { isWrite, isBlocking: read.index > 0, holdMs: read.holdMs ?? options.holdMs, send };
+    if (server !== null && options.gate.isOn && endpoint.kind !== "query")
+      delivery.send = (peer) => options.gate.toLeader(request, options.agent, async () => send(peer));
     return retry(new UpstreamLink(options, delivery, here), delivery, options.now);
   }
 

@@ -136,14 +136,14 @@ export class RemoteRights {
     } catch (error) {
       if (isSilence(error)) {
         host.down(error);
-        this.#applyDownPolicy(secret);
+        this.#applyDownPolicy(secret, host.timers.now - askedAtMs);
       } else if (error instanceof OperationalError) this.#store(secret, error);
       else
         this.#store(secret, new OperationalError("refused", "A server sent an unreadable ACL token", { cause: error }));
     }
   }
 
-  #applyDownPolicy(secret: string): void {
+  #applyDownPolicy(secret: string, waitedMs: number): void {
     const { downPolicy } = this.#host.acl;
     const known = this.#entry(secret)?.outcome;
     // An outage does not bring back a token that is known to be invalid.
@@ -153,7 +153,9 @@ export class RemoteRights {
     if (fixed === null && known?.token)
       return this.#store(secret, known, this.#host.timers.now + Math.max(UNRESOLVED_TTL_MS, this.#ttlMs(known.token)));
     const accessorId = known?.accessorId ?? UNRESOLVED_ACCESSOR;
-    this.#store(secret, new TokenRights(this.#host, fixed ?? this.#defaultRules, accessorId));
+    // A quick failure is cheap to repeat, and the fallback should end as soon as a server answers.
+    const staleAtMs = this.#host.timers.now + Math.min(waitedMs, UNRESOLVED_TTL_MS);
+    this.#store(secret, new TokenRights(this.#host, fixed ?? this.#defaultRules, accessorId), staleAtMs);
   }
 
   /** One call fetches a token with its roles and policies, so the shortest time to live among them applies. */

@@ -9,17 +9,19 @@ import type { AgentConfig } from "../../config/config-types.ts";
 import type { Platform } from "../../platform.ts";
 import { noLeader } from "../../rpc/errors.ts";
 import type { RightsResolver, RightsUse } from "../../rpc/gate.ts";
+import { ACL_LEVEL } from "../../server/acl/acl-duties.ts";
 import type { Server } from "../../server/server.ts";
+import type { StateStore } from "../../state/store.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { Counter, Meter, Sample } from "../../util/instrument.ts";
 import { seedOf } from "../../util/random.ts";
 import type { Logs } from "../telemetry/logs.ts";
 import type { AgentTokens } from "../tokens.ts";
-import { AclWarnings } from "./warnings.ts";
 import { INACTIVE_ACCESSOR, RemoteRights } from "./remote-rights.ts";
 import { isSameSecret } from "./secret-cache.ts";
 import { StoreRights } from "./store-rights.ts";
 import { type ResolvedToken, type RightsClock, TokenRights } from "./token-rights.ts";
+import { AclWarnings } from "./warnings.ts";
 
 /** Consul's names for its built-in rule sets. They are never tokens. */
 const ROOT_NAMES: readonly string[] = ["allow", "deny", "manage"];
@@ -102,6 +104,10 @@ export class TokenResolver implements RightsResolver {
     return this.#store?.primary ?? null;
   }
 
+  get storeWithoutAcls(): StateStore | null {
+    return this.#server !== null && this.#server.state.level < ACL_LEVEL ? this.#server.state : null;
+  }
+
   peek(asker: Asker): TokenRights | null {
     const rights = this.#cached(asker || ANONYMOUS_SECRET_ID);
     if (rights !== null) this.#hits.add(1);
@@ -118,7 +124,7 @@ export class TokenResolver implements RightsResolver {
       return this.#remote.load(secret, use === "cached" ? CACHED_TTL_MIN_MS : 0);
     const initializing = store.isInitialized ? null : store.untilInitialized();
     if (initializing !== null) return initializing.then(() => this.load(asker, use) ?? undefined);
-    return use === "linearizable" ? null : store.untilCurrent();
+    return use === "linearizable" && store.isInitialized ? null : store.untilCurrent();
   }
 
   rightsOf(asker: Asker): TokenRights {

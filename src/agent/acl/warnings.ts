@@ -1,6 +1,7 @@
 // Log lines for the situations in which ACLs do not work as configured. Requests trigger them, so they are throttled.
 import type { AclConfig } from "../../config/config-types.ts";
 import type { Timers } from "../../host/timers.ts";
+import { ACL_LEVEL } from "../../server/acl/acl-duties.ts";
 import type { Logger } from "../telemetry/logs.ts";
 
 const REPEAT_MS = 60_000;
@@ -21,7 +22,7 @@ export class AclWarnings {
   /** This server has a leader, but its store has no tokens. */
   uninitialized(level: number): void {
     const remedy =
-      level < 2
+      level < ACL_LEVEL
         ? "The servers are held at level 1. Upgrade or remove every older server, which lets everybody in, and set acl.enabled on all"
         : "Set acl.enabled on the leader too";
     this.#log("error", `ACLs ARE NOT ACTIVE: tokens are ignored and default_policy decides. ${remedy}`, {
