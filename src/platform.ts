@@ -2,9 +2,11 @@
 // the simulator. Agent code uses no global clock, timer, fetch or randomness.
 import type { CheckerAnswer, CheckerOrder } from "./check/checker-orders.ts";
 import type { CheckSpec, CheckTls } from "./check/spec.ts";
+import type { RotatedFileOptions } from "./config/audit.ts";
 import type { Entry, HardState } from "./raft/types.ts";
 import type { TableStorage } from "./state/stored-tables.ts";
 
+export type { RotatedFileOptions } from "./config/audit.ts";
 export type { StoredTable, TableStorage } from "./state/stored-tables.ts";
 
 /** Everything outside an agent. Times are milliseconds. */
@@ -42,6 +44,8 @@ export interface Platform {
   readonly raftFiles?: Pick<Blobs, "read" | "write" | "delete">;
   /** Records a log line or a metric. Never throws. */
   report(event: ReportEvent): void;
+  /** Opens a file for the audit log. Absent if the runtime has no files. @throws OperationalError */
+  rotatedFile?(options: RotatedFileOptions): RotatedFile;
   /** Opens and closes a connection, for TCP checks. Absent if the runtime has no sockets. */
   readonly tcp?: TcpProbe;
   /** HTTP/2 without an upgrade from HTTP/1, for gRPC and H2PING checks. Absent if the runtime lacks it. */
@@ -118,6 +122,13 @@ export interface Peers {
     sending?: () => void,
     datacenter?: string,
   ): Promise<Uint8Array>;
+}
+
+/** A log file that is open for appending. */
+export interface RotatedFile {
+  /** @param line includes its line break. @throws if it cannot be written. */
+  write(line: string): void;
+  close(): void;
 }
 
 /** One atomic write to the log store. */

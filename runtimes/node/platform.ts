@@ -17,6 +17,8 @@ import type {
   Peers,
   Platform,
   ReportEvent,
+  RotatedFile,
+  RotatedFileOptions,
   TcpProbe,
 } from "../../src/platform.ts";
 import { checkLookup } from "./checks/check-lookup.ts";
@@ -28,6 +30,7 @@ import { http2ProbeBy } from "./checks/http2-probe.ts";
 import { httpProbeBy } from "./checks/http-probe.ts";
 import { recurse } from "./dns.ts";
 import { runProgram } from "./checks/run-program.ts";
+import { LogFile } from "./log-file.ts";
 import { httpPeers } from "./peers.ts";
 import type { NodeTls } from "./tls/agent-tls.ts";
 import { openWebSocket } from "./web-socket.ts";
@@ -110,6 +113,10 @@ export class NodePlatform implements Platform {
 
   random(length: number): Uint8Array<ArrayBuffer> {
     return crypto.getRandomValues(new Uint8Array(length));
+  }
+
+  rotatedFile(options: RotatedFileOptions): RotatedFile {
+    return new LogFile(options);
   }
 
   fetch(request: Request): Promise<Response> {

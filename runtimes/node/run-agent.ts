@@ -5,7 +5,7 @@ import { agentUsage, type AgentFlags, parseAgentFlags } from "../../src/config/a
 import type { AgentConfig, ListenAddress } from "../../src/config/agent-config.ts";
 import { MemoryBlobs, MemoryLogStore } from "../../src/host/memory-store.ts";
 import type { GossipPoolConfig } from "../../src/config/config-types.ts";
-import { lonelyAdvice, refusalAdvice } from "../../src/config/start-advice.ts";
+import { exposureWarning, lonelyAdvice, refusalAdvice } from "../../src/config/start-advice.ts";
 import { tlsSettingInUse, usesTlsBetweenAgents } from "../../src/config/tls-config.ts";
 import { CLUSTER_ID_BLOB } from "../../src/agent/pool/cluster-id.ts";
 import { createAgent, type RunningAgent } from "../../src/index.ts";
@@ -355,7 +355,7 @@ class AgentProcess {
   /** Logs configuration warnings that are new. */
   #warn({ agent }: RunningAgent, ofFiles: readonly string[], { limits }: AgentConfig): void {
     const complaint = this.#room.complaint(limits.httpMaxConnsPerClient);
-    const warnings = complaint === null ? ofFiles : [...ofFiles, complaint];
+    const warnings = [...ofFiles, complaint, exposureWarning(agent.config)].filter((line) => line !== null);
     for (const warning of warnings) if (!this.#warnings.includes(warning)) agent.log.warn(warning);
     this.#warnings = warnings;
   }

@@ -9,6 +9,7 @@ import type { InterfaceAddress } from "./address-template/network-interface.ts";
 import { AddressResolver, type AgentAddresses } from "./agent-addresses.ts";
 import type { AgentFlags } from "./agent-flags.ts";
 import { anchorOf, withAnchor } from "./anchor.ts";
+import { auditSinksOf } from "./audit.ts";
 import {
   aclConfig,
   defaultIntentionPolicy,
@@ -202,6 +203,7 @@ function assemble({ reader, hostname, dev, ports, addresses: resolved, resolver,
     disableRemoteExec: reader.bool("disable_remote_exec"),
 
     acl: aclConfig(reader),
+    auditSinks: auditSinksOf(reader),
     tls: tlsConfig(reader),
     serverName: reader.string("server_name"),
     connect: connectConfig(reader),

@@ -2,6 +2,7 @@
 // may be fractional. Unless noted, a field's key is its name in snake case, in the block that the comment names.
 import type { KVRuleInput, UserMap } from "../types/records.ts";
 import type { IpNetwork } from "../util/ip-address.ts";
+import type { RotatedFileOptions } from "./audit.ts";
 import type { ConnectConfig } from "./connect.ts";
 import type { CheckDefinition, ServiceDefinition } from "./definitions/service-definition.ts";
 import type { WatchDefinition } from "./definitions/watch-definition.ts";
@@ -345,6 +346,8 @@ export interface AgentConfig {
 
   // Security
   acl: AclConfig;
+  /** Empty while the audit log is off. */
+  auditSinks: RotatedFileOptions[];
   tls: {
     internalRpc: TlsListener;
     https: TlsListener;

@@ -340,6 +340,9 @@ add(acl, "acl.tokens.", "string", {
   initial_management: {},
   ...names("default agent agent_recovery replication config_file_service_registration dns", { reload }),
 });
+add("supported", "audit.", "bool", { enabled: {} });
+add("supported", "audit.", "any-maps", { sink: {} });
+add("accepted", "audit.", "bool", { rpc_enabled: {} });
 add("enterprise", "acl.", "bool", { msp_disable_bootstrap: {} });
 add("enterprise", "acl.tokens.", "any-maps", { managed_service_provider: {} });
 
@@ -410,7 +413,7 @@ add("accepted", "", "any-map", { snapshot_agent: {} });
 add("enterprise", "", "bool", names("read_replica non_voting_server"));
 add("enterprise", "", "string", names("segment partition license_path"));
 add("enterprise", "", "any-maps", { segments: {} });
-add("enterprise", "", "any-map", names("audit reporting global_registry"));
+add("enterprise", "", "any-map", names("reporting global_registry"));
 
 // ---- Keys that Consul parses and then overrides
 add(

@@ -49,3 +49,14 @@ export function lonelyAdvice(config: AgentConfig): string | null {
   if (bootstrap || bootstrapExpect > 0) return null;
   return `This server waits for others and has no leader until they join. Start it with -bootstrap-expect=1 if it is the first, else with ${join}`;
 }
+
+/** Returns a warning for an agent that other machines can reach while ACLs are off, otherwise null. */
+export function exposureWarning({ dev, acl, addresses, bindAddress }: AgentConfig): string | null {
+  if (dev || acl.enabled) return null;
+  const api = [...addresses.http, ...addresses.https].flatMap((address) =>
+    address.type === "tcp" ? [address.host] : [],
+  );
+  const exposed = new Set([...api, bindAddress].filter((host) => !/^(127\.|::1$|::ffff:127\.)/i.test(host)));
+  if (exposed.size === 0) return null;
+  return `ACLs ARE OFF and this agent listens on ${[...exposed].join(", ")}: whoever can send it requests can read and change everything. Set acl { enabled = true, default_policy = "deny" }`;
+}

@@ -5,6 +5,7 @@ import type { Agent } from "../agent/agent.ts";
 import type { AgentConfig } from "../config/agent-config.ts";
 import { OperationalError } from "../types/error.ts";
 import type { Sample } from "../util/instrument.ts";
+import { AuditLog } from "./audit-log.ts";
 import { Context } from "./context.ts";
 import { Cors } from "./cors.ts";
 import { errorReply } from "./errors.ts";
@@ -39,12 +40,14 @@ export class HttpApp {
   /** `http_config.response_headers`, added to every reply. */
   readonly #headers: readonly string[];
   readonly #deniesByDefault: boolean;
+  readonly #audit: AuditLog | null;
   readonly #cors: Cors;
   readonly #dressed = new WeakMap<Reply, Reply>();
 
   constructor(agent: Agent, rows: readonly RouteRow[]) {
     this.#agent = agent;
     this.#cache = new ReplyCache(agent);
+    this.#audit = agent.config.auditSinks.length === 0 ? null : new AuditLog(agent);
     this.#guard = new Guard(agent.config);
     this.#limit = this.#limitOf(agent.config);
     const { responseHeaders } = agent.config.httpConfig;
@@ -68,12 +71,21 @@ export class HttpApp {
     this.#limit = this.#limitOf(config);
   }
 
+  /** Closes the audit log. */
+  close(): void {
+    this.#audit?.close();
+  }
+
   #limitOf(config: AgentConfig): RateLimit | null {
     return RateLimit.of(config, () => this.#agent.platform.now(), this.#agent.logs.logger("agent.http"));
   }
 
   /** Handles a request, synchronously if the reply is ready. Never throws or rejects. */
   handle(request: HttpRequest): Reply | Promise<Reply> {
+    return this.#audit === null ? this.#handle(request) : this.#audit.record(request, this.#handle.bind(this, request));
+  }
+
+  #handle(request: HttpRequest): Reply | Promise<Reply> {
     if (request.method === "GET") {
       const kept = this.#cache.find(request);
       if (kept !== null && !ENTERPRISE.some(([, header]) => request.header(header))) {

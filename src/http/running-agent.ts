@@ -64,6 +64,9 @@ export async function startAgent(options: AgentOptions, pools: PoolConstructors 
     },
     handOver: () => agent.handOver(),
     leave: () => agent.leave(),
-    stop: () => agent.stop(),
+    stop: async () => {
+      await agent.stop();
+      app.close();
+    },
   };
 }

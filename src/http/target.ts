@@ -2,6 +2,7 @@
 // parser (https://url.spec.whatwg.org/#path-state). This file applies the same rewrite, so routing, permissions and
 // keys see the same path on every runtime. Redirects and refusals match Go's mux.
 import { OperationalError } from "../types/error.ts";
+import { QueryString } from "./query-string.ts";
 import type { HttpRequest } from "./request.ts";
 
 /** Targets that are already canonical: no segment starts with a dot, and no character is encoded or special. */
@@ -80,7 +81,11 @@ export function collapsedTarget(target: string): string | null {
 }
 
 /** Hides secrets in the query string, so that the target can be logged. */
-export const redacted = (target: string): string => target.replace(/([?&](?:token|secret)=)[^&]*/gi, "$1<hidden>");
+export const redacted = (target: string): string =>
+  target.replace(/([?&])([^?&=]*)=[^&]*/g, (pair, before: string, name: string) =>
+    // The name may be percent-encoded.
+    /token|secret/i.test(new QueryString(name).pairs[0]?.[0] ?? "") ? `${before}${name}=<hidden>` : pair,
+  );
 
 /** A request with its target replaced by the canonical one. */
 export class Retargeted implements HttpRequest {

@@ -200,7 +200,7 @@ const enterprise: readonly [string, string][] = [
   ['{"non_voting_server": false}', "non_voting_server"],
   ['{"partition": "p"}', "partition"],
   ['{"license_path": "x"}', "license_path"],
-  ['{"audit": {"enabled": true}}', "audit"],
+  ['{"reporting": {"license": {"enabled": true}}}', "reporting"],
   ['{"autopilot": {"redundancy_zone_tag": "z"}}', "autopilot.redundancy_zone_tag"],
   ['{"dns_config": {"prefer_namespace": true}}', "dns_config.prefer_namespace"],
   ['{"acl": {"tokens": {"managed_service_provider": [{"accessor_id": "a"}]}}}', "acl.tokens.managed_service_provider"],
@@ -226,7 +226,7 @@ test("mergeSources: segments are refused whatever else is only warned of", () =>
 });
 
 test("mergeSources: Enterprise keys without a value ask for nothing", () => {
-  const text = '{"partition": "", "segment": "", "segments": [], "audit": {"enabled": false}, "reporting": {}}';
+  const text = '{"partition": "", "segment": "", "segments": [], "reporting": {"enabled": false}}';
   assert.deepEqual(merged({ json: [text] }).warnings, []);
 });
 

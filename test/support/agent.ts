@@ -31,7 +31,18 @@ export interface TestAgentOptions {
   platform?: Partial<
     Pick<
       Platform,
-      "fetch" | "tcp" | "exec" | "host" | "peers" | "cipher" | "resolve" | "barrier" | "checkRefusal" | "tls" | "wall"
+      | "fetch"
+      | "tcp"
+      | "exec"
+      | "host"
+      | "peers"
+      | "cipher"
+      | "resolve"
+      | "barrier"
+      | "checkRefusal"
+      | "rotatedFile"
+      | "tls"
+      | "wall"
     >
   >;
   /** When virtual time begins, milliseconds since the epoch. */

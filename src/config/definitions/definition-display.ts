@@ -13,8 +13,9 @@ export function isSecret(name: string): boolean {
   );
 }
 
-/** Hides the password of every URL in `text`. */
-export const hidePasswords = (text: string): string => text.replace(/(:\/\/[^\s/?#@:]*:)[^\s/?#@]*@/g, `$1${hidden}@`);
+/** Hides the password of every URL in `text`, and tokens given as `?token=`, `-token=` or `CONSUL_HTTP_TOKEN=`. */
+export const hidePasswords = (text: string): string =>
+  text.replace(/(:\/\/[^\s/?#@:]*:)[^\s/?#@]*@/g, `$1${hidden}@`).replace(/(token=)[^\s&]+/gi, `$1${hidden}`);
 
 /** Returns a copy with the strings in secret fields hidden. */
 export function hideSecrets(name: string, value: unknown): unknown {

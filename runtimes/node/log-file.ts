@@ -1,0 +1,98 @@
+// A file of lines that is rotated by size and age, for the agent's log and the audit log.
+import { Buffer } from "node:buffer";
+import { closeSync, fstatSync, openSync, readdirSync, renameSync, unlinkSync, writeSync } from "node:fs";
+import { basename, dirname, extname, join } from "node:path";
+import type { RotatedFile, RotatedFileOptions } from "../../src/platform.ts";
+import { OperationalError } from "../../src/types/error.ts";
+
+const DAY_MS = 24 * 3600_000;
+
+/** An open log file. */
+export class LogFile implements RotatedFile {
+  readonly #path: string;
+  readonly #options: RotatedFileOptions;
+  /** False for a device or a pipe, such as /dev/stdout, which must not be renamed. */
+  readonly #canRotate: boolean;
+  #descriptor: number;
+  #bytes: number;
+  #openedAt = Date.now();
+  /** The last write was cut short, so the next one starts a new line. */
+  #isTorn = false;
+
+  /** @throws OperationalError if the file cannot be opened. */
+  constructor(options: RotatedFileOptions) {
+    this.#options = options;
+    this.#path = options.path;
+    this.#descriptor = this.#open();
+    const stats = fstatSync(this.#descriptor);
+    this.#canRotate = stats.isFile() && !/^\/dev\/(std|fd\/)/.test(options.path);
+    this.#bytes = stats.size;
+  }
+
+  write(line: string): void {
+    const { rotateBytes, rotateDurationMs } = this.#options;
+    const now = Date.now();
+    const bytes = Buffer.from(this.#isTorn ? `\n${line}` : line);
+    const isOld = now - this.#openedAt >= (rotateDurationMs || DAY_MS);
+    const isFull = rotateBytes > 0 && this.#bytes + bytes.length > rotateBytes && this.#bytes > 0;
+    // Two rotations in one millisecond must not get the same name.
+    if (this.#canRotate && (isOld || isFull)) this.#rotate(Math.max(now, this.#openedAt + 1));
+    const written = writeSync(this.#descriptor, bytes);
+    this.#bytes += written;
+    this.#isTorn = written < bytes.length;
+    if (this.#isTorn) throw new OperationalError("disk-full", `${this.#path} took only a part of a line`);
+  }
+
+  close(): void {
+    closeSync(this.#descriptor);
+  }
+
+  #open(): number {
+    try {
+      return openSync(this.#path, "a", this.#options.mode);
+    } catch (error) {
+      throw new OperationalError(
+        "storage-failed",
+        `failed to open log file ${this.#path}: ${(error as Error).message}`,
+        { cause: error },
+      );
+    }
+  }
+
+  #rotate(now: number): void {
+    const suffix = extname(this.#path);
+    const stem = this.#path.slice(0, this.#path.length - suffix.length);
+    const old = this.#descriptor;
+    try {
+      renameSync(this.#path, `${stem}-${now}000000${suffix}`);
+    } catch {
+      // Another process has moved or deleted the file.
+    }
+    try {
+      this.#descriptor = this.#open();
+      // Close only once the new file is open. A stale descriptor could be reused, even for the Raft log.
+      closeSync(old);
+      this.#prune(stem, suffix);
+    } catch {
+      // A failed rotation must not stop the agent.
+    }
+    this.#bytes = 0;
+    this.#openedAt = now;
+  }
+
+  #prune(stem: string, suffix: string): void {
+    const { rotateMaxFiles } = this.#options;
+    if (rotateMaxFiles === 0) return;
+    const prefix = `${basename(stem)}-`;
+    const old = readdirSync(dirname(stem))
+      .filter(
+        (name) =>
+          name.startsWith(prefix) &&
+          name.endsWith(suffix) &&
+          /^\d+$/.test(name.slice(prefix.length, name.length - suffix.length)),
+      )
+      .sort();
+    const kept = Math.max(0, rotateMaxFiles);
+    for (const name of old.slice(0, Math.max(0, old.length - kept))) unlinkSync(join(dirname(stem), name));
+  }
+}
