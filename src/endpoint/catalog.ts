@@ -92,14 +92,16 @@ export const catalogNodes: QueryEndpoint<Narrowing, readonly Node[]> = {
   key: (narrowing) => prefixed("catalog.nodes", narrowingKey(narrowing)),
 };
 
-/** Service names with the union of their tags. */
+const ALL_NODES: Need = { ...toRead("node"), scope: "prefix" };
+
+/** Service names with the union of their tags. Only instances on readable nodes count. */
 export const catalogServices: QueryEndpoint<Narrowing, ReadonlyMap<string, readonly string[]>> = {
   kind: "query",
   name: "catalog.services",
   needs: anyToken,
+  sourceFor: (rights) => (rights.meets(ALL_NODES) ? catalogServices : servicesByInstance),
   visible(services, rights, narrowing, state) {
-    if (isNarrowed(narrowing)) {
-      // An expression can test the fields of a node, so it must only see instances on readable nodes.
+    if (isNarrowed(narrowing) || !rights.meets(ALL_NODES)) {
       const all = state.serviceInstances().value;
       const instances = visibleInstances(all, rights);
       return instances === all ? services : matchingServices(instances, narrowing);
@@ -107,22 +109,28 @@ export const catalogServices: QueryEndpoint<Narrowing, ReadonlyMap<string, reado
     const shown = new Map([...services].filter(([name]) => seesService(rights, name)));
     return shown.size === services.size ? services : shown;
   },
+  run: (state, narrowing) => (isNarrowed(narrowing) ? servicesByInstance.run(state, narrowing) : state.services()),
+  key: (narrowing) => prefixed("catalog.services", narrowingKey({ ...narrowing, near: "" })),
+};
+
+/** Also changes when an instance moves between nodes, which leaves the names and tags as they are. */
+const servicesByInstance: typeof catalogServices = {
+  ...catalogServices,
   run(state, narrowing) {
-    if (!isNarrowed(narrowing)) return state.services();
     const read = state.serviceInstances();
     return { ...read, value: matchingServices(read.value, narrowing) };
   },
-  key: (narrowing) => prefixed("catalog.services", narrowingKey({ ...narrowing, near: "" })),
+  key: (narrowing) => prefixed("catalog.services-by-instance", narrowingKey({ ...narrowing, near: "" })),
 };
 
 function matchingServices(
   instances: readonly ServiceInstance[],
   { nodeMeta, filter }: Narrowing,
 ): Map<string, string[]> {
-  const matches = filter === "" ? () => true : compileFilter(filter, serviceNodeFields);
+  const matches = filter === "" ? null : compileFilter(filter, serviceNodeFields);
   const tags = new Map<string, Set<string>>();
   for (const instance of instances) {
-    if (!hasMeta(instance.Node.Meta, nodeMeta) || !matches(serviceNodeShape(instance))) continue;
+    if (!hasMeta(instance.Node.Meta, nodeMeta) || matches?.(serviceNodeShape(instance)) === false) continue;
     const known = tags.get(instance.Service.Service) ?? new Set();
     for (const tag of instance.Service.Tags) known.add(tag);
     tags.set(instance.Service.Service, known);

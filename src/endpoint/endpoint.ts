@@ -40,6 +40,8 @@ export interface QueryEndpoint<A, R> extends Guarded<A, R, StateStore> {
   visible(value: R, rights: Rights, args: A, state: StateStore): R;
   /** Whether the asker is told that results were left out. By default it is whenever `visible` returned a copy. */
   isFiltered?(shown: R, whole: R): boolean;
+  /** An endpoint with the same value but more topics, if `visible` reads more than `run` does for these rights. */
+  sourceFor?(rights: Rights): QueryEndpoint<A, R>;
   /** A token from the store whose rights apply instead of the asker's, or "". Never take it from the arguments. */
   storedToken?(args: A, state: StateStore): Asker;
   /** Runs on one consistent view. @throws OperationalError for invalid arguments. */

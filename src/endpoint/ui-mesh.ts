@@ -25,7 +25,13 @@ export const uiGatewayServices: QueryEndpoint<string, GatewayServices> = {
   needs: (gateway) => [toRead("service", gateway)],
   visible(found, rights, gateway, state) {
     const shown = servicesBehind(catalogView(state, rights).value, gateway);
-    return sameData(shown, found) ? found : shown;
+    if (sameData(shown, found)) return found;
+    // As in Consul, a service is left out if it has instances and all of them are hidden.
+    const running = new Set(found.services.filter(({ InstanceCount }) => InstanceCount > 0).map(({ Name }) => Name));
+    return {
+      ...shown,
+      services: shown.services.filter(({ Name, InstanceCount }) => InstanceCount > 0 || !running.has(Name)),
+    };
   },
   run(state, gateway) {
     const view = catalogView(state);

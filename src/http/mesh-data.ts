@@ -1,9 +1,11 @@
 // /v1/discovery-chain and /v1/exported-services. Both are computed from configuration entries:
 // https://developer.hashicorp.com/consul/api-docs/discovery-chain
+import { readRoots } from "../agent/actions/ca.ts";
 import type { ChainOverrides } from "../endpoint/config-entry/chain-compiler.ts";
 import { meshGatewayMode } from "../endpoint/config-entry/field-rules.ts";
 import { durationText, lowerText, struct, unknownKey } from "../endpoint/config-entry/field-types.ts";
 import { discoveryChain, exportedServiceList } from "../endpoint/mesh.ts";
+import { READ_STALE } from "../rpc/request.ts";
 import type { Context } from "./context.ts";
 import { withMesh } from "./mesh-settings.ts";
 import type { Reply } from "./reply.ts";
@@ -47,6 +49,6 @@ function overridesOf(body: unknown): ChainOverrides {
 async function chain(c: Context, overrides: ChainOverrides): Promise<Reply> {
   const service = c.requireTail("Missing chain name");
   const datacenter = c.query.get("compile-dc") || c.datacenter || c.agent.datacenter;
-  const trustDomain = "consul";
+  const trustDomain = (await readRoots(c.agent, c, READ_STALE)).shared.read.value.TrustDomain;
   return c.readJson(discoveryChain, { service, datacenter, usedIn: c.agent.datacenter, trustDomain, overrides });
 }

@@ -100,7 +100,7 @@ export class Gate {
     const denial = decide(request, rights, state);
     if (denial !== null)
       return { ...unshared({ value: denial.result, index: 1, topics: [] }), rights, fingerprint: rights.fingerprint };
-    const shared = cache.run(state, endpoint, args);
+    const shared = cache.run(state, endpoint.sourceFor?.(rights) ?? endpoint, args);
     let views = this.#views.get(shared);
     if (views === undefined) this.#views.set(shared, (views = { byRights: new WeakMap(), copies: 0 }));
     let view = views.byRights.get(rights) as AskerView<R> | undefined;
