@@ -161,7 +161,8 @@ export interface LoadedLog {
  */
 export interface LogStore {
   load(): Promise<LoadedLog>;
-  append(batch: LogBatch): void | Promise<void>;
+  /** @param isUrgent other servers wait for this batch, so the write should start now rather than at the end of the turn. */
+  append(batch: LogBatch, isUrgent?: boolean): void | Promise<void>;
   /** Discards entries up to and including `index`. A durable snapshot must cover them. */
   compact(index: number, term: number): void | Promise<void>;
   /** Discards all entries and continues after `index`. Used when a snapshot from the leader replaces the log. */

@@ -33,6 +33,7 @@ const onLoop: FileSystem = {
     const fd = fs.openSync(path, mode === "read" ? "r" : mode === "write" ? "r+" : "w+");
     return {
       ...fileOf(fd),
+      writeNow: (bytes, position) => file.writeNow(bytes, position),
       write: async (bytes, position) => fs.writeSync(fd, bytes, 0, bytes.length, position),
       datasync: async () => fs.fdatasyncSync(fd),
     };

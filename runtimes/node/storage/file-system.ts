@@ -12,6 +12,8 @@ export interface OpenFile {
   read(into: Uint8Array, position: number): Promise<number>;
   /** Writes at `position`. Returns the number of bytes written, which may be fewer than given. */
   write(bytes: Uint8Array, position: number): Promise<number>;
+  /** Like `write`, but done when it returns. For up to `ON_LOOP_BYTES`. */
+  writeNow(bytes: Uint8Array, position: number): number;
   /** Makes the file's data and size survive a power cut. */
   datasync(): Promise<void>;
   close(): Promise<void>;
@@ -88,7 +90,8 @@ const openDescriptor = (path: string, flags: string): Promise<number> =>
     () => fs.openSync(path, flags, 0o600),
   );
 
-const ON_LOOP_BYTES = 64 * 1024;
+/** The largest write that may block the event loop. */
+export const ON_LOOP_BYTES: number = 64 * 1024;
 
 /** Uses descriptors and callbacks, which cost less per call than `FileHandle`. */
 class NodeFile implements OpenFile {
@@ -110,10 +113,14 @@ class NodeFile implements OpenFile {
 
   /** Small writes are synchronous: copying to the page cache is faster than handing off to a thread. */
   async write(bytes: Uint8Array, position: number): Promise<number> {
-    if (bytes.length <= ON_LOOP_BYTES) return fs.writeSync(this.#fd, bytes, 0, bytes.length, position);
+    if (bytes.length <= ON_LOOP_BYTES) return this.writeNow(bytes, position);
     return await new Promise((resolve, reject) =>
       fs.write(this.#fd, bytes, 0, bytes.length, position, settle(resolve, reject)),
     );
+  }
+
+  writeNow(bytes: Uint8Array, position: number): number {
+    return fs.writeSync(this.#fd, bytes, 0, bytes.length, position);
   }
 
   datasync(): Promise<void> {

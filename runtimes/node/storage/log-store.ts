@@ -7,12 +7,14 @@
 import type { LoadedLog, LogBatch, LogStore } from "../../../src/platform.ts";
 import { OperationalError } from "../../../src/types/error.ts";
 import { assert } from "../../../src/util/assert.ts";
+import { isOutOfDescriptors } from "../spare-descriptors.ts";
 import {
   errorCode,
   errorText,
   type FileSystem,
   isDiskFull,
   nodeFileSystem,
+  ON_LOOP_BYTES,
   type OpenFile,
   storageError,
   writeAll,
@@ -29,7 +31,6 @@ import {
 } from "./log-record.ts";
 import { recoverLog, type SegmentFile } from "./log-recovery.ts";
 import { createSegment, SPARE_BYTES, writeZeros } from "./log-segment.ts";
-import { isOutOfDescriptors } from "../spare-descriptors.ts";
 
 export interface LogStoreOptions {
   fileSystem?: FileSystem;
@@ -120,7 +121,7 @@ class FileLogStore implements LogStore {
     }
   }
 
-  append(batch: LogBatch): Promise<void> {
+  append(batch: LogBatch, isUrgent = false): Promise<void> {
     const closed = this.#closedBy();
     if (closed !== null) return Promise.reject(closed);
     const { last, base } = this.#queued;
@@ -134,7 +135,7 @@ class FileLogStore implements LogStore {
         assert(batch.entries[i]?.index === first.index + i, `entries have a gap after ${first.index + i - 1}`);
       }
     }
-    return this.#enqueue({ type: "append", batch });
+    return this.#enqueue({ type: "append", batch }, isUrgent);
   }
 
   compact(index: number, term: number): Promise<void> {
@@ -171,7 +172,7 @@ class FileLogStore implements LogStore {
     return null;
   }
 
-  #enqueue(operation: Operation): Promise<void> {
+  #enqueue(operation: Operation, isUrgent = false): Promise<void> {
     const bytes = operationBytes(operation);
     let group = this.#groups.at(-1);
     if (group === undefined || group.isClosed || group.payloadBytes > GROUP_BYTES) {
@@ -180,7 +181,8 @@ class FileLogStore implements LogStore {
     }
     addToGroup(group, operation, bytes);
     this.#queued = group.state;
-    this.#arm();
+    if (isUrgent && this.#flight === null && !this.#isArmed) this.#startFlight();
+    else this.#arm();
     return group.promise;
   }
 
@@ -188,10 +190,10 @@ class FileLogStore implements LogStore {
   #arm(): void {
     if (this.#isArmed || this.#flight !== null) return;
     this.#isArmed = true;
-    setImmediate(this.#onImmediate);
+    setImmediate(this.#startFlight);
   }
 
-  readonly #onImmediate = (): void => {
+  readonly #startFlight = (): void => {
     this.#isArmed = false;
     const group = this.#groups[0];
     if (group === undefined || this.#failure !== null) return;
@@ -209,7 +211,9 @@ class FileLogStore implements LogStore {
         const file = this.#openFile();
         const crc = this.#encode(group, size);
         step = `Cannot write ${this.#path()}`;
-        if (await this.#write(file, size)) {
+        // Without an `await` in between, the sync starts in the same call as the write.
+        const written = this.#write(file, size);
+        if (written === true || (await written)) {
           step = `Cannot sync ${this.#path()}`;
           await file.datasync();
           this.#flushed(group, size, crc);
@@ -295,14 +299,22 @@ class FileLogStore implements LogStore {
     this.#allocated = made.allocated;
   }
 
-  /** Writes the record. On a full disk, undoes the partial write, refuses the record and returns false. */
-  async #write(file: OpenFile, size: number): Promise<boolean> {
+  /** Writes the record. Returns true at once if one small write took all of it. Resolves to false if the disk is full. */
+  #write(file: OpenFile, size: number): true | Promise<boolean> {
+    const record = this.#scratch.subarray(0, size);
+    const failed = (error: unknown): Promise<false> => this.#undoWrite(file, size, error);
+    let done: number;
     try {
-      await writeAll(file, this.#scratch.subarray(0, size), this.#end);
-      return true;
+      done = size <= ON_LOOP_BYTES ? file.writeNow(record, this.#end) : 0;
     } catch (error) {
-      if (!isDiskFull(error)) throw error;
+      return failed(error);
     }
+    return done === size || writeAll(file, record.subarray(done), this.#end + done).then(() => true, failed);
+  }
+
+  /** On a full disk, erases the partial record and refuses it. Any other error is thrown again. */
+  async #undoWrite(file: OpenFile, size: number, error: unknown): Promise<false> {
+    if (!isDiskFull(error)) throw error;
     await writeZeros((zeros, position) => writeAll(file, zeros, position), this.#end, this.#end + size);
     await file.datasync();
     this.#refuse(size);

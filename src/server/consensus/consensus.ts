@@ -415,7 +415,7 @@ export class Consensus {
     const isLeader = this.#machine.role === "leader";
     if (isLeader && effect.entries.length > 0) this.#commits.writing();
     this.#write(
-      () => this.#log.append(effect),
+      () => this.#log.append(effect, this.#machine.configuration.servers.length > 1),
       () => {
         if (isLeader) dispatchLog.add(platform.now() - startedMs);
         if (this.isDiskFull && effect.entries.length > 0) this.#spaceChanged(null);

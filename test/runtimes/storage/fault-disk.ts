@@ -247,6 +247,10 @@ class FaultFile implements OpenFile {
     return this.#disk.read(this.#use(), this.#path, into, position);
   }
   async write(bytes: Uint8Array, position: number): Promise<number> {
+    return this.writeNow(bytes, position);
+  }
+
+  writeNow(bytes: Uint8Array, position: number): number {
     return this.#disk.write(this.#use(), this.#path, bytes, position);
   }
   async datasync(): Promise<void> {

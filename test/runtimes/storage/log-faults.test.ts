@@ -301,11 +301,11 @@ test("log faults: close waits for a write under way, also when something else ha
     },
     open: async (path, mode) => {
       const file = await disk.open(path, mode);
-      const write = file.write.bind(file);
-      file.write = async (bytes, position) => {
+      const datasync = file.datasync.bind(file);
+      file.datasync = async () => {
         if (isHeld) begin();
         if (isHeld) await gate;
-        return await write(bytes, position);
+        await datasync();
       };
       return file;
     },
@@ -410,3 +410,19 @@ test("log faults: as it comes, the log keeps room for a thousand votes on a full
   for (let term = 1; term <= 1000; term++) assert.equal(await vote(store, term), null, `vote ${term}`);
   await store.close();
 });
+
+for (const [how, taken, atOnce, inAll] of [
+  ["is synced in the same call", undefined, ["write", "sync"], ["write", "sync"]],
+  ["that is cut short is finished before it is synced", 10, ["write", "write"], ["write", "write", "sync"]],
+] as const)
+  test(`an urgent append ${how}`, async () => {
+    const disk = new FaultDisk();
+    const { store } = await openOn(disk, {});
+    const seen: string[] = [];
+    disk.before = (kind) => (seen.push(kind) === 1 ? taken : undefined);
+    const durable = store.append({ entries: [entry(1)], hardState: null }, true);
+    assert.deepEqual(seen, atOnce);
+    await durable;
+    assert.deepEqual(seen, inAll);
+    assert.equal((await openOn(disk.powerCut([]), {})).loaded.entries.length, 1);
+  });

@@ -4,7 +4,7 @@ import type { LoadedLog, LogBatch, LogStore } from "../../../src/platform.ts";
 import type { Entry, EntryKind } from "../../../src/raft/types.ts";
 
 export type Call =
-  | { type: "append"; batch: LogBatch }
+  | { type: "append"; batch: LogBatch; isUrgent?: boolean }
   | { type: "compact"; index: number; term: number }
   | { type: "reset"; index: number; term: number };
 
@@ -43,7 +43,7 @@ export class LogModel {
 }
 
 export function callStore(store: LogStore, call: Call): void | Promise<void> {
-  if (call.type === "append") return store.append(call.batch);
+  if (call.type === "append") return store.append(call.batch, call.isUrgent);
   return call.type === "compact" ? store.compact(call.index, call.term) : store.reset(call.index, call.term);
 }
 
@@ -126,7 +126,7 @@ export class RandomCalls {
     const entries = Array.from({ length: count }, (_, i) => this.#entry(first + i));
     const vote = random(2) === 0 ? null : `server-${random(3)}`;
     const hardState = count === 0 || random(6) === 0 ? { term: this.#term, vote } : null;
-    return { type: "append", batch: { entries, hardState } };
+    return { type: "append", batch: { entries, hardState }, isUrgent: first % 2 === 0 };
   }
 
   #entry(index: number): Entry {
