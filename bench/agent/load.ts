@@ -1,13 +1,12 @@
-// Load generators: wrk and dnsperf on core 1, and blocking queries that wait for one write.
+// Load generators, wrk and dnsperf, and what a process uses meanwhile.
 import { spawn } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { Agent, request } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 
 const CONNECTIONS = 32;
-const LOAD_CORE = "1";
+/** The core that load generators are pinned to. */
+export const LOAD_CORE = "1";
 
 /** Runs a load generator to completion and returns its output. */
 function run(command: string, args: readonly string[], core: string | null = LOAD_CORE): Promise<string> {
@@ -93,37 +92,4 @@ export function processorMs(pid: number): number {
   const stat = readFileSync(`/proc/${pid}/stat`, "utf8");
   const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
   return (Number(fields[11]) + Number(fields[12])) * TICK_MS;
-}
-
-/** Parks `count` blocking queries on one key, writes it once, and waits for the last answer. */
-export async function parkQueries(
-  base: string,
-  count: number,
-  pid: number,
-): Promise<{ lastMs: number; parkedMiB: number }> {
-  const { hostname: host, port } = new URL(base);
-  const agent = new Agent({ keepAlive: false, maxSockets: Number.POSITIVE_INFINITY });
-  const ask = (path: string): Promise<{ status: number; index: string }> =>
-    new Promise((resolve, reject) => {
-      request({ host, port, path, agent }, (response) => {
-        response.resume();
-        response.once("end", () =>
-          resolve({ status: response.statusCode ?? 0, index: String(response.headers["x-consul-index"]) }),
-        );
-      })
-        .once("error", reject)
-        .end();
-    });
-  const before = residentMiB(pid);
-  const { index } = await ask("/v1/kv/bench/0");
-  const parked = Array.from({ length: count }, () => ask(`/v1/kv/bench/0?index=${index}&wait=60s`));
-  await sleep(1500 + count / 4);
-  const parkedMiB = residentMiB(pid) - before;
-  const started = performance.now();
-  await fetch(`${base}/v1/kv/bench/0`, { method: "PUT", body: `woken ${started}` });
-  const answers = await Promise.all(parked);
-  const lastMs = performance.now() - started;
-  const failed = answers.filter(({ status }) => status !== 200).length;
-  if (failed > 0) throw new Error(`${failed} of ${count} blocking queries failed`);
-  return { lastMs, parkedMiB };
 }
