@@ -2,13 +2,13 @@
 // request arrives complete, with a request line, ordinary headers and a body of known length. On anything else (chunks,
 // `Expect`, an upgrade, a partial or malformed request), `node:http` takes over the connection permanently, from the
 // start of that request. This parser accepts a subset of what `node:http` does, with the same meaning (RFC 9112).
-import { STATUS_CODES, validateHeaderValue } from "node:http";
 import type { Socket } from "node:net";
-import { AgedReply, type Reply } from "../../src/http/reply.ts";
+import type { Reply } from "../../src/http/reply.ts";
 import type { HttpRequest } from "../../src/http/request.ts";
 import { tooLarge } from "../../src/http/web-request.ts";
-import { pump } from "./stream-body.ts";
+import { headOf, type LastLines, writeReply } from "./plain-reply.ts";
 import { percentEncoded } from "./raw-targets.ts";
+import { pump } from "./stream-body.ts";
 
 /** Options shared by all connections of a listener. */
 export interface PlainOptions {
@@ -49,6 +49,8 @@ const SPECIAL: ReadonlySet<string> = new Set([
 interface Headers {
   readonly values: ReadonlyMap<string, string>;
   readonly bodyBytes: number;
+  /** `Connection: close`: nothing after this request is read. */
+  readonly isLast: boolean;
 }
 
 /** Parses headers. Returns null if they are not plain. */
@@ -62,8 +64,10 @@ function readHeaders(lines: string): Headers | null {
     values.set(name, (header[2] as string).trimEnd());
   }
   const length = values.get("content-length") ?? "0";
-  const isKept = (values.get("connection") ?? "keep-alive").toLowerCase() === "keep-alive";
-  return values.has("host") && isKept && LENGTH.test(length) ? { values, bodyBytes: Number(length) } : null;
+  const connection = (values.get("connection") ?? "keep-alive").toLowerCase();
+  const isLast = connection === "close";
+  const isPlain = values.has("host") && (isLast || connection === "keep-alive") && LENGTH.test(length);
+  return isPlain ? { values, bodyBytes: Number(length), isLast } : null;
 }
 
 class PlainRequest implements HttpRequest {
@@ -185,7 +189,7 @@ export class PlainConnection {
       }
       at = end + END_OF_HEAD.length + (this.#headers as Headers).bodyBytes;
       const answer = this.#options.handle(request);
-      if (answer instanceof Promise || answer.body instanceof ReadableStream) {
+      if (answer instanceof Promise || this.#isLast || answer.body instanceof ReadableStream) {
         this.#isBusy = true;
         if (at < bytes.length) this.#waiting = bytes.subarray(at);
         if (answer instanceof Promise) void answer.then((reply) => this.#answer(reply));
@@ -258,7 +262,19 @@ export class PlainConnection {
     }
   }
 
+  get #isLast(): boolean {
+    return this.#headers?.isLast === true;
+  }
+
+  /** Closes the connection once the reply is with the kernel. The client need not close its side first. */
+  #close(): void {
+    const socket = this.#socket;
+    if (socket.writableLength === 0 && !("encrypted" in socket)) socket.destroy();
+    else socket.destroySoon();
+  }
+
   #next(): void {
+    if (this.#isLast) return this.#close();
     const waiting = this.#waiting;
     this.#isBusy = false;
     this.#waiting = null;
@@ -271,7 +287,10 @@ export class PlainConnection {
   /** Sends a streamed body with chunked encoding. */
   async #pump(reply: Reply, body: ReadableStream<Uint8Array>): Promise<void> {
     const socket = this.#socket;
-    socket.write(`${headOf(reply)}Transfer-Encoding: chunked\r\n${this.#options.lastLines.text}`, "latin1");
+    socket.write(
+      `${headOf(reply)}Transfer-Encoding: chunked\r\n${this.#options.lastLines.text(this.#isLast)}`,
+      "latin1",
+    );
     const isWhole = await pump(body, socket, (piece) => {
       // An empty chunk would end the body.
       if (piece.length === 0) return true;
@@ -288,83 +307,6 @@ export class PlainConnection {
   }
 
   #write(reply: Reply): void {
-    const socket = this.#socket;
-    const head = wholeHeadOf(reply);
-    const lines = head.text + this.#options.lastLines.text;
-    const body = reply.body as Whole;
-    if (body === null || body.length === 0) socket.write(lines, "latin1");
-    else if (typeof body === "string" && head.isAscii) socket.write(lines + body, "utf8");
-    else {
-      socket.cork();
-      socket.write(lines, "latin1");
-      socket.write(body);
-      socket.uncork();
-    }
+    writeReply(this.#socket, reply, this.#options.lastLines.text(this.#isLast));
   }
-}
-
-/** The final header lines of every reply, cached for one second. */
-export class LastLines {
-  readonly #kept: string;
-  #second = 0;
-  #text = "";
-
-  /** @param idleMs the idle timeout to advertise to clients */
-  constructor(idleMs: number) {
-    this.#kept = `Connection: keep-alive\r\nKeep-Alive: timeout=${Math.floor(idleMs / 1000)}\r\n\r\n`;
-  }
-
-  get text(): string {
-    const nowMs = Date.now();
-    const second = Math.floor(nowMs / 1000);
-    if (second !== this.#second) {
-      this.#second = second;
-      this.#text = `Date: ${new Date(nowMs).toUTCString()}\r\n${this.#kept}`;
-    }
-    return this.#text;
-  }
-}
-
-/** A body that is not a stream. */
-type Whole = string | Uint8Array | null;
-
-/** The status line and headers, without `LastLines`. */
-interface Head {
-  readonly text: string;
-  readonly isAscii: boolean;
-}
-
-/** Cached, because many requests can share one reply. */
-const heads = new WeakMap<Reply, Head>();
-
-function wholeHeadOf(reply: Reply): Head {
-  if (reply instanceof AgedReply) return agedHeadOf(reply);
-  let head = heads.get(reply);
-  if (head === undefined) heads.set(reply, (head = newHeadOf(reply)));
-  return head;
-}
-
-/** Reuses the original reply's head, replacing the one value that differs. */
-function agedHeadOf({ origin, at, headers }: AgedReply): Head {
-  const { text, isAscii } = wholeHeadOf(origin);
-  const line = `\r\n${headers[at - 1]}: `;
-  const from = text.indexOf(line) + line.length;
-  return { text: text.slice(0, from) + headers[at] + text.slice(text.indexOf("\r\n", from)), isAscii };
-}
-
-function newHeadOf(reply: Reply): Head {
-  const body = reply.body as Whole;
-  const length = body === null ? 0 : typeof body === "string" ? Buffer.byteLength(body) : body.length;
-  const text = `${headOf(reply)}Content-Length: ${length}\r\n`;
-  return { text, isAscii: Buffer.byteLength(text) === text.length };
-}
-
-function headOf({ status, headers }: Reply): string {
-  let text = `HTTP/1.1 ${status} ${STATUS_CODES[status] ?? "unknown"}\r\n`;
-  for (let at = 0; at < headers.length; at += 2) {
-    const [name, value] = [headers[at] as string, headers[at + 1] as string];
-    validateHeaderValue(name, value);
-    text += `${name}: ${value}\r\n`;
-  }
-  return text;
 }

@@ -1,8 +1,10 @@
 // What is read straight off a connection, and what is handed on to node:http, are answered alike and in order.
 import assert from "node:assert/strict";
+import { connect } from "node:net";
+import { buffer } from "node:stream/consumers";
 import { after, test } from "node:test";
 import { type HttpListener, listenHttp, listenNodeHttp } from "../../runtimes/node/http.ts";
-import { AgedReply, agedReply, jsonReply, LAST_CONTACT, type Reply, reply } from "../../src/http/reply.ts";
+import { agedReply, AgedReply, jsonReply, LAST_CONTACT, reply, type Reply } from "../../src/http/reply.ts";
 import type { HttpRequest } from "../../src/http/request.ts";
 import { utf8 } from "../../src/util/bytes.ts";
 import { RawConnection, requestBytes } from "../support/raw-http.ts";
@@ -91,6 +93,52 @@ for (const [what, bytes] of CASES)
     assert.equal(answers[0]?.[2]?.status, 200);
     assert.deepEqual(answers[0], answers[1]);
   });
+
+/** Everything that a listener sends until it closes the connection. */
+async function untilClosed(listen: typeof listenHttp, bytes: string, handler = handle) {
+  const listener = await listen(handler, OPTIONS);
+  listeners.push(listener);
+  const socket = connect(listener.port, "127.0.0.1");
+  socket.write(bytes, "latin1");
+  return (await buffer(socket)).toString("latin1");
+}
+
+const closing = (bytes: string) => bytes.replace("\r\n", "\r\nConnection: Close\r\n");
+
+for (const [what, bytes] of CASES)
+  test(`plain connections: ${what} with Connection: close is answered as node:http answers it, and then closed`, async () => {
+    const linesOf = async (listen: typeof listenHttp) =>
+      (await untilClosed(listen, requestBytes("GET", "/before") + closing(bytes)))
+        .split("\r\n")
+        .filter((line) => !line.startsWith("Date: "))
+        .sort();
+    const lines = await linesOf(listenHttp);
+    assert.ok(lines.includes("Connection: close"));
+    assert.deepEqual(lines, await linesOf(listenNodeHttp));
+  });
+
+for (const target of ["/aged", "/a", "/streamed"])
+  test(`plain connections: a request behind ${target} with Connection: close does not run`, async () => {
+    const seen: string[] = [];
+    const said = await untilClosed(
+      listenHttp,
+      closing(requestBytes("GET", target)) + requestBytes("PUT", "/behind"),
+      (request) => {
+        seen.push(`${request.constructor.name} ${request.target}`);
+        return handle(request);
+      },
+    );
+    assert.deepEqual([seen, said.match(/HTTP\/1.1 \d+/g)], [[`PlainRequest ${target}`], ["HTTP/1.1 200"]]);
+  });
+
+test("plain connections: a shared reply has the same bytes each time, and its own Connection header", async () => {
+  const shared = reply(200, ["X-Name", "é"], "é");
+  const get = requestBytes("GET", "/");
+  const said = await untilClosed(listenHttp, get.repeat(3) + closing(get), () => shared);
+  const [first = "", ...others] = said.replaceAll(/Date: .*\r\n/g, "").split(/(?=HTTP\/1.1)/);
+  assert.match(first, /X-Name: é\r\n.*\r\n\r\n\xc3\xa9$/s);
+  assert.deepEqual(others, [first, first, first.replace(/keep-alive\r\n.*/, "close")]);
+});
 
 test("plain connections: a request that comes in two pieces is answered once", async () => {
   const client = await connected(listenHttp);
