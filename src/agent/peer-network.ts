@@ -80,8 +80,8 @@ export class PeerNetwork {
 
   /** Starts answering the requests that other agents forward to this server. */
   serveRequests(agent: Agent): void {
-    const { route, server, serverRole, datacenter } = agent;
-    const host: CallServer = { route, server, agent, endpoints: callableEndpoints, outcomes: this.#outcomes };
+    const { route, server, gate, serverRole, datacenter } = agent;
+    const host: CallServer = { route, server, gate, agent, endpoints: callableEndpoints, outcomes: this.#outcomes };
     serveCalls(this.door, host);
     serveCalls(this.#behindGateway, { ...host, admits: (request) => isAllowedAtGateway(request, datacenter) });
     serverRole.backups.serve(this.door);

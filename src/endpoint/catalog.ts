@@ -19,6 +19,7 @@ import { seesInstance, seesNode, seesService, visibleAmong, visibleInstances, wi
 export const catalogRegister: CommandEndpoint<CatalogRegister, true> = {
   kind: "command",
   name: "catalog.register",
+  isBatchable: true,
   needs: registerNeeds,
   prepare(context, request): Prepared<true> {
     const { node, service, checks, skipNodeUpdate } = request;
@@ -65,6 +66,7 @@ const refused = (message: string): OperationalError => new OperationalError("ref
 export const catalogDeregister: CommandEndpoint<CatalogDeregister, true> = {
   kind: "command",
   name: "catalog.deregister",
+  isBatchable: true,
   needs: deregisterNeeds,
   denied: refuseDeregister,
   prepare(_context, { node, serviceId, checkId }): Prepared<true> {

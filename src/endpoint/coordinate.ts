@@ -38,6 +38,7 @@ export const coordinateNode: QueryEndpoint<string, readonly NodeCoordinate[]> = 
 export const coordinateUpdate: CommandEndpoint<NodeCoordinate[], true> = {
   kind: "command",
   name: "coordinate.update",
+  isBatchable: true,
   needs: (updates, state) => updates.flatMap((update) => nodeNeeds(state, { Node: update.Node, ID: "" })),
   prepare(_context, updates): Prepared<true> {
     if (updates.length === 0) return { answer: true };

@@ -57,6 +57,8 @@ export interface CommandEndpoint<A, R> extends Guarded<A, R, StateStore> {
   readonly acl?: AclPlacement<A>;
   /** Only the primary datacenter runs it. `A` then has the fields of `ForPrimary`. */
   readonly isForPrimary?: true;
+  /** It waits for one log entry at most, so a follower can forward it in a batch without delaying the others. */
+  readonly isBatchable?: true;
   /** It changes nothing, so any server may answer it when it is asked as `stale`. */
   readonly allowsStale?: true;
   /**

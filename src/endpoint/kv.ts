@@ -71,6 +71,7 @@ export interface KvPutArgs {
 export const kvPut: CommandEndpoint<KvPutArgs, boolean> = {
   kind: "command",
   name: "kv.put",
+  isBatchable: true,
   needs: ({ key }) => [toWrite("key", key)],
   prepare(context, { key, value, flags, cas, acquire, release }): Prepared<boolean> {
     refuseCopy(context.state, key, false);
@@ -109,6 +110,7 @@ const DELETED_AT_ONCE = 16_384;
 export const kvDelete: CommandEndpoint<KvDeleteArgs, boolean> = {
   kind: "command",
   name: "kv.delete",
+  isBatchable: true,
   needs: ({ key, recurse }) => [recurse ? { ...toWrite("key", key), scope: "prefix" } : toWrite("key", key)],
   prepare({ state }, { key, recurse, cas }): Prepared<boolean> {
     refuseCopy(state, key, recurse);

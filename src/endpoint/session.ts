@@ -20,6 +20,7 @@ export type SessionDraft = Omit<Session, "ID" | "CreateIndex" | "ModifyIndex" | 
 export const sessionCreate: CommandEndpoint<SessionDraft, string> = {
   kind: "command",
   name: "session.create",
+  isBatchable: true,
   needs: creationNeeds,
   denied(rights, draft, state) {
     // The usual text would name a server that the asker may not see.
@@ -76,6 +77,7 @@ function checkTtl(ttl: string, minNs: number): void {
 export const sessionDestroy: CommandEndpoint<string, true> = {
   kind: "command",
   name: "session.destroy",
+  isBatchable: true,
   needs: sessionNeeds,
   prepare({ state }, id): Prepared<true> {
     if (state.session(id).value === null) return { answer: true };

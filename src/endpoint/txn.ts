@@ -55,6 +55,7 @@ function faultOf(operation: TxnOperation): string | null {
 export const txnApply: CommandEndpoint<TxnOperation[], TxnOutcome> = {
   kind: "command",
   name: "txn.apply",
+  isBatchable: true,
   ...txnWriteGuard,
   prepare(context, operations): Prepared<TxnOutcome> {
     const faults = txnFaults(operations);

@@ -6,8 +6,17 @@ import { OperationalError } from "../types/error.ts";
 import { fromNewerVersion, LEVELS } from "../version.ts";
 import type { Answer } from "./answer.ts";
 import type { Authority } from "./authority.ts";
-import { FORWARD_PATH, PING_PATH, unknownEndpoint, type WireReply, type WireRequest } from "./call.ts";
+import {
+  BATCH,
+  type BatchOutcome,
+  FORWARD_PATH,
+  PING_PATH,
+  unknownEndpoint,
+  type WireReply,
+  type WireRequest,
+} from "./call.ts";
 import { notLeader } from "./errors.ts";
+import type { Gate } from "./gate.ts";
 import { LEGACY_CALLS, LEGACY_LEADER_PATH, malformedCall } from "./legacy-calls.ts";
 import type { PeerDoor } from "./peer-door.ts";
 import { isRequestId, isWriteName, type RequestOutcomes } from "./request-ids.ts";
@@ -32,6 +41,7 @@ export interface Answerer {
 export interface CallServer {
   readonly route: Route;
   readonly server: Authority;
+  readonly gate: Gate;
   /** The agent that actions run on. */
   readonly agent: unknown;
   /** The endpoints that other agents may call, by name. */
@@ -44,10 +54,37 @@ export interface CallServer {
 /** Serves forwarded requests and pings. */
 export function serveCalls(door: PeerDoor, host: CallServer): void {
   door.serve(PING_PATH, () => new Uint8Array(0));
-  door.serve(FORWARD_PATH, (_from, body) => answerCall(host, readCall(body), encode));
+  door.serve(FORWARD_PATH, (_from, body) => {
+    const call = readCall(body);
+    return call.name === BATCH ? answerBatch(door, host, call) : answerCall(host, call, encode);
+  });
   door.serve(LEGACY_LEADER_PATH, (_from, body) => answerCall(host, { ...readCall(body), leaderOnly: true }, encode));
   for (const { path, name, leaderOnly, read } of LEGACY_CALLS)
     door.serve(path, (_from, body) => answerCall(host, { name, leaderOnly, ...read(body) }, legacyReply));
+}
+
+/** Runs the writes of `write-batcher.ts` in order, on the leader. One that fails does not affect the others. */
+function answerBatch(door: PeerDoor, host: CallServer, { id, args: items }: WireRequest): Promise<Uint8Array> {
+  const { server, gate, outcomes } = host;
+  if (!isRequestId(id) || !Array.isArray(items)) throw malformedCall();
+  if (!server.leading) throw notLeader();
+  const run = async (item: unknown): Promise<BatchOutcome> => {
+    try {
+      const fields = item instanceof Uint8Array ? decode(item) : null;
+      const [name, args, token, write] = Array.isArray(fields) ? (fields as unknown[]) : [];
+      if (typeof name !== "string" || typeof token !== "string" || !isWriteName(write)) throw malformedCall();
+      const request = requestOf(host, { name, args, token, write });
+      if (request.endpoint.kind !== "command" || request.endpoint.isBatchable !== true) return null;
+      // Fetching a token from another datacenter would delay the whole batch.
+      const loading = gate.load(request);
+      if (loading === null) return { value: await server.command(request as CommandRequest<unknown, unknown>) };
+      loading.catch(() => {});
+      return null;
+    } catch (error) {
+      return door.errorReply(error);
+    }
+  };
+  return outcomes.once(id, async () => encode(await Promise.all(items.map(run))));
 }
 
 const legacyReply = ({ value }: WireReply): Uint8Array => (value === null ? new Uint8Array(0) : encode(value));

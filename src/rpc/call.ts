@@ -8,7 +8,7 @@ import { assert } from "../util/assert.ts";
 import { LEVELS } from "../version.ts";
 import type { Callee } from "./action.ts";
 import { type Answer, asReplaced, type QueryOptions, unshared } from "./answer.ts";
-import { readable } from "./envelope.ts";
+import { decodeReply, readable } from "./envelope.ts";
 import { legacyCallOf } from "./legacy-calls.ts";
 import type { RequestId } from "./request-ids.ts";
 import type { ActionRequest, AnyRequest, CommandRequest, QueryRequest } from "./request.ts";
@@ -98,6 +98,36 @@ export async function callCommand<A, R>(target: CallTarget, request: CommandRequ
   return readable(() => valueForm(call.name).unpack((decode(bytes) as WireReply).value) as R);
 }
 
+/** The name of a call whose arguments are a list of encoded writes. */
+export const BATCH = "batch";
+
+/** The result of one write in a batch, or its encoded error. Null if it has not run and must be sent alone. */
+export type BatchOutcome = { readonly value: unknown } | Uint8Array | null;
+
+/** Encodes a write for a batch. */
+export const batchItem = ({ endpoint, args, asker, write }: AnyRequest): Uint8Array =>
+  encode([endpoint.name, args, asker, write]);
+
+/** Has the leader run several writes. Returns null if it knows no batches. @throws as `PeerClient.call`. */
+export async function callBatch(target: CallTarget, items: readonly Uint8Array[]): Promise<BatchOutcome[] | null> {
+  const call: WireRequest = { name: BATCH, args: items, id: target.client.requestIds.next() };
+  try {
+    const bytes = await send(target, call, COMMAND_TIMEOUT_MS);
+    return readable(() => {
+      const outcomes = decode(bytes);
+      assert(Array.isArray(outcomes) && outcomes.length === items.length, "each write of a batch has an outcome");
+      return outcomes as BatchOutcome[];
+    });
+  } catch (error) {
+    if (isUnknownEndpoint(error, BATCH)) return null;
+    throw error;
+  }
+}
+
+/** The result of one write in a batch. @throws OperationalError if that write failed. */
+export const batchResult = (outcome: NonNullable<BatchOutcome>): unknown =>
+  outcome instanceof Uint8Array ? decodeReply(outcome) : outcome.value;
+
 /** Has another server run an action. @throws as `PeerClient.call`. */
 export async function callAction<A, R>(target: CallTarget, request: ActionRequest<A, R>): Promise<R> {
   const { name, isWrite, wire, timeoutMs = COMMAND_TIMEOUT_MS } = request.endpoint;
@@ -109,8 +139,7 @@ export async function callAction<A, R>(target: CallTarget, request: ActionReques
     const bytes = await send(target, call, timeoutMs);
     value = readable(() => (decode(bytes) as WireReply).value);
   } catch (error) {
-    const isUnknown = error instanceof OperationalError && error.message === unknownEndpoint(name).message;
-    const legacy = isUnknown ? legacyCallOf(name, target.leaderOnly) : undefined;
+    const legacy = isUnknownEndpoint(error, name) ? legacyCallOf(name, target.leaderOnly) : undefined;
     if (legacy === undefined) throw error;
     const bytes = await target.client.call(target.peer, legacy.path, legacy.write(request), timeoutMs);
     value = bytes.length === 0 ? null : readable(() => decode(bytes));
@@ -121,6 +150,9 @@ export async function callAction<A, R>(target: CallTarget, request: ActionReques
 /** The reply to a call whose endpoint this agent lacks. Callers match on the text, which is the same in version 0.1.0. */
 export const unknownEndpoint = (name: string): OperationalError =>
   new OperationalError("unsupported", `servers of this version know no ${name}`);
+
+const isUnknownEndpoint = (error: unknown, name: string): boolean =>
+  error instanceof OperationalError && error.message === unknownEndpoint(name).message;
 
 function onWire({ leaderOnly }: CallTarget, { endpoint, args, asker, datacenter, hops }: AnyRequest): WireRequest {
   const call: WireRequest = { name: endpoint.name, args };

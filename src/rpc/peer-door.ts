@@ -2,7 +2,7 @@
 import type { Peers } from "../platform.ts";
 import { OperationalError } from "../types/error.ts";
 import { allocate } from "../util/byte-pool.ts";
-import { decodeReply, decodeRequest, type Envelope, encodeAnswer, encodeError, encodeRequestHead } from "./envelope.ts";
+import { decodeReply, decodeRequest, encodeAnswer, encodeError, encodeRequestHead, type Envelope } from "./envelope.ts";
 import type { RequestIds } from "./request-ids.ts";
 
 /** Handles calls to one path. An error that it throws is returned to the caller. */
@@ -55,12 +55,17 @@ export class PeerDoor {
     try {
       return encodeAnswer(await this.#dispatch(path, bytes, from));
     } catch (error) {
-      if (error instanceof OperationalError) return encodeError(error);
-      this.#bug(error);
-      return encodeError(
-        new OperationalError("refused", "Internal error: the log of the agent that was asked has the details"),
-      );
+      return this.errorReply(error);
     }
+  }
+
+  /** Encodes what a handler threw. A bug is logged, and its details stay here. */
+  errorReply(error: unknown): Uint8Array {
+    if (error instanceof OperationalError) return encodeError(error);
+    this.#bug(error);
+    return encodeError(
+      new OperationalError("refused", "Internal error: the log of the agent that was asked has the details"),
+    );
   }
 
   #dispatch(path: string, bytes: Uint8Array, from: string): Uint8Array | Promise<Uint8Array> {

@@ -16,6 +16,7 @@ import type { Peer, PeerClient } from "./peer-door.ts";
 import type { ActionRequest, AnyRequest, CommandRequest, Origin, QueryRequest } from "./request.ts";
 import { retry } from "./retry.ts";
 import { type UpstreamHost, UpstreamLink, whileUpstream } from "./upstream-link.ts";
+import { WriteBatcher } from "./write-batcher.ts";
 
 /** The dependencies of a route. */
 export interface RouteOptions extends UpstreamHost {
@@ -54,10 +55,12 @@ export class Route {
   readonly #options: RouteOptions;
   readonly #server: Authority | null;
   readonly #cache: AnswerCache;
+  readonly #batcher: WriteBatcher;
 
   constructor(options: RouteOptions) {
     this.#options = options;
     this.#server = options.server;
+    this.#batcher = new WriteBatcher(options);
     const { timers, topology } = options;
     const canFollow = (datacenter: string): boolean => topology.sleeps?.(datacenter) !== true;
     this.#cache = new AnswerCache({ timers, now: () => options.now(), canFollow });
@@ -214,7 +217,10 @@ export class Route {
       return await this.#deliver(request, {
         isWrite: true,
         here: (leader) => leader.command(write === request.write ? request : { ...request, write }),
-        call: (target, sent) => callCommand(target, { ...sent, write: (write ??= requestIds.nameWrite()) }),
+        call: (target, sent) => {
+          const named = { ...sent, write: (write ??= requestIds.nameWrite()) };
+          return target.leaderOnly ? this.#batcher.send(target, named) : callCommand(target, named);
+        },
       });
     } finally {
       if (request.write === null && write !== null) requestIds.writeEnded(write);
@@ -259,8 +265,9 @@ export class Route {
       if (server !== null && endpoint.kind === "query") return here(server);
       const holdMs = server !== null ? 0 : options.holdMs * (isRemote ? REMOTE_HOLDS : 1);
       const reply = call({ client, peer, leaderOnly: server !== null, holdMs }, request);
-      // An action such as a restore can keep a healthy server busy for so long that it seems lost.
-      return endpoint.kind === "action" ? reply : whileUpstream(options, peer, isWrite, reply);
+      // A server's batcher watches the leader itself. An action such as a restore can keep a healthy server busy for
+      // so long that it seems lost.
+      return server !== null || endpoint.kind === "action" ? reply : whileUpstream(options, peer, isWrite, reply);
     };
     const delivery = { isWrite, isBlocking: read.index > 0, holdMs: read.holdMs ?? options.holdMs, send };
     if (server !== null && options.gate.isOn && endpoint.kind !== "query")
