@@ -11,7 +11,7 @@ export const SERVER_BUGS: readonly Bug[] = [
     edits: [
       edit(
         "server/consensus/consensus.ts",
-        "      () => this.#log.append(effect),\n",
+        "      () => this.#log.append(effect, this.#machine.configuration.servers.length > 1),\n",
         `      () => {
         const { hardState } = effect;
         if (hardState === null || hardState.vote === null) return this.#log.append(effect);
