@@ -3,17 +3,18 @@ import { readdirSync, readFileSync, statSync } from "node:fs";
 import { hostname, networkInterfaces } from "node:os";
 import { buildConfig, type ConfigResult, type InterfaceAddress } from "../../src/config/agent-config.ts";
 import type { AgentFlags } from "../../src/config/agent-flags.ts";
-import { readableError } from "./file-error.ts";
-import { defaultInterface, interfaceFlags } from "./default-route.ts";
 import {
   type ConfigFiles,
   type FileAnswer,
   type FileQuestion,
   readConfigPaths,
 } from "../../src/config/config-paths.ts";
+import type { ConfigSource } from "../../src/config/merge.ts";
+import { defaultInterface, interfaceFlags } from "./default-route.ts";
+import { readableError } from "./file-error.ts";
 
 /** Builds the configuration from the flags and the files they name. File errors are returned in `errors`. */
-export function readConfig(flags: AgentFlags): ConfigResult {
+export function readConfig(flags: AgentFlags, fromServers: readonly ConfigSource[] = []): ConfigResult {
   let files: ConfigFiles;
   try {
     files = configFiles(flags);
@@ -21,7 +22,12 @@ export function readConfig(flags: AgentFlags): ConfigResult {
     return { errors: [(error as Error).message] };
   }
   const { sources, warnings } = files;
-  const result = buildConfig({ sources, flags, hostname: hostname(), interfaces: interfaceAddresses() });
+  const result = buildConfig({
+    sources: [...fromServers, ...sources],
+    flags,
+    hostname: hostname(),
+    interfaces: interfaceAddresses(),
+  });
   return "errors" in result ? result : { config: result.config, warnings: [...warnings, ...result.warnings] };
 }
 

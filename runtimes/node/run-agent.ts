@@ -1,35 +1,37 @@
 // Runs an agent process on Node, Bun and Deno: configuration, data directory, listeners, banner, signals and shutdown.
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { agentUsage, type AgentFlags, parseAgentFlags } from "../../src/config/agent-flags.ts";
+import { CLUSTER_ID_BLOB } from "../../src/agent/pool/cluster-id.ts";
 import type { AgentConfig, ListenAddress } from "../../src/config/agent-config.ts";
-import { MemoryBlobs, MemoryLogStore } from "../../src/host/memory-store.ts";
+import { type AgentFlags, agentUsage, parseAgentFlags } from "../../src/config/agent-flags.ts";
 import type { GossipPoolConfig } from "../../src/config/config-types.ts";
+import type { ConfigSource } from "../../src/config/merge.ts";
 import { exposureWarning, lonelyAdvice, refusalAdvice } from "../../src/config/start-advice.ts";
 import { tlsSettingInUse, usesTlsBetweenAgents } from "../../src/config/tls-config.ts";
-import { CLUSTER_ID_BLOB } from "../../src/agent/pool/cluster-id.ts";
+import { MemoryBlobs, MemoryLogStore } from "../../src/host/memory-store.ts";
 import { createAgent, type RunningAgent } from "../../src/index.ts";
 import type { Blobs, LogStore, Peers } from "../../src/platform.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import { CONSUL_VERSION, levelsText, VERSION } from "../../src/version.ts";
 import { whenShellEnds } from "../script-shell.ts";
-import { openBlobs } from "./storage/blobs.ts";
-import { interfaceAddresses, readConfig } from "./config-files.ts";
+import { readIntroToken, settingsFromServers } from "./auto-config.ts";
 import type { CallListenerOptions } from "./call-listener.ts";
-import { acquireDataDir, type DataDirLock } from "./storage/data-dir-lock.ts";
-import { descriptorLimit, DescriptorBudget } from "./descriptors.ts";
+import { interfaceAddresses, readConfig } from "./config-files.ts";
 import { ConfigWatch, tlsPaths } from "./config-watch.ts";
+import { DescriptorBudget, descriptorLimit } from "./descriptors.ts";
 import { listenDnsTcp } from "./dns-tcp.ts";
 import { listenGateway } from "./gateway.ts";
 import { listenGossip } from "./gossip.ts";
 import { heapWatch } from "./heap-watch.ts";
-import type { HttpListener, HttpListenerOptions, Handle } from "./http.ts";
-import { openLogStore } from "./storage/log-store.ts";
+import type { Handle, HttpListener, HttpListenerOptions } from "./http.ts";
 import { LogSink, print } from "./log-output.ts";
-import { withNodeId } from "./storage/node-id.ts";
 import { listenPeers, type PeerHandle, type PeerListener } from "./peers.ts";
 import { NodePlatform } from "./platform.ts";
 import { keepSpareDescriptors } from "./spare-descriptors.ts";
+import { openBlobs } from "./storage/blobs.ts";
+import { acquireDataDir, type DataDirLock } from "./storage/data-dir-lock.ts";
+import { openLogStore } from "./storage/log-store.ts";
+import { withNodeId } from "./storage/node-id.ts";
 import type { NodeTls } from "./tls/agent-tls.ts";
 
 /** The parts that differ between runtimes. */
@@ -84,7 +86,9 @@ interface Closable {
 }
 
 class AgentProcess {
-  readonly #config: AgentConfig;
+  #config: AgentConfig;
+  /** The settings from auto_config. */
+  #fromServers: ConfigSource[] = [];
   readonly #flags: AgentFlags;
   readonly #runtime: Runtime;
   readonly #listeners: Closable[] = [];
@@ -128,6 +132,7 @@ class AgentProcess {
     const { raftFiles, ...stores } = await this.#storage((message) =>
       sink.report({ type: "log", level: "warn", module: "agent.server.raft", message }),
     );
+    if (this.#config.enrolment.mode === "auto_config") await this.#autoConfigure(stores.blobs, sink);
     const advice = (await stores.blobs.read(CLUSTER_ID_BLOB)) === null ? lonelyAdvice(this.#config) : null;
     const config = await withNodeId(this.#config, stores.blobs);
     let end: (code: number) => void = () => {};
@@ -159,7 +164,7 @@ class AgentProcess {
         listenGateway(async () => (await started).gateway, at),
       );
     }
-    const running = await createAgent({ config, platform, stopped: end });
+    const running = await createAgent({ config, platform, stopped: end, introToken: () => readIntroToken(config) });
     this.#running = running;
     made(running);
     // Run any timer that fired while the agent was starting.
@@ -191,6 +196,19 @@ class AgentProcess {
     // Remove it before unlocking the data directory, because the next agent writes its own.
     if (this.#pidFile !== "") removePid(this.#pidFile);
     await this.#lock?.release();
+  }
+
+  async #autoConfigure(blobs: Blobs, { report }: LogSink): Promise<void> {
+    const tls = this.#tls as NodeTls;
+    this.#fromServers = [await settingsFromServers(this.#config, { blobs, report, peers: tls.peers as Peers })];
+    const read = readConfig(this.#flags, this.#fromServers);
+    if ("errors" in read)
+      throw new OperationalError(
+        "refused",
+        `${read.errors.join("; ")}; delete auto-config.json to ask the servers again`,
+      );
+    this.#config = read.config;
+    tls.prepareReload(read.config)();
   }
 
   /** @param notice called for each repair made after a crash */
@@ -332,7 +350,7 @@ class AgentProcess {
   /** Rereads the configuration. @throws OperationalError if it is invalid; the agent then keeps the old one. */
   #reload(running: RunningAgent, sink: LogSink): void {
     running.agent.log.info("Reloading configuration...");
-    const read = readConfig(this.#flags);
+    const read = readConfig(this.#flags, this.#fromServers);
     if ("errors" in read) {
       running.agent.log.error("Reloading the configuration failed", { error: read.errors.join("; ") });
       throw new OperationalError("refused", read.errors.join("\n"));

@@ -57,6 +57,8 @@ export interface AgentOptions {
   bootstrap?: Configuration;
   /** Called when the agent has stopped by itself. The process should exit with `exitCode`. */
   stopped(exitCode: number): void;
+  /** Reads the intro token. A runtime sets it if it has added the settings from auto_config to `config`. */
+  introToken?(): string;
 }
 
 /** One agent. */
@@ -92,7 +94,7 @@ export class Agent implements Topology {
   readonly #stopped: (exitCode: number) => void;
   readonly sleeps = (datacenter: string): boolean => this.wan?.sleeps(datacenter) ?? this.lan.gossip === null;
 
-  constructor({ config, platform, bootstrap, stopped }: AgentOptions, ways: PoolConstructors | null) {
+  constructor({ config, platform, bootstrap, stopped, introToken }: AgentOptions, ways: PoolConstructors | null) {
     const { telemetry, nodeName, timings, defaultQueryTimeMs: waitMs } = config;
     this.config = config;
     this.platform = platform;
@@ -118,7 +120,7 @@ export class Agent implements Topology {
     const { route, encryption } = this;
     const pools = { lan: this.lan.pool, wan: this.wan?.pool ?? null };
     this.keyring = new Keyring({ config, platform, timers, random, route, encryption, ...pools });
-    this.certificates = new AgentCertificates(this, this.#network);
+    this.certificates = new AgentCertificates(this, this.#network, introToken);
     this.#dns = new AgentDns(this);
     this.metrics.gauges(agentGauges(this));
     this.#expiry = new ExpiryMonitor(platform, timers, logger);
@@ -260,6 +262,7 @@ export class Agent implements Topology {
     await discardStaleBackups(this.platform.blobs);
     await this.tokens.start();
     await this.encryption.start();
+    if (this.config.tls.enrols) await this.certificates.load();
     // The pool starts first, because a new leader asks it for the members at once.
     await this.lan.pool.start(await this.#role.loadTags());
     await this.#role.start();
@@ -280,7 +283,7 @@ export class Agent implements Topology {
 
   /** Answers a call from another agent. `from` is its IP address. Errors become replies, so it never rejects. */
   peer(path: string, bytes: Uint8Array, from: string): Promise<Uint8Array> {
-    return this.encryption.peer(path, bytes, from);
+    return this.certificates.answer(path, bytes, from) ?? this.encryption.peer(path, bytes, from);
   }
 
   /** Reloads the configuration files. The runtime sets it. @throws OperationalError if they are invalid. */

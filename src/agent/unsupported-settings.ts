@@ -6,7 +6,6 @@ import type { Platform } from "../platform.ts";
 import { OperationalError } from "../types/error.ts";
 
 const USE_THE_COMMAND = "remove the setting, or run `proconsul agent` on Node, Bun or Deno";
-const INSTEAD_OF_TLS = "give all agents the same encrypt key (proconsul keygen prints one)";
 
 /**
  * @param platform if given, settings that this platform cannot honour are refused too
@@ -27,12 +26,6 @@ export function refuseUnsupported(config: AgentConfig, platform?: Platform): voi
         `this build does not support cloud auto-join (${provider.split(" ")[0]}); list the server addresses instead`,
       );
   }
-  for (const setting of ["auto_encrypt.tls", "auto_config.enabled"])
-    if (config.settings.get(setting) === true)
-      refuse(
-        setting,
-        `this build gets neither certificates nor settings from servers; remove it, and ${INSTEAD_OF_TLS}`,
-      );
   if (platform === undefined) return;
   const tlsSetting = platform.tls === undefined ? tlsSettingInUse(config) : null;
   if (tlsSetting !== null) refuse(tlsSetting, `this platform cannot apply TLS settings; ${USE_THE_COMMAND}`);

@@ -25,6 +25,7 @@ import {
 } from "./config-sections.ts";
 import { connectConfig } from "./connect.ts";
 import { definitionsOf } from "./definitions/definitions.ts";
+import { enrolmentConfig } from "./enrolment.ts";
 import { kvReplicationOf } from "./kv-replication.ts";
 import { parseLogLevel } from "./log-level.ts";
 import { type ConfigSource, type EnterpriseKeys, mergeSources } from "./merge.ts";
@@ -207,6 +208,7 @@ function assemble({ reader, hostname, dev, ports, addresses: resolved, resolver,
     tls: tlsConfig(reader),
     serverName: reader.string("server_name"),
     connect: connectConfig(reader),
+    enrolment: enrolmentConfig(reader),
     defaultIntentionPolicy: defaultIntentionPolicy(reader),
     configEntries: [...reader.objects("config_entries.bootstrap")] as RawObject[],
     kvReplication: kvReplicationOf(reader.objects("kv_replication"), datacenter, reader.errors),

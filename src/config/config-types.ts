@@ -6,6 +6,7 @@ import type { RotatedFileOptions } from "./audit.ts";
 import type { ConnectConfig } from "./connect.ts";
 import type { CheckDefinition, ServiceDefinition } from "./definitions/service-definition.ts";
 import type { WatchDefinition } from "./definitions/watch-definition.ts";
+import type { EnrolmentConfig } from "./enrolment.ts";
 import type { LogLevel } from "./log-level.ts";
 import type { Settings } from "./settings.ts";
 import type { RawObject } from "./syntax/raw-value.ts";
@@ -363,6 +364,7 @@ export interface AgentConfig {
   };
   serverName: string;
   connect: ConnectConfig;
+  enrolment: EnrolmentConfig;
   /** "allow" or "deny". If it is empty, the default ACL policy applies. */
   defaultIntentionPolicy: string;
 

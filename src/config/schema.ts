@@ -383,23 +383,24 @@ add("accepted", "", "duration", {
   primary_gateways_interval: { default: "30s" },
   federation_state_anti_entropy_sync_interval: {},
 });
-add("accepted", "auto_encrypt.", "bool", names("tls allow_tls"));
-add("accepted", "auto_encrypt.", "strings", names("dns_san ip_san"));
-add("accepted", "auto_config.", "bool", names("enabled authorization.enabled authorization.static.allow_reuse"));
-add("accepted", "auto_config.", "string", names("intro_token intro_token_file"));
-add("accepted", "auto_config.", "strings", names("dns_sans ip_sans server_addresses"));
-add("accepted", "auto_config.authorization.static.", "string", {
+add("supported", "auto_encrypt.", "bool", names("tls allow_tls"));
+add("supported", "auto_encrypt.", "strings", names("dns_san ip_san"));
+add("supported", "auto_config.", "bool", names("enabled authorization.enabled"));
+add("accepted", "auto_config.", "bool", names("authorization.static.allow_reuse"));
+add("supported", "auto_config.", "string", names("intro_token intro_token_file"));
+add("supported", "auto_config.", "strings", names("dns_sans ip_sans server_addresses"));
+add("supported", "auto_config.authorization.static.", "string", {
   ...names("oidc_discovery_url oidc_discovery_ca_cert jwks_url jwks_ca_cert bound_issuer"),
 });
 add(
-  "accepted",
+  "supported",
   "auto_config.authorization.static.",
   "strings",
   names("claim_assertions jwt_supported_algs bound_audiences jwt_validation_pub_keys"),
 );
-add("accepted", "auto_config.authorization.static.", "string-map", names("claim_mappings list_claim_mappings"));
+add("supported", "auto_config.authorization.static.", "string-map", names("claim_mappings list_claim_mappings"));
 add(
-  "accepted",
+  "supported",
   "auto_config.authorization.static.",
   "duration",
   names("expiration_leeway not_before_leeway clock_skew_leeway"),

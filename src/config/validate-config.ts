@@ -5,6 +5,7 @@ import { quote } from "../util/quote.ts";
 import { anchorRules } from "./anchor.ts";
 import type { AgentConfig } from "./config-types.ts";
 import { connectRules } from "./connect.ts";
+import { enrolmentRules } from "./enrolment.ts";
 import { nodeMetadataFault } from "./metadata.ts";
 import { gatewayRules } from "./remote-datacenters.ts";
 import { tlsRules } from "./tls-config.ts";
@@ -272,6 +273,7 @@ function mesh(config: AgentConfig, errors: string[], warnings: string[]): void {
         "(either explicitly or via tls.defaults.verify_incoming), except while TLS is being introduced",
     );
   }
+  enrolmentRules(config, errors, warnings);
   const streaming = settings.get("rpc.enable_streaming");
   if (server && streaming === false && on("use_streaming_backend")) {
     warnings.push("use_streaming_backend = true requires rpc.enable_streaming on servers to work properly");

@@ -38,22 +38,21 @@ export function callerRefusal(config: AgentConfig, caller: PeerCredential, path:
     if (caller.kind === "plain") return "enrolment requires TLS";
     if (config.tls.allowsEnrolment) return null;
   }
-  const { verifyIncoming, verifyServerHostname } = config.tls.internalRpc;
-  if (!verifyIncoming) return null;
-  const needsServer = verifyServerHostname && SERVERS_ONLY.test(path);
+  if (!config.tls.internalRpc.verifyIncoming) return null;
+  const needsServer = SERVERS_ONLY.test(path);
   const why = needsServer ? whyNotServer(config, caller, config.datacenter) : whyNotAgent(caller);
   return why === null ? null : `verify_incoming refuses the caller: ${why}`;
 }
 
 /** Returns why a peer that this agent dialled is not accepted as a server of `datacenter`, or null. */
 export function serverRefusal(config: AgentConfig, peer: PeerCredential, datacenter: string): string | null {
-  return config.tls.internalRpc.verifyServerHostname ? whyNotServer(config, peer, datacenter) : whyNotAgent(peer);
+  return whyNotServer(config, peer, datacenter);
 }
 
 /** Returns why this agent does not gossip with a peer, in either direction, or null. */
 export function gossipRefusal(config: AgentConfig, peer: PeerCredential, path: string): string | null {
   if (!config.tls.verifyGossip) return null;
-  const needsServer = path === WAN_PATH && config.tls.internalRpc.verifyServerHostname;
+  const needsServer = path === WAN_PATH;
   const why = needsServer ? whyNotServer(config, peer, null) : whyNotAgent(peer);
   return why === null ? null : `verify_gossip refuses the member: ${why}`;
 }
@@ -78,6 +77,7 @@ function whyNotServer(config: AgentConfig, peer: PeerCredential, datacenter: str
   if (peer.kind !== "verified") return peer.why;
   // Clients choose the DNS names in the certificates that they request.
   if (isIssued(peer)) return "its certificate was issued automatically, so it cannot belong to a server";
+  if (!config.tls.internalRpc.verifyServerHostname) return null;
   for (const name of peer.dnsNames) {
     const expected = serverName(config, datacenter ?? name.split(".")[1] ?? "");
     if (name === expected || name === expected.replace("server", "*")) return null;

@@ -32,12 +32,12 @@ const REFUSED: readonly [name: string, flags: readonly string[], settings: Recor
     /^tls.verify_server_hostname:/,
   ],
   ["verifying by tls.https", SERVER, { tls: { https: { verify_outgoing: true } } }, /^tls.verify_outgoing:/],
-  ["certificates from servers", CLIENT, { auto_encrypt: { tls: true } }, /^auto_encrypt.tls: .+ encrypt key/],
+  ["certificates from servers", CLIENT, { ...FILES, auto_encrypt: { tls: true } }, /cannot apply TLS/],
   [
     "settings from servers",
     CLIENT,
-    { auto_config: { enabled: true, intro_token: "x", server_addresses: ["a"] } },
-    /^auto_config.enabled:/,
+    { ...FILES, verify_outgoing: true, auto_config: { enabled: true, intro_token: "x", server_addresses: ["a"] } },
+    /cannot apply TLS/,
   ],
 ];
 

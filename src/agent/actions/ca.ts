@@ -8,6 +8,7 @@ import { newRequest, type Origin, READ_NOW } from "../../rpc/request.ts";
 import type { CaConfiguration, CaRoots, LeafCertificate } from "../../types/ca.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { Agent } from "../agent.ts";
+import type { Introduction, Welcome } from "../ca/enrolment-call.ts";
 import { type CaChange, requireAuthority } from "../ca/server-ca.ts";
 import { checkHolder, type Issued, type SigningRequest } from "../ca/signing-request.ts";
 import { type AgentAction, LOCAL_READ } from "./action.ts";
@@ -51,13 +52,22 @@ export const caSign: AgentAction<SigningRequest, Issued> = {
     return [toWrite(request.kind, request.name)];
   },
   run({ certificates, config }, request) {
-    if (request.kind === "node" && config.settings.get("auto_encrypt.allow_tls") !== true)
+    if (request.kind === "node" && !config.tls.allowsEnrolment)
       throw new OperationalError(
         "refused",
         "the servers issue no agent certificates: set auto_encrypt.allow_tls on them",
       );
     return certificates.authority.sign(request);
   },
+};
+
+/** Enrols a client agent under auto_config. The leader verifies the intro token, which stands in for an ACL token. */
+export const caIntroduce: AgentAction<Introduction, Welcome> = {
+  ...ON_LEADER,
+  isWrite: true,
+  name: "ca.introduce",
+  needs: noToken,
+  run: ({ certificates }, introduction) => certificates.enrolment.welcome(introduction),
 };
 
 /** A service's certificate and key from this agent's cache. It blocks while the index is the request's. */

@@ -1,7 +1,7 @@
 // The endpoints that other agents may call. Actions that run on the agent that was asked are not among them.
 import { storeEndpoints } from "../../endpoint/registry.ts";
 import type { AnyEndpoint, AnyRequest } from "../../rpc/request.ts";
-import { caConfigGet, caConfigSet, caEnsure, caSign } from "./ca.ts";
+import { caConfigGet, caConfigSet, caEnsure, caIntroduce, caSign } from "./ca.ts";
 import { datacenterList } from "./datacenters.ts";
 import { eventFire } from "./events.ts";
 import { keyringInAllPools, keyringInLanPool } from "./keyring.ts";
@@ -14,6 +14,7 @@ const FORWARDED_ACTIONS: readonly AnyEndpoint[] = [
   caConfigGet,
   caConfigSet,
   caEnsure,
+  caIntroduce,
   caSign,
   datacenterList,
   eventFire,
@@ -37,5 +38,6 @@ export const callableEndpoints: ReadonlyMap<string, AnyEndpoint> = new Map<strin
 
 /** A caller at the gateway of `own` reaches the gossip keys of that datacenter only. */
 export function isAllowedAtGateway({ endpoint, datacenter }: AnyRequest, own: string): boolean {
+  if (endpoint === caIntroduce) return false;
   return endpoint === keyringInLanPool ? datacenter === "" || datacenter === own : endpoint !== keyringInAllPools;
 }

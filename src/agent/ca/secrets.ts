@@ -17,7 +17,7 @@ const CALL_MS = 1500;
 const SECRET_ID = /^[\da-f]{32}$/;
 
 const idOf = (secret: Uint8Array): string => hex(sha256(concat([utf8("proconsul ca secret"), secret]))).slice(0, 32);
-const fileOf = (id: string): string => `connect-ca/${id}.secret`;
+const fileOf = (id: string): string => `connect-ca-${id}.secret`;
 
 /** The secrets of one server. */
 export class CaSecrets {

@@ -55,7 +55,10 @@ export class ServerCa {
   start(): void {
     const { config, server } = this.#agent;
     if (!config.connect.enabled) return;
-    const changed = (): void => this.#schedule(0);
+    const changed = (): void => {
+      this.#trustRoots();
+      this.#schedule(0);
+    };
     const watch = server.watches.onTouch([CA_TOPIC], changed);
     const forget = server.onChange(changed);
     this.#unsubscribe = () => {
@@ -119,6 +122,18 @@ export class ServerCa {
 
   get #record(): CaRecord | null {
     return this.#agent.server.state.ca().value;
+  }
+
+  /** Accepts client agents with certificates of this authority. It runs while an entry is applied, so it must not throw. */
+  #trustRoots(): void {
+    const { config, platform, log } = this.#agent;
+    const ca = this.#record;
+    if (!config.tls.allowsEnrolment) return;
+    try {
+      platform.tls?.setRoots(ca === null ? [] : trustedRoots(ca).map(({ Cert }) => Cert));
+    } catch (error) {
+      log.error("failed to trust the CA's roots", { error });
+    }
   }
 
   #admit({ signingsPerSecond: perSecond, signingsAtOnce }: CaSettings): void {

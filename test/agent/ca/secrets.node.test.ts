@@ -27,7 +27,7 @@ test("a snapshot restored without the secret names two ways on, and both work", 
   const first = await start(t);
   const root = (await rootsOf(first)).Roots[0]?.RootCert as string;
   const { bytes } = await first.fetch("GET", "/v1/snapshot");
-  const [file] = (await first.platform.blobs.list("connect-ca/")) as [string];
+  const [file] = (await first.platform.blobs.list("connect-ca-")) as [string];
   for (const hasCopy of [true, false]) {
     const agent = await start(t, { seed: 2 });
     await ok(agent.fetch("PUT", "/v1/snapshot", bytes));
@@ -56,7 +56,7 @@ test("a configured secret is never saved, and can be replaced across restarts", 
     assert.ok(chainsTo(CertPEM, first.Active.Cert));
     await agent.stop();
   }
-  assert.deepEqual(await stores.blobs.list("connect-ca/"), []);
+  assert.deepEqual(await stores.blobs.list("connect-ca-"), []);
 });
 
 test("new servers get the secret, client agents do not, and signing survives the leader", async (t) => {
@@ -67,7 +67,7 @@ test("new servers get the secret, client agents do not, and signing survives the
   const root = (await get(client, `${ROOTS}?pem`)).text;
   await cluster.join("server");
   for (const { blobs } of cluster.servers)
-    await eventually(async () => (await blobs.list("connect-ca/")).length === 1, tick(cluster));
+    await eventually(async () => (await blobs.list("connect-ca-")).length === 1, tick(cluster));
   const id = leader.server.state.ca().value?.Key.SecretID as string;
   const head = encodeRequestHead({
     datacenter: "dc1",

@@ -46,6 +46,8 @@ export function skip({ platform, running }: TestAgent, ms: number): void {
   platform.now = () => now() + ms;
   platform.wall = () => wall() + ms;
   platform.wakeAt = (at) => wakeAt(at === null ? null : at - ms);
+  const turnTo = platform.turnTo.bind(platform);
+  platform.turnTo = (at) => turnTo(at - ms);
   running.wake();
 }
 

@@ -1,0 +1,44 @@
+// The process's part of auto_config: finds the intro token, and waits for the servers before the agent starts.
+import { readFileSync } from "node:fs";
+import { setTimeout } from "node:timers/promises";
+import { autoConfigSource } from "../../src/agent/ca/auto-config.ts";
+import { enrolmentPauseMs } from "../../src/agent/ca/enrolment-call.ts";
+import type { AgentConfig } from "../../src/config/config-types.ts";
+import type { ConfigSource } from "../../src/config/merge.ts";
+import type { Platform } from "../../src/platform.ts";
+import { OperationalError } from "../../src/types/error.ts";
+import { readableError } from "./file-error.ts";
+
+/** Reads the token anew each time, so that an expired one can be replaced. @throws OperationalError if there is none. */
+export function readIntroToken({ enrolment: { introToken, introTokenFile: path } }: AgentConfig): string {
+  let token = process.env["CONSUL_INTRO_TOKEN"] || introToken;
+  try {
+    if (token === "" && path !== "") token = readFileSync(path, "utf8").trim();
+  } catch (error) {
+    throw new OperationalError("refused", `auto_config.intro_token_file: ${readableError(path, error).message}`, {
+      cause: error,
+    });
+  }
+  if (token !== "") return token;
+  throw new OperationalError(
+    "refused",
+    "auto_config needs a token: set intro_token, intro_token_file or CONSUL_INTRO_TOKEN",
+  );
+}
+
+/** Returns the settings that the servers gave to this agent, now or at an earlier start. */
+export function settingsFromServers(
+  config: AgentConfig,
+  { blobs, peers, report }: Pick<Platform, "blobs" | "peers" | "report">,
+): Promise<ConfigSource> {
+  return autoConfigSource(config, {
+    blobs,
+    peers,
+    introToken: () => readIntroToken(config),
+    retry(error, failures) {
+      const message = "no server accepted the introduction, will retry";
+      report({ type: "log", level: "error", module: "agent.auto_config", message, fields: { error } });
+      return setTimeout(enrolmentPauseMs(failures, Math.random()));
+    },
+  });
+}
