@@ -3,7 +3,8 @@
 import type { Explanation } from "../acl/explain.ts";
 import { hasNames, RESOURCES } from "../acl/policy.ts";
 import type { Need } from "../acl/rights.ts";
-import { aclsDisabled, rightsCheck, rightsExplain } from "../agent/actions/rights.ts";
+import { rightsCheck, rightsExplain } from "../agent/actions/rights.ts";
+import { aclsDisabled } from "../endpoint/acl/view.ts";
 import { OperationalError } from "../types/error.ts";
 import { type Decoded, list, object, string } from "../util/decode.ts";
 import { quote } from "../util/quote.ts";

@@ -1,7 +1,6 @@
 // /v1/agent: https://developer.hashicorp.com/consul/api-docs/agent. The agent's details, membership and lifecycle.
 import { toWrite } from "../acl/rights.ts";
 import { authorize } from "../agent/actions/action.ts";
-import { aclsDisabled } from "../agent/actions/rights.ts";
 import {
   agentForceLeave,
   agentHost,
@@ -16,6 +15,7 @@ import {
 import { localMaintenance } from "../agent/actions/services.ts";
 import { formatJson, formatText } from "../agent/telemetry/logs.ts";
 import { parseLogLevel } from "../config/log-level.ts";
+import { aclsDisabled } from "../endpoint/acl/view.ts";
 import { memberFields } from "../filter/fields.ts";
 import { OperationalError } from "../types/error.ts";
 import { utf8 } from "../util/bytes.ts";

@@ -1,6 +1,7 @@
 // The context that a route handler receives: the request, and helpers to decode it, run it and reply. Handlers throw
 // `OperationalError`, which `app.ts` turns into a reply.
 import type { Asker } from "../acl/rights.ts";
+import { isSameSecret } from "../agent/acl/secret-cache.ts";
 import type { Agent } from "../agent/agent.ts";
 import { enterpriseSuffix } from "../config/definitions/definition-decoder.ts";
 import type { CommandEndpoint, QueryEndpoint } from "../endpoint/endpoint.ts";
@@ -52,9 +53,11 @@ export class Context implements Origin {
   readonly tail: string;
   /** Set by a read whose reply the app may cache by target. Each reuse must satisfy `consistency`. */
   kept: { readonly shared: SharedRead<unknown>; readonly consistency: Consistency } | null = null;
+  readonly #tokens: Agent["tokens"];
 
   constructor(agent: Agent, request: HttpRequest, query: QueryString, tail: string) {
     this.agent = agent;
+    this.#tokens = agent.tokens;
     this.asker = tokenOf(request, query) || agent.tokens.default;
     this.request = request;
     this.query = query;
@@ -173,9 +176,10 @@ export class Context implements Origin {
     return andThen(this.act(endpoint, args), (value) => (value === undefined ? emptyReply() : this.reply(value)));
   }
 
-  /** The headers for a result that may be filtered. An anonymous asker is not told that something is hidden. */
+  /** The headers for a result that may be filtered. Anonymous and recovery tokens are not told about it. */
   filterHeaders({ isFiltered }: { readonly isFiltered?: boolean }): readonly string[] {
-    return isFiltered === true && this.asker !== "" && this.asker !== "anonymous" ? FILTERED : [];
+    if (isFiltered !== true || this.asker === "" || this.asker === "anonymous") return [];
+    return isSameSecret(this.asker, this.#tokens.recovery) ? [] : FILTERED;
   }
 
   /** Runs a command. */

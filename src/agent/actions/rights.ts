@@ -2,6 +2,7 @@
 import { explain, type Explanation } from "../../acl/explain.ts";
 import { aclNotFound } from "../../acl/refusal.ts";
 import { type Need, toRead } from "../../acl/rights.ts";
+import { aclsDisabled } from "../../endpoint/acl/view.ts";
 import { anyToken } from "../../endpoint/endpoint.ts";
 import { unknownEndpoint } from "../../rpc/call.ts";
 import { newRequest, READ_NOW } from "../../rpc/request.ts";
@@ -18,10 +19,6 @@ const RESOLVE_HOLD_MS = 1000;
 const RESOLVE_TIMEOUT_MS = 3000;
 
 const AT_SERVER = { kind: "action", at: "server", isWrite: false } as const;
-
-/** The 401 of ACL routes while ACLs are off. */
-export const aclsDisabled = (): OperationalError =>
-  new OperationalError("unsupported", "ACL support disabled", { status: 401 });
 
 function resolverOf({ resolver }: Agent): TokenResolver {
   if (resolver === null) throw aclsDisabled();

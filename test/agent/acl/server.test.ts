@@ -83,13 +83,13 @@ for (const [path, resource] of [
         await manage(agent, "PUT", `kv/${name}`, "1");
         await manage(agent, "PUT", "catalog/register", { Node: "m", Address: "10.0.0.1", Service: { Service: name } });
       }
-      const token = await newToken(agent, `${resource} "a" { policy = "read" }`);
+      const token = await newToken(agent, `${resource} "a" { policy = "read" }\nnode "m" { policy = "read" }`);
       const live = await openStream(agent.running, path, token.secret);
       const first = await nextMessage(live);
       assert.equal(first.shown, "state a");
       const resume = () => openStream(agent.running, `${path}&since=${first.id}`, token.secret);
       assert.equal((await nextMessage(await resume())).shown, "progress");
-      await token.setRules(`${resource} "b" { policy = "read" }`);
+      await token.setRules(`${resource} "b" { policy = "read" }\nnode "m" { policy = "read" }`);
       for (const reader of [live, await resume()]) {
         assert.equal((await nextMessage(reader)).shown, "compacted");
         assert.equal((await nextMessage(reader)).shown, "state b");
