@@ -1,6 +1,6 @@
 // /v1/snapshot: https://developer.hashicorp.com/consul/api-docs/snapshot. The body is a gzipped archive, in the format
 // of util/snapshot-archive.ts.
-import { snapshotRestore, snapshotSave } from "../agent/actions/snapshots.ts";
+import { snapshotMayRestore, snapshotRestore, snapshotSave } from "../agent/actions/snapshots.ts";
 import { startsAsFrames } from "../codec/frame.ts";
 import { OperationalError } from "../types/error.ts";
 import { concat } from "../util/bytes.ts";
@@ -86,6 +86,7 @@ function readable(chunks: AsyncGenerator<Uint8Array>, done: () => void): Readabl
 
 async function restore(c: Context): Promise<Reply> {
   if (c.query.has("stale")) throw new OperationalError("refused", "stale not allowed for restore");
+  await checkMayRestore(c);
   const state = await stateOf(await c.body(ARCHIVE_BYTES_MAX));
   try {
     await c.act(snapshotRestore, state);
@@ -94,6 +95,16 @@ async function restore(c: Context): Promise<Reply> {
     throw new OperationalError("refused", `failed to restore from snapshot: ${error.message}`, { cause: error });
   }
   return emptyReply();
+}
+
+/** Refuses an asker before its archive is read and unpacked. The restore itself is authorized again. */
+async function checkMayRestore(c: Context): Promise<void> {
+  try {
+    await c.act(snapshotMayRestore, null);
+  } catch (error) {
+    // Version 0.1.0 has no ACLs.
+    if (!(error instanceof OperationalError) || error.code !== "unsupported") throw error;
+  }
 }
 
 /** Verifies an archive and extracts `state.bin`. @throws OperationalError if it is incomplete or corrupt. */

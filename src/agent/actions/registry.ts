@@ -8,7 +8,7 @@ import { keyringInAllPools, keyringInLanPool } from "./keyring.ts";
 import { meshSettings } from "./mesh-settings.ts";
 import { queryFailover } from "./query-failover.ts";
 import { rightsCheck, rightsExplain, tokenResolve, tokenRules } from "./rights.ts";
-import { snapshotRestore, snapshotSave } from "./snapshots.ts";
+import { snapshotMayRestore, snapshotRestore, snapshotSave } from "./snapshots.ts";
 
 const FORWARDED_ACTIONS: readonly AnyEndpoint[] = [
   caConfigGet,
@@ -24,6 +24,7 @@ const FORWARDED_ACTIONS: readonly AnyEndpoint[] = [
   queryFailover,
   rightsCheck,
   rightsExplain,
+  snapshotMayRestore,
   snapshotRestore,
   snapshotSave,
   tokenResolve,

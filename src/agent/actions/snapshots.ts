@@ -35,3 +35,13 @@ export const snapshotRestore: AgentAction<Uint8Array, void> = {
     return serverRole.restore(snapshot);
   },
 };
+
+/** Only checks the permission for a restore. */
+export const snapshotMayRestore: AgentAction<null, void> = {
+  kind: "action",
+  at: "server",
+  isWrite: false,
+  name: "snapshot.may-restore",
+  needs: () => [toWrite("acl")],
+  run: () => {},
+};
