@@ -1,0 +1,273 @@
+// A token without rules sees nothing and changes nothing. The requests are generated from the route table and from the
+// endpoint registry, so a new route or endpoint fails here until it is refused, filtered or listed as public.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { callableEndpoints } from "../../src/agent/actions/registry.ts";
+import type { RouteRow } from "../../src/http/route-table.ts";
+import { routes } from "../../src/http/routes.ts";
+import { FORWARD_PATH } from "../../src/rpc/call.ts";
+import { notLeader } from "../../src/rpc/errors.ts";
+import { LEGACY_CALLS, LEGACY_LEADER_PATH } from "../../src/rpc/legacy-calls.ts";
+import type { AnyRequest } from "../../src/rpc/request.ts";
+import type { OperationalError } from "../../src/types/error.ts";
+import { text } from "../../src/util/bytes.ts";
+import { stringifyJson } from "../../src/util/json.ts";
+import type { TestBody } from "../support/agent.ts";
+import { COORDINATE, FilledDatacenter, NODE, ROOT } from "./filled-datacenter.ts";
+
+/** They need no permission, and must still show nothing that is protected. */
+const PUBLIC_ROUTES = new Set([
+  "GET status/leader",
+  "GET status/peers",
+  "GET agent/version",
+  "GET catalog/datacenters",
+  "GET coordinate/datacenters",
+  "GET connect/ca/roots",
+  "GET agent/connect/ca/roots",
+  "GET acl/replication",
+  "GET acl/token/self",
+  "POST acl/login",
+  "POST acl/explain",
+  "POST internal/acl/authorize",
+  // These only say that a feature is missing.
+  "GET internal/ui/exported-services",
+  "GET internal/ui/metrics-proxy/*",
+  "PUT internal/service-virtual-ip",
+  "GET operator/utilization",
+  "POST peering/token",
+  "POST peering/establish",
+  "GET peering/*",
+  "DELETE peering/*",
+  "GET peerings",
+  "GET imported-services",
+]);
+const PUBLIC_ENDPOINTS = new Set([
+  "acl.authorize",
+  "acl.explain",
+  "acl.login",
+  "acl.replication",
+  "acl.resolve",
+  "acl.token-self",
+  "ca.ensure",
+  // A signed JWT authorizes it, instead of a token.
+  "ca.introduce",
+  "ca.roots",
+  "datacenter.list",
+  "federation.get",
+  "federation.identify",
+  "mesh.settings",
+]);
+
+const ID = "0a000000-0000-4000-8000-000000000001";
+const PAIR = "?source=hush&destination=hush";
+const QUERY = { Name: "hush", Service: { Service: "hush" } };
+const INTENTION = { SourceName: "a", DestinationName: "hush", Action: "deny" };
+
+/** What follows the path, where "hush" or a stored ID is not enough. */
+const ENDINGS: Record<string, string[]> = {
+  "agent/maintenance": ["?enable=true"],
+  "agent/service/maintenance/*": ["hush?enable=true"],
+  "agent/token/*": ["default"],
+  "agent/join/*": ["127.0.0.1"],
+  "GET kv/*": ["hush", "hush?raw", "?recurse", "?keys", "?keys&separator=/"],
+  "DELETE kv/*": ["hush", "?recurse"],
+  "watch/kv/*": ["hush", "?recurse"],
+  "health/state/*": ["any"],
+  "GET query/*": ["{id}", "hush/explain", "hush/execute"],
+  "GET config/*": ["service-defaults", "service-intentions", "service-defaults/hush"],
+  "DELETE config/*": ["service-defaults/hush"],
+  "PUT operator/primary": ["?to=dc2"],
+  "PUT operator/raft/recovery": [`?lead=${ID}&index=1`],
+  "operator/raft/peer": [`?id=${ID}`],
+  "internal/ui/service-topology/*": ["hush?kind="],
+  "connect/intentions/match": ["?by=source&name=hush"],
+  "connect/intentions/check": [PAIR],
+  "connect/intentions/exact": [PAIR],
+  "PUT acl/token/*": [ID, `${ID}/clone`],
+  "acl/token/*": [ID],
+  "acl/policy/*": [ID],
+  "acl/role/*": [ID],
+  "acl/binding-rule/*": [ID],
+};
+
+/** Valid bodies, where `{}` is not one. */
+const BODIES: Record<string, TestBody> = {
+  "agent/service/register": { Name: "new" },
+  "agent/check/register": { Name: "new", TTL: "1h" },
+  "agent/check/update/*": { Status: "critical" },
+  "agent/connect/authorize": { Target: "hush", ClientCertURI: "spiffe://x/ns/default/dc/dc1/svc/hush" },
+  "catalog/register": { ...NODE, Address: "10.0.0.2" },
+  "catalog/deregister": NODE,
+  "coordinate/update": COORDINATE,
+  txn: [{ KV: { Verb: "delete", Key: "hush" } }],
+  query: QUERY,
+  "query/*": QUERY,
+  config: { Kind: "mesh" },
+  "operator/keyring": { Key: "A".repeat(43) + "=" },
+
+  "connect/intentions": INTENTION,
+  "connect/intentions/*": INTENTION,
+  "internal/acl/authorize": [],
+};
+
+/** Arguments of the endpoints that no route above reaches. The default is `{}`. */
+const ARGS: Record<string, unknown> = {
+  "catalog.node-record": "hush",
+  "catalog.node-by-address": NODE.Address,
+  "catalog.service-by-address": "10.0.0.9",
+  "ca.sign": { kind: "service", name: "hush" },
+  "kv.changes": { prefix: "" },
+  "kv.range": { prefix: "" },
+  "operator.raft-configuration": null,
+  "txn.read": [{ kind: "kv", verb: "get-tree", key: "" }],
+  "snapshot.restore": new Uint8Array(1),
+};
+
+/** Matches the protected records, and the agent's own node. */
+const PROTECTED = /hush|"n1"|10\.0\.0\./;
+/** The names of servers are public in the WAN pool's coordinates, as in Consul. */
+const leaks = (reply: string): boolean =>
+  PROTECTED.test(reply.includes('"AreaID"') ? reply.replace('"n1"', "") : reply);
+/** Anyone may execute a prepared query. The answer describes the query, and only its instances are protected. */
+const instancesOf = (json: string): string => stringifyJson(JSON.parse(json).Nodes ?? JSON.parse(json).nodes);
+
+/** The status and the body. Of a stream, the first message. */
+async function ask(
+  { agent }: FilledDatacenter,
+  token: string,
+  { method, path }: RouteRow,
+  ending: string,
+): Promise<[number, string]> {
+  const sent = method === "GET" ? undefined : (BODIES[path.slice(4)] ?? {});
+  const { status, body } = await agent.running.handle(
+    agent.request(method, path.replace("*", "") + ending, sent, { "X-Consul-Token": token }),
+  );
+  let first = body;
+  if (body instanceof ReadableStream) {
+    const reader = body.getReader();
+    first = (await reader.read()).value ?? null;
+    await reader.cancel();
+  }
+  const shown = first instanceof Uint8Array ? text(first) : String(first);
+  return [status, ending.endsWith("/execute") ? instancesOf(shown) : shown];
+}
+
+async function routeFaults(dc: FilledDatacenter, token: string): Promise<string[]> {
+  const faults: string[] = [];
+  for (const row of routes) {
+    const path = row.path.slice(4);
+    const name = `${row.method} ${path}`;
+    for (const pattern of ENDINGS[name] ?? ENDINGS[path] ?? [row.tail === undefined ? "" : "{id}"]) {
+      const ending = pattern.replace("{id}", dc.ids[row.tail ?? ""] ?? "hush");
+      const [status, body] = await ask(dc, token, row, ending);
+      if (status === 403 || (status === 409 && body.includes("Permission denied"))) continue;
+      const isFiltered = async (): Promise<boolean> =>
+        row.method === "GET" && PROTECTED.test((await ask(dc, ROOT, row, ending))[1]);
+      if (leaks(body) || !(PUBLIC_ROUTES.has(name) || (await isFiltered())))
+        faults.push(`${name} ${ending}: ${status} ${body}`);
+    }
+  }
+  return faults;
+}
+
+/** Collects the arguments that the routes give to each endpoint, so that the calls below are valid ones. */
+function recordArguments({ agent }: FilledDatacenter): Map<string, unknown> {
+  const seen = new Map(Object.entries(ARGS));
+  const { route } = agent.agent;
+  for (const verb of ["query", "command", "act"] as const) {
+    const run = route[verb].bind(route) as (request: AnyRequest) => unknown;
+    Object.assign(route, {
+      [verb](request: AnyRequest) {
+        if (!Object.hasOwn(ARGS, request.endpoint.name)) seen.set(request.endpoint.name, request.args);
+        return run(request);
+      },
+    });
+  }
+  return seen;
+}
+
+const failure = (error: OperationalError): string =>
+  error.code === "permission-denied" ? "Permission denied" : error.message;
+
+async function callFaults(dc: FilledDatacenter, token: string, known: Map<string, unknown>): Promise<string[]> {
+  const faults: string[] = [];
+  for (const { name, kind } of callableEndpoints.values())
+    for (const [path, local] of [
+      [FORWARD_PATH, false],
+      [FORWARD_PATH, true],
+      [LEGACY_LEADER_PATH, false],
+    ] as const) {
+      const args = known.has(name) ? known.get(name) : {};
+      const call = async (asker: string): Promise<string> => {
+        const reply = await dc
+          .call({ name, args, local, token: asker }, path)
+          .then((value) => stringifyJson(value), failure);
+        return name === "query.execute" ? instancesOf(reply) : reply;
+      };
+      const reply = await call(token);
+      if (reply.includes("Permission denied") || (local && reply === notLeader().message)) continue;
+      const isFiltered = async (): Promise<boolean> => kind !== "command" && PROTECTED.test(await call(ROOT));
+      if (leaks(reply) || !(PUBLIC_ENDPOINTS.has(name) || (await isFiltered()))) faults.push(`${name}: ${reply}`);
+    }
+  for (const { path, name, write } of LEGACY_CALLS) {
+    const reply = await dc
+      .peer(path, write({ args: known.get(name) ?? {}, datacenter: "" }))
+      .then(() => "answered", failure);
+    if (reply !== "Permission denied" && !PUBLIC_ENDPOINTS.has(name)) faults.push(`${path}: ${reply}`);
+  }
+  return [...new Set(faults)];
+}
+
+test("no rights: every route, stream and endpoint refuses or filters, and nothing changes", () =>
+  FilledDatacenter.use(async (dc) => {
+    const token = await dc.token("");
+    // The first request creates these, whoever sends it.
+    await dc.call({ name: "federation.identify", args: null });
+    await dc.ask(ROOT, "GET connect/ca/roots");
+    const state = async (): Promise<unknown[]> => [
+      dc.agent.agent.server.state.lastIndex,
+      ...(await Promise.all(
+        ["agent/services", "agent/checks", "event/list"].map(async (path) => (await dc.must(`GET ${path}`)).text),
+      )),
+    ];
+    const before = await state();
+    const known = recordArguments(dc);
+    const [query] = (await dc.must("GET query")).json();
+    for (const name of ["query.execute-elsewhere", "query.failover"])
+      known.set(name, { query, idOrName: "hush", connect: false, stale: false });
+    assert.deepEqual([...(await routeFaults(dc, token)), ...(await callFaults(dc, token, known))], []);
+    assert.deepEqual(await state(), before);
+  }));
+
+test("no rights: DNS shows nothing, even after the same questions were answered for another token", () =>
+  FilledDatacenter.use(async (dc) => {
+    const token = await dc.token("");
+    for (const question of [
+      "A hush.service.consul",
+      "ANY hush.hush.service.dc1.consul",
+      "SRV _hush._tcp.service.consul",
+      "A hush.connect.consul",
+      "A hush.ingress.consul",
+      "A hush.node.consul",
+      "TXT hush.node.consul",
+      "SRV hush.query.consul",
+      "PTR 1.0.0.10.in-addr.arpa",
+      "PTR 9.0.0.10.in-addr.arpa",
+      "NS consul",
+      "SOA consul",
+    ]) {
+      const isZone = question.endsWith(" consul");
+      const hidden = isZone ? "NOERROR" : /connect|ingress/.test(question) ? "SERVFAIL" : "NXDOMAIN";
+      for (const [Token, expected] of [
+        [ROOT, "NOERROR"],
+        [token, hidden],
+        [ROOT, "NOERROR"],
+        [ID, "SERVFAIL"],
+      ]) {
+        await dc.must("PUT agent/token/dns", { Token });
+        const { rcode, answers, authorities, additionals } = await dc.dns(question);
+        assert.equal(/hush|n1/.test(JSON.stringify([answers, authorities, additionals])), Token === ROOT, question);
+        if (!isZone) assert.equal(rcode, expected, question);
+      }
+    }
+  }));
