@@ -3,6 +3,7 @@ import { X509Certificate } from "node:crypto";
 import type { TLSSocket } from "node:tls";
 import type { PeerCredential } from "../../../src/rpc/tls-policy.ts";
 import type { Profile, TlsState } from "./certificates.ts";
+import { hasSigned, isChainSigned, NOT_SIGNED } from "./deno-chain.ts";
 
 /** One alternative name. A value with a comma in it is quoted, so that it cannot pass for several names. */
 const ALT_NAME = /([^:,]+):("(?:[^"\\]|\\.)*"|[^,]*)(?:, |$)/gy;
@@ -14,7 +15,7 @@ export function verifiedCertificate(socket: TLSSocket, { roots }: Profile): X509
   if (raw === undefined) return "it presented no certificate";
   if (roots.length === 0) return "there is no ca_file to verify its certificate with";
   if (!socket.authorized) return `its certificate is not valid under ca_file (${String(socket.authorizationError)})`;
-  return new X509Certificate(raw);
+  return isChainSigned(socket, () => roots) ? new X509Certificate(raw) : NOT_SIGNED;
 }
 
 /** The credential of another agent. @param state the state that the handshake used */
@@ -23,8 +24,7 @@ export function credentialOf(socket: TLSSocket, state: TlsState): PeerCredential
   if (typeof certificate === "string") return { kind: "anonymous", why: certificate };
   const names = [...(certificate.subjectAltName ?? "").matchAll(ALT_NAME)];
   const valuesOf = (type: string): string[] => names.flatMap(([, each, value = ""]) => (each === type ? [value] : []));
-  const signed = (root: X509Certificate): boolean =>
-    root.subject === certificate.issuer && certificate.verify(root.publicKey);
+  const signed = (root: X509Certificate): boolean => hasSigned(root, certificate);
   return {
     kind: "verified",
     dnsNames: valuesOf("DNS").map((name) => name.toLowerCase()),

@@ -1,7 +1,8 @@
 // Calls to other agents and to gateways over TLS. A peer's certificate is checked before any data is sent to it.
+import { X509Certificate } from "node:crypto";
 import { type IncomingMessage, request as httpRequest } from "node:http";
 import { isIP, type Socket } from "node:net";
-import { createSecureContext, type SecureContext, type TLSSocket } from "node:tls";
+import { createSecureContext, getCACertificates, type SecureContext, type TLSSocket } from "node:tls";
 import type { Peers } from "../../../src/platform.ts";
 import {
   ENROLL_PATH,
@@ -15,6 +16,7 @@ import { type Dial, dial, type DialOptions, HandshakeError, splitAddress } from 
 import { GossipPeers } from "../gossip-peers.ts";
 import { connectionPool, dialledPeers, readBody } from "../peers.ts";
 import type { TlsState } from "./certificates.ts";
+import { isChainSigned, NOT_SIGNED } from "./deno-chain.ts";
 import { credentialOf } from "./identity.ts";
 
 /**
@@ -104,7 +106,18 @@ export class Outgoing {
       socket.destroy();
       const { ca: _ours, ...withSystemRoots } = this.#state.internalRpc.options;
       const secureContext = (this.#publicContext ??= createSecureContext(withSystemRoots));
-      return dial(address, options, { secureContext, rejectUnauthorized: true, ...indication(host) });
+      const other = (await dial(address, options, {
+        secureContext,
+        rejectUnauthorized: false,
+        ...indication(host),
+      })) as TLSSocket;
+      if (!other.authorized)
+        return this.#accept(
+          other,
+          address,
+          `${peer.why}, and not publicly trusted (${String(other.authorizationError)})`,
+        );
+      return this.#accept(other, address, isChainSigned(other, systemRoots) ? null : NOT_SIGNED);
     };
   }
 
@@ -130,6 +143,10 @@ export class Outgoing {
     throw new OperationalError("unreachable", `${address}: ${refusal}`);
   }
 }
+
+let parsedSystemRoots: X509Certificate[] | undefined;
+const systemRoots = (): X509Certificate[] =>
+  (parsedSystemRoots ??= getCACertificates().map((pem) => new X509Certificate(pem)));
 
 /** Server name indication, which cannot carry an IP address (RFC 6066, section 3). */
 const indication = (name: string): { servername?: string } => (isIP(name) === 0 ? { servername: name } : {});

@@ -1,5 +1,8 @@
 // TLS on the server, gossip and gateway ports, with real sockets.
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { X509Certificate } from "node:crypto";
+import { join } from "node:path";
 import { test } from "node:test";
 import { dial } from "../../../runtimes/node/dialler.ts";
 import { listenGateway } from "../../../runtimes/node/gateway.ts";
@@ -16,7 +19,7 @@ import { eventually } from "../../support/eventually.ts";
 import { DAY_MS } from "../../support/test-authority.ts";
 import { configWith, fixture, holder, LOCAL } from "./support.ts";
 
-const { ours, other, server, client, portOf } = await fixture();
+const { dir, ours, other, server, client, portOf } = await fixture();
 const remote = await ours.issue("server.dc2.consul");
 const STRICT = { verify_incoming: true, verify_server_hostname: true };
 const [FORWARD, RAFT, SNAPSHOT] = ["/rpc/1/forward", "/raft/1/message", "/raft/1/snapshot"];
@@ -85,6 +88,17 @@ test("verify_outgoing refuses a server with a foreign or expired certificate", a
       call(holder({ ...client.files, verify_outgoing: true }), await serve(holder(files)), FORWARD),
       /not valid under ca_file/,
     );
+});
+
+test("a version 1 certificate that only names our authority as its issuer is refused", async () => {
+  const openssl = (line: string, ...more: string[]) =>
+    execFileSync("openssl", [...line.split(" "), ...more], { cwd: dir, stdio: "ignore" });
+  const { key_file } = server.files;
+  openssl("req -x509 -out twin.pem -key", client.files.key_file, "-subj", `/${new X509Certificate(ours.pem).subject}`);
+  openssl("req -new -subj /CN=forged -out forged.csr -key", key_file);
+  openssl("x509 -req -in forged.csr -out forged.pem -set_serial 1 -CA twin.pem -CAkey", client.files.key_file);
+  const address = await serve(holder({ key_file, cert_file: join(dir, "forged.pem") }));
+  await refused(call(holder({ ...client.files, verify_outgoing: true }), address, FORWARD), /its certificate is not/);
 });
 
 test("CVE-2018-19653: verify_server_hostname alone requires TLS on every connection to servers", async () => {
@@ -189,5 +203,5 @@ test("a gateway and its caller verify each other", async () => {
   assert.equal((await post(tls, "dc2")).status, 200);
   assert.equal((await post(holder({ ca_file: ours.file }), "dc2")).status, 496);
   await refused(post(tls, "dc3"), /not server\.dc3/);
-  await refused(post(holder({ ca_file: other.file }), "dc2"), /handshake failed/);
+  await refused(post(holder({ ca_file: other.file }), "dc2"), /not publicly trusted/);
 });

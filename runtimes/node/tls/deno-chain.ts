@@ -1,0 +1,47 @@
+// A second check of a server's certificate chain on Deno. If a chain contains an X.509 version 1 certificate, Deno's
+// `node:tls` client (2.9) accepts it without checking signatures, so anybody could forge one.
+import { X509Certificate } from "node:crypto";
+import type { TLSSocket } from "node:tls";
+
+const CHAIN_MAX = 10;
+
+/** Why a peer fails `isChainSigned`. */
+export const NOT_SIGNED = "its certificate is not signed by a trusted authority";
+
+/** True if valid signatures lead from an authorized peer's certificate to a root. Node and Bun have checked that. */
+export function isChainSigned(socket: TLSSocket, roots: () => readonly X509Certificate[]): boolean {
+  if (!("Deno" in globalThis)) return true;
+  const unused: X509Certificate[] = [];
+  try {
+    for (
+      let each = socket.getPeerCertificate(true);
+      each?.raw && unused.length < CHAIN_MAX;
+      each = each.issuerCertificate
+    ) {
+      unused.push(new X509Certificate(each.raw));
+      if (each.issuerCertificate === each) break;
+    }
+    let current = unused.shift();
+    while (current !== undefined && isCurrent(current)) {
+      const child = current;
+      if (roots().some((root) => hasSigned(root, child))) return true;
+      const at = unused.findIndex((issuer) => issuer.ca && hasSigned(issuer, child));
+      current = at < 0 ? undefined : unused.splice(at, 1)[0];
+    }
+  } catch {
+    // A certificate that cannot be parsed proves nothing.
+  }
+  return false;
+}
+
+/** True if `issuer` signed `child`. Never throws, even for an algorithm that the runtime lacks. */
+export function hasSigned(issuer: X509Certificate, child: X509Certificate): boolean {
+  try {
+    return issuer.subject === child.issuer && child.verify(issuer.publicKey);
+  } catch {
+    return false;
+  }
+}
+
+const isCurrent = ({ validFrom, validTo }: X509Certificate): boolean =>
+  Date.parse(validFrom) <= Date.now() && Date.now() <= Date.parse(validTo);
