@@ -57,11 +57,18 @@ export function wrk(
 }
 
 /** Measures DNS answers per second. */
-export function dnsperf(port: number, question: string, seconds: number): Promise<number> {
+export function dnsperf(
+  port: number,
+  question: string,
+  seconds: number,
+  mode: "udp" | "tcp" | "dot" = "udp",
+): Promise<number> {
   return withFile(`${question}\n`, async (path) =>
     figure(
       /Queries per second:\s+([\d.]+)/,
       await run("dnsperf", [
+        "-m",
+        mode,
         "-s",
         "127.0.0.1",
         "-p",

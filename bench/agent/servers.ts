@@ -1,5 +1,5 @@
 // The servers under test, each pinned to core 0: an agent, or an empty handler on the same runtime.
-import { type ChildProcess, spawn } from "node:child_process";
+import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { tmpdir } from "node:os";
@@ -16,6 +16,12 @@ export interface ServerUnderTest {
 export interface AgentUnderTest extends ServerUnderTest {
   /** Time from process start to the first answer that names a leader. */
   startMs: number;
+  tls: TlsPorts | null;
+}
+/** Where an agent serves TLS. Only this version serves DNS over TLS. */
+export interface TlsPorts {
+  base: string;
+  dnsPort: number | null;
 }
 
 const SERVER_CORE = "0";
@@ -68,12 +74,29 @@ async function until(url: string, child: ChildProcess, ready: (text: string) => 
   throw new Error(`${url} was not ready in ${START_MS_MAX} ms`);
 }
 
+/** Creates a P-256 certificate in `folder`, and returns the settings that serve it. */
+async function prepareTls(folder: string, hasDns: boolean): Promise<TlsPorts & { settings: object }> {
+  for (const line of ["tls ca create", "tls cert create -server"])
+    execFileSync(bin("node"), [join(root, "runtimes/cli.ts"), ...line.split(" ")], { cwd: folder, stdio: "pipe" });
+  const [https, dns] = await Promise.all([freePort(), freePort()]);
+  const name = join(folder, "dc1-server-consul-0");
+  const settings = {
+    ports: { https, grpc_tls: -1, ...(hasDns ? { dns_tls: dns } : {}) },
+    tls: { https: { cert_file: `${name}.pem`, key_file: `${name}-key.pem` } },
+  };
+  return { base: `https://127.0.0.1:${https}`, dnsPort: hasDns ? dns : null, settings };
+}
+
 /** Starts a `-dev` agent. @param command runs another agent instead of this version. */
-export async function startAgent(runtime: string, command?: string): Promise<AgentUnderTest> {
+export async function startAgent(runtime: string, command?: string, withTls = false): Promise<AgentUnderTest> {
   const [http, dns, server, lan, wan] = await Promise.all([freePort(), freePort(), freePort(), freePort(), freePort()]);
   const folder = mkdtempSync(join(tmpdir(), "bench-agent-"));
   const config = join(folder, "agent.json");
-  writeFileSync(config, JSON.stringify({ limits: { http_max_conns_per_client: 12_000 }, log_level: "warn" }));
+  const tls = withTls ? await prepareTls(folder, command === undefined) : null;
+  writeFileSync(
+    config,
+    JSON.stringify({ limits: { http_max_conns_per_client: 12_000 }, log_level: "warn", ...tls?.settings }),
+  );
   const start = command?.split(" ") ?? [...(RUN[runtime] as string[]), join(root, "agent.ts")];
   const child = pinned([
     ...start,
@@ -97,6 +120,7 @@ export async function startAgent(runtime: string, command?: string): Promise<Age
     dnsPort: dns,
     pid: child.pid as number,
     startMs,
+    tls,
     stop: async () => {
       await stop(child);
       rmSync(folder, { recursive: true, force: true });
