@@ -1,4 +1,4 @@
-// The commands that README.md names for running an agent from a clone, each on the runtime that it promises.
+// The commands that docs/install.md names for running an agent from a clone, each on the runtime that it promises.
 import assert from "node:assert/strict";
 import { delimiter, join } from "node:path";
 import { describe, test } from "node:test";

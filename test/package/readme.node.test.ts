@@ -1,5 +1,5 @@
-// The tour of README.md, typed as it stands there against an agent of its own: what it prints is what the page says, save the
-// ports, the node's name and indexes, which are this run's.
+// Types the manual's console examples into one shell, against real agents. The output must match the page, apart from
+// ports, IDs and indexes.
 import assert from "node:assert/strict";
 import { spawn, spawnSync } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
@@ -18,7 +18,7 @@ import {
 import { eventually } from "../support/process.ts";
 
 const root = fileURLToPath(new URL("../../", import.meta.url));
-const readme = readFileSync(join(root, "README.md"), "utf8");
+const read = (path: string): string => readFileSync(join(root, path), "utf8");
 const END = "--- end of a command ---";
 
 interface Line {
@@ -27,10 +27,11 @@ interface Line {
 }
 
 /** The text under a heading. */
-function section(heading: string): string {
-  const from = readme.indexOf(`\n## ${heading}\n`);
-  assert.ok(from >= 0, `there is a section "${heading}"`);
-  return readme.slice(from, readme.indexOf("\n## ", from + 1));
+function section(path: string, heading: string): string {
+  const page = read(path);
+  const from = page.indexOf(`\n## ${heading}\n`);
+  assert.ok(from >= 0, `${path} has a section "${heading}"`);
+  return page.slice(from, page.indexOf("\n## ", from + 1));
 }
 
 /** The commands of the ```console blocks, in order, and what the page says they print. */
@@ -80,10 +81,10 @@ const missing = ["bash", "curl", "dig"].filter(
 );
 
 test(
-  "README: the tour prints what the page says",
+  "manual: the tour and the quick start print what the pages say",
   { skip: missing.length > 0 && `not on this machine: ${missing.join(", ")}` },
   async () => {
-    const lines = tour(section("Five minutes"));
+    const lines = [...tour(read("docs/tour.md")), ...tour(section("README.md", "Quick start"))];
     assert.ok(lines.length > 15, "there is a tour");
     const agent = await startAgentProcess(toolCommand("node"), { node: "vm" });
     try {
@@ -100,10 +101,10 @@ test(
 );
 
 test(
-  "README: a datacenter on Cloudflare and an app at the edge, run here and used as the page says",
+  "manual: a datacenter on Cloudflare and an app at the edge, run here and used as the page says",
   { skip: missing.length > 0 && `not on this machine: ${missing.join(", ")}`, timeout: 180_000 },
   async () => {
-    const page = section("On Cloudflare");
+    const page = section("docs/operating/cloudflare.md", "Run it locally");
     const programs = (/^```sh\n([\s\S]*?)^```$/m.exec(page)?.[1] ?? "").trim().split("\n");
     assert.equal(programs.length, 3);
     assert.match(programs[0] as string, /^npm ci && npm run dev:worker /);
@@ -187,10 +188,10 @@ const anyRun = (text: string): string =>
     .join("\n");
 
 test(
-  "README: a datacenter of three runtimes, started and used as the page says",
+  "manual: a datacenter of three runtimes, started and used as the page says",
   { skip: missing.length > 0 && `not on this machine: ${missing.join(", ")}`, timeout: 120_000 },
   async () => {
-    const page = section("A datacenter");
+    const page = section("docs/operating/cluster.md", "Try it on one machine");
     const commands = /^```sh\n([\s\S]*?)^```$/m.exec(page)?.[1] ?? "";
     const written = [...new Set(page.match(/\b8\d{3}\b/g))];
     const free = await freePorts(written.length);
