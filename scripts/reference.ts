@@ -1,0 +1,6 @@
+// `npm run docs`: writes docs/reference from the product's own tables. test/docs fails if a page is out of date.
+import { writeFileSync } from "node:fs";
+import { referencePages } from "./reference/pages.ts";
+
+for (const [path, render] of Object.entries(referencePages))
+  writeFileSync(new URL(`../${path}`, import.meta.url), await render());

@@ -1,0 +1,44 @@
+// The command reference, from the table that also produces `-help`.
+import { commandTable } from "../../src/cli/command-table.ts";
+import { type Command, program } from "../../src/cli/command.ts";
+import { connectionFlags } from "../../src/cli/connection.ts";
+import { agentFlagSpecs } from "../../src/config/agent-flags.ts";
+import type { FlagSpec } from "../../src/config/flags.ts";
+import { code, page, plain, table } from "./markdown.ts";
+
+/** Renders the page. */
+export function commandsPage(): string {
+  const commands = commandTable.filter(({ hidden }) => !hidden).sort((a, b) => (a.name < b.name ? -1 : 1));
+  const topLevel = commands.filter(({ name }) => !name.includes(" "));
+  return page(
+    "Commands",
+    "Put options before arguments. Run any command with `-h` for details and examples.",
+    table(
+      ["command", "purpose"],
+      topLevel.map(({ name, synopsis }) => [`[${code(name)}](#${name})`, plain(synopsis)]),
+    ),
+    "## Connection options",
+    "Every command that talks to an agent accepts these.",
+    flagTable(connectionFlags),
+    ...commands.flatMap(section),
+  );
+}
+
+function section(command: Command): string[] {
+  const { name, synopsis, operands = "[options]", flags = [] } = command;
+  const isTopLevel = !name.includes(" ");
+  if (command.run === undefined) return isTopLevel ? [`## ${name}`] : [];
+  return [
+    `${isTopLevel ? "##" : "###"} ${name}`,
+    `${plain(synopsis)}: ${code(`${program} ${name} ${operands}`.trim())}`,
+    flagTable(name === "agent" ? agentFlagSpecs : flags),
+  ];
+}
+
+function flagTable(flags: readonly FlagSpec[]): string {
+  const typeNames: Record<string, string> = { strings: "string, repeatable", "string-map": "pair, repeatable" };
+  return table(
+    ["option", "type", "meaning"],
+    flags.map(({ name, type, usage }) => [code(`-${name}`), typeNames[type] ?? type, plain(usage)]),
+  );
+}

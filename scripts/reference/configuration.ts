@@ -1,0 +1,73 @@
+// The configuration reference, from the schema and key-effects.ts.
+import { configKeys, type KeySpec, type KeyType, type Support } from "../../src/config/schema.ts";
+import { keyEffects } from "./key-effects.ts";
+import { code, codeList, page, table } from "./markdown.ts";
+
+const INTRODUCTION = `Write these keys in JSON or HCL files, and pass \`-config-file\` or \`-config-dir\`. A dot means nesting:
+\`ports.http\` is \`ports { http = 8500 }\`. Durations need a unit, as in \`"30s"\`. [Flags](commands.md#agent) override files.
+
+Keys marked under "reload" take effect on \`proconsul reload\`. The others need a restart.`;
+
+const TYPE_NAMES: Partial<Record<KeyType, string>> = {
+  strings: "list of strings",
+  "string-map": "map of strings",
+  "any-map": "object",
+  "any-maps": "list of objects",
+  service: "object",
+  services: "list of objects",
+  check: "object",
+  checks: "list of objects",
+};
+
+/** Renders the page. @throws Error unless exactly the supported keys have an effect. */
+export function configurationPage(): string {
+  const keys = [...configKeys.values()];
+  const paths = (support: Support): string[] =>
+    keys.filter((key) => key.support === support && key.replacedBy === undefined).map(({ path }) => path);
+  const described = Object.values(keyEffects).flatMap(Object.keys).flatMap(expand);
+  const supported = paths("supported");
+  const faults = [
+    ...supported.filter((path) => !described.includes(path)).map((path) => `add ${path}`),
+    ...described.filter((path) => !supported.includes(path)).map((path) => `remove ${path}`),
+  ];
+  if (faults.length > 0) throw new Error(`In scripts/reference/key-effects.ts, ${faults.join(", ")}`);
+  return page(
+    "Configuration",
+    INTRODUCTION,
+    ...Object.entries(keyEffects).flatMap(([section, effects]) => [
+      `## ${section}`,
+      table(
+        ["key", "type", "default", "reload", "effect"],
+        Object.entries(effects).flatMap(([pattern, effect]) => expand(pattern).map((path) => row(path, effect))),
+      ),
+    ]),
+    "## Deprecated keys",
+    table(
+      ["key", "use instead"],
+      keys.flatMap(({ path, replacedBy }) => (replacedBy === undefined ? [] : [[code(path), code(replacedBy)]])),
+    ),
+    "## Keys without an effect",
+    "These are not implemented. The agent warns about them, or [refuses them](../differences.md#configuration):",
+    codeList(paths("accepted").sort()),
+    "These belong to Consul Enterprise:",
+    codeList(paths("enterprise").sort()),
+    "These have fixed values, as in Consul:",
+    codeList(paths("fixed").sort()),
+  );
+}
+
+function expand(pattern: string): string[] {
+  const [braces, choices = ""] = /\{(.*?)\}/.exec(pattern) ?? [];
+  return braces === undefined ? [pattern] : choices.split(",").map((choice) => pattern.replace(braces, choice));
+}
+
+function row(path: string, effect: string): string[] {
+  const key = configKeys.get(path) as KeySpec;
+  const defaults = [
+    ...(key.default === undefined ? [] : [code(String(key.default))]),
+    ...(key.dev === undefined ? [] : [`${code(String(key.dev))} with \`-dev\``]),
+  ];
+  // `service` and `check` are merged into their plurals, and reload with them.
+  const reloads = key.reloadable || key.type === "service" || key.type === "check";
+  return [code(path), TYPE_NAMES[key.type] ?? key.type, defaults.join("; "), reloads ? "yes" : "", effect];
+}

@@ -1,0 +1,54 @@
+// The HTTP reference, from the route table and the permissions observed in permissions.ts.
+import { READ_PARAMS, type RouteRow } from "../../src/http/route-table.ts";
+import { routes } from "../../src/http/routes.ts";
+import { code, codeList, page, plain, table } from "./markdown.ts";
+import { observePermissions } from "./permissions.ts";
+
+const INTRODUCTION = `Request and reply bodies follow [Consul's API](https://developer.hashicorp.com/consul/api-docs), apart from
+[these differences](../differences.md). Routes also accept \`dc\`, \`token\` and \`pretty\`. "Read options" means
+${codeList(READ_PARAMS)}.
+
+Permissions apply when ACLs are enabled. The column shows what a server checked for a typical request, on the key, node or
+service concerned. A request that touches more can need more, such as a proxy registration or a mixed transaction.
+
+- **Filtered by:** the reply omits whatever the token lacks this permission for.
+- **Any token:** any valid token works, including the anonymous one.
+- **None:** no permission is checked.
+- \`key:list\` applies only with \`acl.enable_key_list_policy\`.`;
+
+/** Renders the page. */
+export async function httpPage(): Promise<string> {
+  const missing = routes.filter(({ summary }) => summary.endsWith("(not supported)"));
+  const served = routes.filter((route) => !missing.includes(route));
+  const permissions = await observePermissions(served);
+  const row = (route: RouteRow): string[] => [
+    code(`${route.method} ${pathOf(route)}`),
+    plain(route.summary),
+    parameters(route),
+    permissions.get(route) as string,
+  ];
+  return page(
+    "HTTP API",
+    INTRODUCTION,
+    ...[...new Set(served.map(areaOf))]
+      .sort()
+      .flatMap((area) => [
+        `## ${area}`,
+        table(
+          ["route", "purpose", "parameters", "permission"],
+          served.filter((route) => areaOf(route) === area).map(row),
+        ),
+      ]),
+    "## Not supported",
+    codeList(new Set(missing.map(pathOf))),
+  );
+}
+
+const areaOf = ({ path }: RouteRow): string => path.split("/")[2] ?? path;
+
+const pathOf = ({ path, tail }: RouteRow): string => path.replace("*", `:${tail}`);
+
+function parameters({ params }: RouteRow): string {
+  if (!READ_PARAMS.every((name) => params.includes(name))) return codeList(params);
+  return [...params.filter((name) => !READ_PARAMS.includes(name)).map(code), "read options"].join(", ");
+}

@@ -1,0 +1,60 @@
+// The metrics reference, from what running servers register.
+import type { Platform } from "../../src/platform.ts";
+import type { Labels } from "../../src/util/instrument.ts";
+import { startTestAgent, type TestAgent } from "../../test/support/agent.ts";
+import { code, codeList, page, plain, table } from "./markdown.ts";
+import { populate, SETTINGS } from "./sample-requests.ts";
+
+const INTRODUCTION = `\`GET /v1/agent/metrics\` returns the last ten seconds as JSON. Add \`?format=prometheus\` for Prometheus.
+See [monitoring](../operating/monitoring.md) for what to alert on.
+
+Names start with \`consul.\` (\`telemetry.metrics_prefix\`). For Prometheus, dots and hyphens become underscores, and samples
+become summaries. Samples are in milliseconds. Some metrics appear only on servers, on the leader, or after their first use.`;
+
+/** A secondary datacenter, so that the replication and audit metrics exist. A test agent has no network. */
+const SECONDARY = {
+  primary_datacenter: "dc2",
+  remote_datacenters: [{ name: "dc2", address: "https://dc2.invalid", token: "0123456789abcdef" }],
+  kv_replication: [{ from: "dc2", prefix: "shared/" }],
+  audit: { enabled: true, sink: { main: { path: "audit.json" } } },
+  acl: { enabled: true, enable_token_replication: true },
+};
+
+interface Metric {
+  name: string;
+  kind: string;
+  help: string;
+  labels: Labels;
+}
+
+/** Renders the page. */
+export async function metricsPage(): Promise<string> {
+  const all = [
+    ...(await metricsOf(SETTINGS, populate)),
+    ...(await metricsOf(SECONDARY, (server) => server.advance(2000))),
+  ];
+  const rows = [...new Map(all.map((metric) => [metric.name, metric])).values()]
+    .sort((a, b) => (a.name < b.name ? -1 : 1))
+    .map(({ name, kind, labels, help }) => [code(name), kind, codeList(labels.map(([label]) => label)), plain(help)]);
+  return page("Metrics", INTRODUCTION, table(["name", "type", "labels", "meaning"], rows));
+}
+
+async function metricsOf(
+  settings: Record<string, unknown>,
+  use: (server: TestAgent) => Promise<unknown>,
+): Promise<Metric[]> {
+  const platform: Partial<Platform> = { rotatedFile: () => ({ write() {}, close() {} }) };
+  const server = await startTestAgent({ settings, platform });
+  try {
+    await use(server);
+    // Some gauges exist only on a platform that reports its memory and certificates.
+    Object.assign(server.platform, {
+      host: { memory: () => ({ heapUsed: 0, heapTotal: 0, rss: 0 }) },
+      tls: { expiries: () => ["cert", "ca"].map((kind) => ({ kind, expiresAtMs: 0 })) },
+    });
+    const { metrics } = server.agent;
+    return [...metrics.series, ...metrics.readGauges().map((gauge) => ({ ...gauge, kind: "gauge" }))];
+  } finally {
+    await server.stop();
+  }
+}

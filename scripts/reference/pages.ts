@@ -1,0 +1,13 @@
+// The generated pages of the manual.
+import { commandsPage } from "./commands.ts";
+import { configurationPage } from "./configuration.ts";
+import { httpPage } from "./http.ts";
+import { metricsPage } from "./metrics.ts";
+
+/** The function that renders each page, by the page's path in the repository. */
+export const referencePages: Record<string, () => string | Promise<string>> = {
+  "docs/reference/commands.md": commandsPage,
+  "docs/reference/configuration.md": configurationPage,
+  "docs/reference/http.md": httpPage,
+  "docs/reference/metrics.md": metricsPage,
+};
