@@ -1,5 +1,6 @@
 // The endpoints behind /v1/internal/ui, each of which serves one view. They follow the undocumented API of Consul's web
 // UI: https://developer.hashicorp.com/consul/docs/fundamentals/interface/ui.
+import { permissionDenied } from "../acl/refusal.ts";
 import { type Rights, toRead } from "../acl/rights.ts";
 import { checkServiceNodeFields, nodeInfoFields } from "../filter/fields.ts";
 import { compileFilter } from "../filter/filter.ts";
@@ -154,6 +155,10 @@ export const uiCatalogOverview: QueryEndpoint<null, CatalogOverview> = {
   kind: "query",
   name: "ui.catalog-overview",
   needs: () => [toRead("operator")],
+  denied() {
+    // Consul names no token on this route.
+    throw permissionDenied("", toRead("operator"));
+  },
   visible: everything,
   run(state) {
     const [nodes, checks, instances] = [state.nodes(), state.checksInState("any"), allInstances(state)];

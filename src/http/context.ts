@@ -140,10 +140,13 @@ export class Context implements Origin {
     try {
       const answer = ask(queryOptions);
       if (answer instanceof Promise)
-        return answer.then((late) => this.#encoded(late, encoding, queryOptions, options), refusedRead);
+        return answer.then(
+          (late) => this.#encoded(late, encoding, queryOptions, options),
+          (error: unknown) => refusedRead(error, options),
+        );
       return this.#encoded(answer, encoding, queryOptions, options);
     } catch (error) {
-      return refusedRead(error);
+      return refusedRead(error, options);
     }
   }
 
@@ -272,8 +275,12 @@ const undecodable = ({ message }: Error, failed: string): OperationalError =>
   new OperationalError("invalid-request", `${failed}: ${message}${enterpriseSuffix(message)}`);
 
 /** Adds zeroed read headers when an endpoint refuses a read, for example for a bad filter or an unknown query. */
-function refusedRead(error: unknown): never {
-  if (error instanceof OperationalError && (error.code === "refused" || error.code === "not-found"))
+function refusedRead(
+  error: unknown,
+  { effectiveConsistency, headersIfDenied = effectiveConsistency }: ReadOptions,
+): never {
+  if (!(error instanceof OperationalError)) throw error;
+  if (error.code === "refused" || error.code === "not-found" || (error.code === "permission-denied" && headersIfDenied))
     throw new HttpError(error, ["X-Consul-Index", "1", "X-Consul-Knownleader", "false", "X-Consul-Lastcontact", "0"]);
   throw error;
 }
@@ -281,6 +288,8 @@ function refusedRead(error: unknown): never {
 export interface ReadOptions {
   /** Report the consistency mode that was used, as catalog, health and prepared query routes do. */
   readonly effectiveConsistency?: boolean;
+  /** A 403 has the read headers too. That is the default with `effectiveConsistency`. */
+  readonly headersIfDenied?: boolean;
   /** False if each reply must be encoded separately, even for the same value. */
   readonly shared?: boolean;
   /** Honour `Cache-Control` with `?cached`. For answers that are not refreshed in the background. */

@@ -31,7 +31,8 @@ export const coordinateRoutes: readonly RouteRow[] = [
     tail: "node",
     params: ["segment", ...READ_PARAMS],
     summary: "Reads the coordinates of a node",
-    handle: (c) => c.read(coordinateNode, c.requireTail("Missing node name"), ofNode(c.pretty)),
+    handle: (c) =>
+      c.read(coordinateNode, c.requireTail("Missing node name"), ofNode(c.pretty), { headersIfDenied: true }),
   },
   {
     method: "PUT",

@@ -1,6 +1,7 @@
 // Routes of features that this build lacks: virtual IPs and cluster peering.
+import { toRead, toWrite } from "../acl/rights.ts";
+import { authorize } from "../agent/actions/action.ts";
 import { OperationalError } from "../types/error.ts";
-import type { Reply } from "./reply.ts";
 import type { Method, RouteRow } from "./route-table.ts";
 
 interface Absent {
@@ -19,7 +20,7 @@ const PEERING: readonly Absent[] = [
   { path: "/v1/imported-services", methods: ["GET"] },
 ];
 
-const rows = (absent: readonly Absent[], summary: string, handle: () => Reply): RouteRow[] =>
+const rows = (absent: readonly Absent[], summary: string, handle: RouteRow["handle"]): RouteRow[] =>
   absent.flatMap(({ path, methods, tail }) =>
     methods.map((method) => ({
       method,
@@ -35,7 +36,8 @@ export const meshRoutes: readonly RouteRow[] = [
   ...rows(VIRTUAL_IPS, "Virtual IPs (not supported)", () => {
     throw new OperationalError("refused", "Virtual IPs are not supported in this build");
   }),
-  ...rows(PEERING, "Cluster peering (not supported)", () => {
+  ...rows(PEERING, "Cluster peering (not supported)", async (c) => {
+    await c.act(authorize, [c.request.method === "GET" ? toRead("peering") : toWrite("peering")]);
     throw new OperationalError("unsupported", "Peering between clusters is not supported in this build", {
       status: 501,
     });

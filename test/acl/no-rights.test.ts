@@ -34,12 +34,6 @@ const PUBLIC_ROUTES = new Set([
   "GET internal/ui/metrics-proxy/*",
   "PUT internal/service-virtual-ip",
   "GET operator/utilization",
-  "POST peering/token",
-  "POST peering/establish",
-  "GET peering/*",
-  "DELETE peering/*",
-  "GET peerings",
-  "GET imported-services",
 ]);
 const PUBLIC_ENDPOINTS = new Set([
   "acl.authorize",
