@@ -13,7 +13,7 @@ const QUIET_MS = 100;
 
 /** @param connection the value of the `Connection` header. @throws Error if a query fails or ends early. */
 export async function wakeParked(
-  { base, pid }: ServerUnderTest,
+  { base, pid }: Pick<ServerUnderTest, "base" | "pid">,
   count: number,
   connection: string,
 ): Promise<{ lastMs: number; parkedMiB: number }> {

@@ -88,14 +88,19 @@ async function prepareTls(folder: string, hasDns: boolean): Promise<TlsPorts & {
 }
 
 /** Starts a `-dev` agent. @param command runs another agent instead of this version. */
-export async function startAgent(runtime: string, command?: string, withTls = false): Promise<AgentUnderTest> {
+export async function startAgent(
+  runtime: string,
+  command?: string,
+  withTls = false,
+  settings: object = {},
+): Promise<AgentUnderTest> {
   const [http, dns, server, lan, wan] = await Promise.all([freePort(), freePort(), freePort(), freePort(), freePort()]);
   const folder = mkdtempSync(join(tmpdir(), "bench-agent-"));
   const config = join(folder, "agent.json");
   const tls = withTls ? await prepareTls(folder, command === undefined) : null;
   writeFileSync(
     config,
-    JSON.stringify({ limits: { http_max_conns_per_client: 12_000 }, log_level: "warn", ...tls?.settings }),
+    JSON.stringify({ limits: { http_max_conns_per_client: 12_000 }, log_level: "warn", ...tls?.settings, ...settings }),
   );
   const start = command?.split(" ") ?? [...(RUN[runtime] as string[]), join(root, "agent.ts")];
   const child = pinned([

@@ -6,7 +6,7 @@ import { request } from "node:http";
 import { parseArgs } from "node:util";
 import { setTimeout as sleep } from "node:timers/promises";
 import { isMainThread, Worker, workerData } from "node:worker_threads";
-import { parkQueries } from "./load.ts";
+import { wakeParked } from "./parked.ts";
 import { type AgentUnderTest, startAgent } from "./servers.ts";
 
 const { values: flags } = parseArgs({
@@ -69,8 +69,8 @@ async function measure({ base, pid }: AgentUnderTest): Promise<Record<string, nu
   const lastMs = performance.now() - startedMs;
   await put(base, "/v1/kv/bench/0", 1);
   // The first run warms up the benchmark itself.
-  await parkQueries(base, SMALL, pid);
-  const small = await parkQueries(base, SMALL, pid);
+  await wakeParked({ base, pid }, SMALL, "close");
+  const small = await wakeParked({ base, pid }, SMALL, "close");
   return {
     "longest write meanwhile, ms": worstMs,
     [`last of ${watchers} long answers, ms`]: lastMs,

@@ -33,7 +33,6 @@ const onLoop: FileSystem = {
     const fd = fs.openSync(path, mode === "read" ? "r" : mode === "write" ? "r+" : "w+");
     return {
       ...fileOf(fd),
-      writeNow: (bytes, position) => file.writeNow(bytes, position),
       write: async (bytes, position) => fs.writeSync(fd, bytes, 0, bytes.length, position),
       datasync: async () => fs.fdatasyncSync(fd),
     };
@@ -50,6 +49,8 @@ function fileOf(fd: number): OpenFile {
   return {
     size: async () => fs.fstatSync(fd).size,
     read: async (into, position) => fs.readSync(fd, into, 0, into.length, position),
+    // Takes nothing, so that every record goes through `write`.
+    writeNow: () => 0,
     write: (bytes, position) =>
       new Promise((resolve, reject) =>
         fs.write(fd, bytes, 0, bytes.length, position, (error, count) => (error ? reject(error) : resolve(count))),
