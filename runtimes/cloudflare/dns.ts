@@ -8,13 +8,20 @@ import type { RunningAgent } from "../../src/index.ts";
 import { decodeBase64Url } from "../../src/util/base64.ts";
 import { hex, text } from "../../src/util/bytes.ts";
 import { DNS_PATH } from "./object-protocol.ts";
+import { limitedBody } from "./limited-body.ts";
 
 const MESSAGE_TYPE = "application/dns-message";
 const JSON_TYPE = "application/dns-json";
 const MESSAGE_BYTES_MAX = 65_535;
+/** For how many tokens an object caches a DNS service. */
+export const DNS_SERVICES_MAX = 16;
+
+/** A message, null to drop the query, or an HTTP refusal. */
+type Outcome = Uint8Array | null | Response;
+type Resolve = (...asked: Parameters<RunningAgent["dns"]>) => Outcome | Promise<Outcome>;
 
 /** Answers one request. `from` is the client's address. */
-export async function answerDns(dns: RunningAgent["dns"], request: Request, from: string): Promise<Response> {
+export async function answerDns(dns: Resolve, request: Request, from: string): Promise<Response> {
   const { searchParams } = new URL(request.url);
   if (request.method !== "GET" && request.method !== "POST")
     return new Response(null, { status: 405, headers: { Allow: "GET, POST" } });
@@ -22,6 +29,7 @@ export async function answerDns(dns: RunningAgent["dns"], request: Request, from
   const packet = asJson ? questionOf(searchParams) : await packetOf(request, searchParams);
   if (packet instanceof Response) return packet;
   const answer = await dns(packet, "tcp", from);
+  if (answer instanceof Response) return answer;
   // A DNS server would drop this message silently.
   if (answer === null) return refused("The message is not a DNS query");
   const message = decodeMessage(answer);
@@ -51,8 +59,7 @@ async function packetOf(request: Request, search: URLSearchParams): Promise<Uint
   }
   if (request.headers.get("content-type")?.split(";")[0]?.trim().toLowerCase() !== MESSAGE_TYPE)
     return refused(`Content-Type must be ${MESSAGE_TYPE}`, 415);
-  const packet = new Uint8Array(await request.arrayBuffer());
-  return packet.length > MESSAGE_BYTES_MAX ? refused("The message is too large", 413) : packet;
+  return (await limitedBody(request, MESSAGE_BYTES_MAX)) ?? refused("The message is too large", 413);
 }
 
 /** Builds a DNS query from `?name=&type=`. */

@@ -6,6 +6,12 @@ export const DATACENTER_HEADER = "x-proconsul-datacenter";
 /** Marks a request from another object of this Worker. The Worker strips it from external requests. */
 export const CHECKER_HEADER = "x-proconsul-checker";
 
+/** The prefix of paths that only the Worker and its objects use. */
+export const OBJECT_PREFIX = "/object/";
+
+/** Whether a path is for calls between agents rather than for the API. */
+export const isCallPath = (path: string): boolean => /^\/(?:rpc|raft|gossip)\//.test(path);
+
 /** Names the region of the replica that answered. */
 export const REPLICA_HEADER = "X-Proconsul-Replica";
 /** The name of a replica's object. */
@@ -31,8 +37,16 @@ export const TARGET_HEADER = "x-proconsul-target";
 /** Longer targets do not fit in a socket's attachment, so the object holds those queries itself. */
 export const POLL_TARGET_CHARS_MAX = 8_000;
 
+/** The terms on which an answer may be held outside the datacenter object. Empty while ACLs are off. */
+export interface Lease {
+  /** The fingerprint of the rights that the answer was filtered for. */
+  readonly Rights?: string;
+  /** When the token expires or must be resolved again, in epoch milliseconds. */
+  readonly UntilMs?: number;
+}
+
 /** Precedes the body frames of a blocking query's answer. */
-export interface PollHead {
+export interface PollHead extends Lease {
   /** This is the current answer. Another one follows when it changes. */
   readonly IsHeld: boolean;
   readonly Status: number;

@@ -44,6 +44,8 @@ export class ObjectPlatform implements Platform {
   readonly report: (event: ReportEvent) => void;
   /** The lowest level that is logged. */
   logLevel: LogLevel = "warn";
+  /** Whether calls to other objects are marked (acl-mark.ts). */
+  hasAcls = false;
   readonly #options: ObjectPlatformOptions;
   #timer: ReturnType<typeof setTimeout> | undefined;
   #at: number | null = null;
@@ -122,7 +124,7 @@ export class ObjectPlatform implements Platform {
   }
 
   fetch(request: Request): Promise<Response> {
-    return this.#underWay(() => toObject(this.#options.objects, request) ?? fetch(request));
+    return this.#underWay(() => toObject(this.#options.objects, request, this.hasAcls) ?? fetch(request));
   }
 
   async #underWay<T>(call: () => Promise<T>): Promise<T> {

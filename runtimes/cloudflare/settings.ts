@@ -27,8 +27,12 @@ export interface Environment {
   /** Objects that act as the third voter for the two-server datacenters in `WITNESS_FOR` (`dc1,dc2`). */
   readonly WITNESS?: ObjectNamespace;
   readonly WITNESS_FOR?: string;
-  /** The secret that grants access to the API: `wrangler secret put PROCONSUL_TOKEN`. */
+  /** The secret that grants full access. With ACLs on, it is a management token. */
   readonly PROCONSUL_TOKEN?: string;
+  /** With ACLs on, admits leaves and other datacenters. It is not an ACL token. */
+  readonly PROCONSUL_GATEWAY_TOKEN?: string;
+  /** Admits only calls to witnesses. */
+  readonly PROCONSUL_WITNESS_TOKEN?: string;
 }
 
 /** The datacenters of a Worker, the default one first. */

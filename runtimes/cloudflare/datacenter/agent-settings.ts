@@ -7,6 +7,8 @@ import { quote } from "../../../src/util/quote.ts";
 import { objectAddress } from "./peers.ts";
 import { fetchRefusal } from "../reach.ts";
 import { datacentersOf, type Environment, WAIT_MAX_MS } from "../settings.ts";
+import { ANONYMOUS_SECRET_ID } from "../../../src/acl/builtin.ts";
+import { HIDDEN_SECRET } from "../../../src/state/acl/tokens.ts";
 
 /** A value and its metadata must fit in one row. */
 const VALUE_BYTES_MAX = 1_000_000;
@@ -15,8 +17,27 @@ const VARIABLE_BYTES_MAX = 5 * 1024;
 
 /** Returns the configuration of a datacenter's agent. @throws OperationalError if CONFIG is invalid. */
 export function configOf(environment: Environment, datacenter: string): AgentConfig {
+  const config = build(environment, datacenter, {});
+  if (!config.acl.enabled) return config;
+  const { PROCONSUL_TOKEN: secret = "" } = environment;
+  if (secret === ANONYMOUS_SECRET_ID || secret === HIDDEN_SECRET)
+    throw new OperationalError("invalid-request", "PROCONSUL_TOKEN is a word that ACLs reserve: set another secret");
+  // The agent uses the secret for its own work, but must not send it to a datacenter outside the Worker.
+  const own = datacentersOf(environment).includes(config.primaryDatacenter || datacenter) ? secret : "";
+  const replication = hasExternalDatacenters(config) ? "" : own;
+  const tokens = { initial_management: own, agent: own, config_file_service_registration: own, replication };
+  // A Worker is public, and an object loses its memory whenever it sleeps.
+  return build(environment, datacenter, { acl: { default_policy: "deny", enable_token_persistence: true, tokens } });
+}
+
+/** True if the agent can forward requests to a datacenter outside this Worker. */
+export const hasExternalDatacenters = ({ remoteDatacenters }: AgentConfig): boolean =>
+  remoteDatacenters.some(({ name, address }) => address !== objectAddress(name));
+
+function build(environment: Environment, datacenter: string, defaults: object): AgentConfig {
   const { CONFIG = "", CORS_ORIGIN: origin } = environment;
   const own = {
+    ...defaults,
     datacenter,
     node_name: `${datacenter}-object`,
     server: true,

@@ -2,20 +2,22 @@
 // a socket, may then sleep, and sends another answer when it changes. A query therefore does not keep the object awake,
 // and the Worker already has the answer to return on timeout.
 import type { Reply, RunningAgent } from "../../../src/index.ts";
-import { POLL_PATH, POLL_TARGET_CHARS_MAX, type PollHead, TARGET_HEADER } from "../object-protocol.ts";
+import { type Lease, POLL_PATH, POLL_TARGET_CHARS_MAX, type PollHead, TARGET_HEADER } from "../object-protocol.ts";
 import type { ObjectSocket } from "../object-state.ts";
-import { addressOf, SocketRequest } from "./socket-request.ts";
+import { clientOf, type SocketClient, SocketRequest } from "./socket-request.ts";
 import { attach, attachmentOf, hangUp, type SocketPurpose } from "./sockets.ts";
+import { leaseOf, rightsOf, whileRightsLast } from "./askers.ts";
 
 /** Maximum size of a frame. */
 export const FRAME_BYTES: number = 512 * 1024;
 
 /** The state of a query, stored in its socket's attachment. */
-interface KeptPoll {
+interface KeptPoll extends SocketClient {
   readonly target: string;
-  readonly from: string;
   /** The Worker has received the current answer. */
   readonly isHeld: boolean;
+  /** Identifies the rights that this answer was filtered for. */
+  readonly fingerprint?: string | undefined;
 }
 
 const polls = new WeakMap<ObjectSocket, AbortController>();
@@ -28,7 +30,7 @@ export const pollSockets: SocketPurpose = {
   admit(request) {
     const target = request.headers.get(TARGET_HEADER) ?? "";
     if (!target.startsWith("/v1/") || target.length > POLL_TARGET_CHARS_MAX) return new Response(null, { status: 400 });
-    return { attachment: { target, from: addressOf(request), isHeld: false } satisfies KeptPoll };
+    return { attachment: { target, ...clientOf(request), isHeld: false } satisfies KeptPoll };
   },
 
   opened: (socket, { running }) => void poll(socket, running),
@@ -48,20 +50,34 @@ export const pollSockets: SocketPurpose = {
 async function poll(socket: ObjectSocket, running: RunningAgent): Promise<void> {
   const over = new AbortController();
   polls.set(socket, over);
-  const { target, from, isHeld } = attachmentOf<KeptPoll>(socket);
+  const kept = attachmentOf<KeptPoll>(socket);
+  const { target, token, isHeld } = kept;
+  const { agent } = running;
+  const readNow = (): Reply | Promise<Reply> =>
+    running.handle(new SocketRequest(withoutIndex(target), kept, over.signal));
   try {
-    const asked = running.handle(new SocketRequest(target, from, over.signal));
-    if (asked instanceof Promise && !isHeld) {
-      const answered = { yet: false };
-      void asked.then(() => (answered.yet = true));
-      const now = await running.handle(new SocketRequest(withoutIndex(target), from, over.signal));
+    const rights = agent.gate.isOn ? await rightsOf(agent, token) : null;
+    const fingerprint = rights?.fingerprint;
+    let isWaiting = false;
+    const asked = whileRightsLast(rights, over.signal, (signal) => {
+      // A change of rights moves no index, so the query would not notice one that happened during sleep.
+      if (isHeld && fingerprint !== kept.fingerprint) return null;
+      const reply = running.handle(new SocketRequest(target, kept, signal));
+      if (!(reply instanceof Promise)) return reply;
+      isWaiting = true;
+      return reply.finally(() => (isWaiting = false));
+    });
+    if (isWaiting && !isHeld) {
+      const now = await readNow();
       // Errors are left for the final answer to report.
-      if (now.status < 500 && !answered.yet) {
-        await send(socket, now, true);
-        attach(socket, { target, from, isHeld: true });
+      if (now.status < 500 && isWaiting) {
+        await send(socket, now, leaseOf(agent, rights));
+        attach(socket, { ...kept, isHeld: true, fingerprint } satisfies KeptPoll);
       }
     }
-    await send(socket, await asked, false);
+    const reply = await asked;
+    if (over.signal.aborted) return;
+    await send(socket, reply ?? (await readNow()), null);
     hangUp(socket, 1000, "answered");
   } catch (error) {
     hangUp(socket, 1011, String(error));
@@ -76,10 +92,12 @@ function withoutIndex(target: string): string {
   return url.pathname + url.search;
 }
 
-async function send(socket: ObjectSocket, { status, headers, body }: Reply, isHeld: boolean): Promise<void> {
+/** @param lease that of an answer to hold, or null for the final answer. */
+async function send(socket: ObjectSocket, { status, headers, body }: Reply, lease: Lease | null): Promise<void> {
   const bytes = new Uint8Array(await new Response(body).arrayBuffer());
   const head: PollHead = {
-    IsHeld: isHeld,
+    ...lease,
+    IsHeld: lease !== null,
     Status: status,
     Headers: headers,
     Frames: Math.ceil(bytes.length / FRAME_BYTES),

@@ -11,9 +11,9 @@ import { readReports } from "../checker/checkers.ts";
 import { answerDns } from "../dns.ts";
 import { startedByAlarm, startRefusal } from "../failed-start.ts";
 import { anchorOf } from "./leaf-sockets.ts";
-import { CHECKER_HEADER, DATACENTER_HEADER, DNS_PATH } from "../object-protocol.ts";
+import { CHECKER_HEADER, DATACENTER_HEADER, DNS_PATH, isCallPath } from "../object-protocol.ts";
 import type { ObjectSocket, ObjectState, SqlStorage } from "../object-state.ts";
-import { isCallPath, serveCall } from "./peers.ts";
+import { serveCall } from "./peers.ts";
 import { ObjectPlatform } from "../platform.ts";
 import { PURPOSES } from "./socket-kinds.ts";
 import { createTables, readMeta, writeMeta } from "../storage/schema.ts";
@@ -21,17 +21,27 @@ import { checkerRegionsOf, type Environment } from "../settings.ts";
 import { addressOf } from "./socket-request.ts";
 import { ObjectSockets, type SocketPurpose } from "./sockets.ts";
 import { withTextHeaders } from "../text-headers.ts";
+import { givenToken, TOKEN_HEADER, unmarked } from "../acl-mark.ts";
+import { REPLICA_PATH } from "../replica/replica-protocol.ts";
+import { lacksRequiredToken } from "./askers.ts";
+import { ManagementToken } from "./management-token.ts";
+import { replicaSockets, resetReplicas } from "./replica-sockets.ts";
+import { TokenDns } from "./token-dns.ts";
 
 /** The timer stays armed this long after the last request, since work may continue after the reply. */
 const IDLE_MS = 1000;
 /** Time limit for one alarm. Cloudflare kills the handler after 15 minutes. */
 const ALARM_MS_MAX = 5 * 60_000;
+/** These need no token: a login has none yet, and a replica sends one with each query. */
+const TOKENLESS_PATHS = ["/v1/acl/login", REPLICA_PATH];
+const TOKEN_REQUIRED = "ACL not found: this Worker has remote_datacenters, so every request needs a valid token\n";
 
 type Chunk = Uint8Array<ArrayBuffer>;
 
 /** A request whose reply is never compressed here. The edge compresses it for clients that accept that. */
 class ObjectRequest extends WebRequest {
   override header(name: string): string | null {
+    if (name === "x-consul-token") return decodeURIComponent(super.header(TOKEN_HEADER) ?? "") || null;
     return name === "accept-encoding" ? null : super.header(name);
   }
 }
@@ -43,6 +53,8 @@ export class DatacenterObject {
   readonly #sockets: ObjectSockets;
   #platform: ObjectPlatform | null = null;
   #starting: Promise<RunningAgent> | null = null;
+  /** Null while ACLs are off. */
+  #acl: { readonly management: ManagementToken; readonly dns: TokenDns } | null = null;
   #inFlight = 0;
   #idleTimer: ReturnType<typeof setTimeout> | undefined;
   /** Called when the last outgoing call has finished. */
@@ -63,6 +75,8 @@ export class DatacenterObject {
       const running = await this.#started(request.headers.get(DATACENTER_HEADER)).catch(startRefusal);
       if (running instanceof Response) return running;
       const answer = await this.#answer(running, request);
+      // The request may have restored a backup, or made this datacenter the primary.
+      if (this.#acl !== null) await this.#acl.management.update()?.catch(startRefusal);
       if (answer instanceof Response) return answer;
       if (!(answer.body instanceof ReadableStream)) return toResponse(answer);
       isStreamed = true;
@@ -109,18 +123,35 @@ export class DatacenterObject {
   async #heard(tell: (running: RunningAgent) => Promise<void>): Promise<void> {
     this.#enter();
     try {
-      await tell(await this.#started(null));
+      const running = await this.#started(null);
+      await this.#acl?.management.update();
+      await tell(running);
     } finally {
       this.#exit();
     }
   }
 
-  async #answer(running: RunningAgent, request: Request): Promise<Response | Reply> {
+  async #answer(running: RunningAgent, sent: Request): Promise<Response | Reply> {
+    if (sent.headers.has(CHECKER_HEADER)) return this.#take(running, sent);
+    const acl = this.#acl;
+    const request = unmarked(sent, acl !== null);
+    if (request instanceof Response) return request;
     const { pathname } = new URL(request.url);
     const from = addressOf(request);
+    const token = givenToken(request);
+    if (acl !== null) {
+      // Without a secret the bootstrap is open, and a newer Worker that has one lets everybody through.
+      if (!this.#environment.PROCONSUL_TOKEN && request.headers.has("cf-ray"))
+        return new Response("The object has no secret yet: retry after the deployment\n", { status: 503 });
+      const failure = await acl.management.update()?.catch(startRefusal);
+      if (failure instanceof Response) return failure;
+      const isExempt = isCallPath(pathname) || TOKENLESS_PATHS.includes(pathname);
+      if (!isExempt && (await lacksRequiredToken(running.agent, token)))
+        return new Response(TOKEN_REQUIRED, { status: 403 });
+      if (pathname === DNS_PATH && token !== "") return acl.dns.answer(request, token, from);
+    }
     const opened = await this.#sockets.open(request, pathname, running);
     if (opened !== null) return opened;
-    if (request.headers.has(CHECKER_HEADER)) return this.#take(running, request);
     if (isCallPath(pathname)) return serveCall(running.gateway, request, pathname, from);
     if (pathname === DNS_PATH) return answerDns(running.dns, request, from);
     return running.handle(new ObjectRequest(request, () => from));
@@ -160,6 +191,7 @@ export class DatacenterObject {
     await platform.readAlarm();
     const settings = configOf(this.#environment, datacenter);
     platform.logLevel = settings.logLevel;
+    platform.hasAcls = settings.acl.enabled;
     const note = sizeNote(this.#environment);
     if (note !== "") console.log(`[WARN] ${note}: a deployment may fail`);
     const nodeId = settings.nodeId || kept(storage.sql, "node-id", () => uuid(platform.random(16)));
@@ -169,12 +201,24 @@ export class DatacenterObject {
     this.#platform = platform;
     // Run any timer that fired while the agent was starting.
     running.wake();
-    await this.#sockets.woken(running).catch((error: unknown) => {
+    await this.#resume(running).catch((error: unknown) => {
       // There must not be a second agent in this instance.
       this.#state.abort(String(error));
       throw error;
     });
     return running;
+  }
+
+  /** Resumes the inherited sockets, after any previous secret has been revoked. */
+  async #resume(running: RunningAgent): Promise<void> {
+    const { agent } = running;
+    if (agent.gate.isOn) {
+      this.#acl = { management: new ManagementToken(agent.server, this.#environment), dns: new TokenDns(agent) };
+      // Replicas hold answers for the agent's default and DNS tokens.
+      agent.tokens.onChange(() => resetReplicas(this.#sockets.of(replicaSockets.name)));
+      await this.#acl.management.update();
+    }
+    await this.#sockets.woken(running);
   }
 
   /** Marks the start of an event and resumes the timer. */

@@ -5,15 +5,13 @@ import type { RunningAgent } from "../../../src/index.ts";
 import { OperationalError } from "../../../src/types/error.ts";
 import { DATACENTER_HEADER } from "../object-protocol.ts";
 import type { ObjectNamespace } from "../object-state.ts";
+import { marking } from "../acl-mark.ts";
+import { limitedBody } from "../limited-body.ts";
 
 /** Maximum size of a call. An object has 128 MB of memory. */
 const CALL_BYTES_MAX = 32 * 1024 * 1024;
-const PREFIXES = ["/rpc/", "/raft/", "/gossip/"];
 /** The host suffix by which objects of one Worker address each other. */
 const OBJECT_HOST = ".object.internal";
-
-/** Whether a path is for calls between agents rather than for the API. */
-export const isCallPath = (path: string): boolean => PREFIXES.some((prefix) => path.startsWith(prefix));
 
 /** Serves a call from another datacenter at address `from`. The Worker has already authenticated it. */
 export async function serveCall(
@@ -32,22 +30,19 @@ export async function serveCall(
 }
 
 /** Reads the body of a call. Returns null if it is too large. */
-export async function readCallBody(request: Request): Promise<Uint8Array | null> {
-  if (Number(request.headers.get("content-length") ?? 0) > CALL_BYTES_MAX) return null;
-  return new Uint8Array(await request.arrayBuffer());
-}
+export const readCallBody = (request: Request): Promise<Uint8Array | null> => limitedBody(request, CALL_BYTES_MAX);
 
 /** The address of a datacenter object within its Worker. */
 export const objectAddress = (datacenter: string): string => `https://${datacenter}${OBJECT_HOST}`;
 
 /** Sends a request to another object of this Worker. Returns null if it is addressed elsewhere. */
-export function toObject(objects: ObjectNamespace, request: Request): Promise<Response> | null {
+export function toObject(objects: ObjectNamespace, request: Request, hasAcls: boolean): Promise<Response> | null {
   const { hostname } = new URL(request.url);
   if (!hostname.endsWith(OBJECT_HOST)) return null;
   const datacenter = hostname.slice(0, -OBJECT_HOST.length);
   const inner = new Request(request);
   inner.headers.set(DATACENTER_HEADER, datacenter);
-  return objects.get(objects.idFromName(datacenter)).fetch(inner);
+  return marking(objects.get(objects.idFromName(datacenter)), hasAcls).fetch(inner);
 }
 
 /** An object is the only server of its datacenter. It calls only gateways, and uses `fetch` for that. */

@@ -3,51 +3,45 @@
 // Pending queries are lost during sleep, so on wake-up the object tells the replicas to resend them.
 import type { Reply, RunningAgent } from "../../../src/index.ts";
 import { crc32c } from "../../../src/util/crc32c.ts";
+import {
+  ALL,
+  AS_IT_WAS,
+  ASK_DIRECTLY,
+  REFUSED,
+  REPLICA_PATH,
+  type ReplicaAsk,
+  type ReplicaTold,
+} from "../replica/replica-protocol.ts";
 import type { ObjectSocket } from "../object-state.ts";
 import { FRAME_BYTES, framesOf } from "./blocking-query-sockets.ts";
 import { SocketRequest } from "./socket-request.ts";
 import { hangUp, type SocketPurpose } from "./sockets.ts";
+import { equal } from "../../../src/util/bytes.ts";
+import { lacksRequiredToken, leaseOf, rightsOf, whileRightsLast } from "./askers.ts";
 
-/** Where a replica opens its socket. */
-export const REPLICA_PATH = "/object/replica";
 /** The largest answer that a replica caches. */
 const ANSWER_BYTES_MAX = 1024 * 1024;
 
-/** A query and the version that the replica has cached ("" if none). An empty target cancels the query. */
-export type ReplicaAsk = readonly [id: number, target: string, version: string];
-
-/** A message from the datacenter object to a replica. */
-export interface ReplicaTold {
-  /** The query's ID, or `ALL` if the object has restarted and lost all queries. */
-  readonly ID: number;
-  /** The answer's HTTP status, `AS_IT_WAS` or `ASK_DIRECTLY`. */
-  readonly Status: number;
-  readonly Version: string;
-  readonly Index: number;
-  readonly Headers: readonly string[];
-  /** The number of body frames that follow. */
-  readonly Frames: number;
-}
-/** A reserved ID that refers to all queries. */
-export const ALL = 0;
-/** The cached answer is current. Another message follows when it changes. */
-export const AS_IT_WAS = 304;
-/** The answer cannot be cached. Requests must go to the datacenter object. */
-export const ASK_DIRECTLY = 0;
-
+const OPEN = 1;
 const NOTHING = { Version: "", Index: 0, Headers: [], Frames: 0 };
 
 /** The pending queries of each replica. */
 const asked = new WeakMap<ObjectSocket, Map<number, AbortController>>();
+
+/** The last body sent to each replica. One change often produces the same body for many tokens. */
+const lastBodies = new WeakMap<ObjectSocket, Uint8Array>();
+
+/** Makes replicas resend all their queries. */
+export function resetReplicas(sockets: readonly ObjectSocket[]): void {
+  for (const socket of sockets) if (socket.readyState === OPEN) say(socket, { ...NOTHING, ID: ALL, Status: AS_IT_WAS });
+}
 
 /** Handles the sockets of replicas. */
 export const replicaSockets: SocketPurpose = {
   name: "replica",
   serves: (path) => path === REPLICA_PATH,
   admit: () => ({ attachment: null }),
-  woken(sockets) {
-    for (const socket of sockets) say(socket, { ...NOTHING, ID: ALL, Status: AS_IT_WAS });
-  },
+  woken: resetReplicas,
   message(socket, data, { running }) {
     let waiting = asked.get(socket);
     if (waiting === undefined) asked.set(socket, (waiting = new Map()));
@@ -81,29 +75,46 @@ function asksOf(data: string | ArrayBuffer): ReplicaAsk[] | null {
 /** Waits until the answer differs from the replica's version, then sends it. */
 async function tell(
   socket: ObjectSocket,
-  [id, target, version]: ReplicaAsk,
+  [id, target, version, given = ""]: ReplicaAsk,
   running: RunningAgent,
   over: AbortSignal,
 ): Promise<void> {
-  for (let seen = 0; ;) {
+  const { agent } = running;
+  const hasAcls = agent.gate.isOn;
+  const client = { from: "127.0.0.1", token: given ?? agent.tokens.dns };
+  const refuse = (): void => say(socket, { ...NOTHING, ID: id, Status: REFUSED });
+  if (await lacksRequiredToken(agent, given ?? "")) return refuse();
+  let rights = await rightsOf(agent, client.token);
+  for (let seen = 0; !over.aborted;) {
     const since = seen === 0 ? target : `${target}&index=${seen}`;
-    const reply = await running.handle(new SocketRequest(since, "127.0.0.1", over));
+    const reply = await whileRightsLast(rights, over, (signal) =>
+      running.handle(new SocketRequest(since, client, signal)),
+    );
     if (over.aborted) return;
+    if (reply === null) {
+      rights = await rightsOf(agent, client.token);
+      seen = 0;
+      continue;
+    }
+    if (hasAcls && (rights === null || reply.status === REFUSED)) return refuse();
     const index = indexOf(reply);
     const bytes = index === 0 ? null : await bytesOf(reply);
     if (over.aborted) return;
     if (bytes === null || bytes.length > ANSWER_BYTES_MAX)
       return say(socket, { ...NOTHING, ID: id, Status: ASK_DIRECTLY });
     // After a restore, the same index may refer to different data.
-    const now = `${index}.${crc32c(bytes)}`;
+    const now = `${index}.${crc32c(bytes)}${rights === null ? "" : `.${rights.fingerprint}`}`;
+    const lease = leaseOf(agent, rights);
     if (now !== version) {
-      const { status, headers } = reply;
-      const frames = Math.ceil(bytes.length / FRAME_BYTES);
-      say(socket, { ID: id, Status: status, Version: now, Index: index, Headers: headers, Frames: frames });
+      const told = { ...lease, ID: id, Status: reply.status, Version: now, Index: index, Headers: reply.headers };
+      const last = lastBodies.get(socket);
+      if (last !== undefined && equal(last, bytes)) return say(socket, { ...told, Frames: 0, IsRepeat: true });
+      if (hasAcls && bytes.length > 0) lastBodies.set(socket, bytes);
+      say(socket, { ...told, Frames: Math.ceil(bytes.length / FRAME_BYTES) });
       for (const frame of framesOf(bytes)) socket.send(frame);
       return;
     }
-    if (seen === 0) say(socket, { ...NOTHING, ID: id, Status: AS_IT_WAS });
+    if (seen === 0) say(socket, { ...NOTHING, ...lease, ID: id, Status: AS_IT_WAS });
     seen = index;
   }
 }

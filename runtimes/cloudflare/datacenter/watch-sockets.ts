@@ -7,7 +7,7 @@ import { toResponse } from "../../../src/http/reply.ts";
 import type { RunningAgent } from "../../../src/http/running-agent.ts";
 import { NEXT, WATCH_PATH } from "../object-protocol.ts";
 import type { ObjectSocket } from "../object-state.ts";
-import { addressOf, SocketRequest } from "./socket-request.ts";
+import { clientOf, type SocketClient, SocketRequest } from "./socket-request.ts";
 import { type Admission, attach, attachmentOf, hangUp, type SocketContext, type SocketPurpose } from "./sockets.ts";
 
 /** The target must fit in the socket's attachment, along with the other fields. */
@@ -17,9 +17,8 @@ const TARGET_CHARS_MAX = 8_000;
 const QUIET_MS = 5 * 60_000;
 
 /** The state of a watch, stored in its socket's attachment. */
-interface KeptWatch {
+interface KeptWatch extends SocketClient {
   readonly target: string;
-  readonly from: string;
   /** The position to resume from; "" at the start. */
   readonly id: string;
   /** The client is waiting for a message. */
@@ -49,7 +48,7 @@ export const watchSockets: SocketPurpose = {
     url.searchParams.delete("since");
     const target = url.pathname + url.search;
     if (target.length > TARGET_CHARS_MAX) return new Response("The URL is too long for a watch\n", { status: 414 });
-    const kept: KeptWatch = { target, from: addressOf(request), id, isAsked: true, toldMs: 0 };
+    const kept: KeptWatch = { target, ...clientOf(request), id, isAsked: true, toldMs: 0 };
     const session = await begun(running, kept, request.headers);
     if (session instanceof Response) return session;
     const admission = { attachment: kept };
@@ -87,10 +86,10 @@ export const watchSockets: SocketPurpose = {
 
 /** Starts a watch at its stored position, or returns the response that refuses it. */
 async function begun(running: RunningAgent, kept: KeptWatch, headers: Headers | null): Promise<Session | Response> {
-  const { target, from, id } = kept;
+  const { target, id } = kept;
   const over = new AbortController();
   const since = id === "" ? "" : `${target.includes("?") ? "&" : "?"}since=${encodeURIComponent(id)}`;
-  const reply = await running.handle(new SocketRequest(target + since, from, over.signal, headers));
+  const reply = await running.handle(new SocketRequest(target + since, kept, over.signal, headers));
   const feed = feedOf(reply);
   return feed === null ? toResponse(reply) : { feed, over };
 }

@@ -8,23 +8,22 @@ import type { Node } from "../../../src/types/records.ts";
 import { OperationalError } from "../../../src/types/error.ts";
 import { text } from "../../../src/util/bytes.ts";
 import { Random, seedOf } from "../../../src/util/random.ts";
-import { configOf } from "../datacenter/agent-settings.ts";
+import type { AgentConfig } from "../../../src/config/config-types.ts";
 import type { Kept } from "./replica.ts";
-import type { Environment } from "../settings.ts";
 
 const RCODE_MASK = 15;
 const RCODE_AT = 3;
 
 /** Options for `ReplicaDns`. */
 export interface ReplicaDnsOptions {
-  readonly environment: Environment;
+  readonly config: AgentConfig;
   readonly datacenter: string;
   /** Makes a stale read of a path and query string. Returns null if only the datacenter can answer. */
   read(path: string, maxStaleMs: number): Promise<Kept | null>;
   /** Whether this is still the cached answer. */
   has(kept: Kept): boolean;
-  /** Forwards a message to the datacenter object. */
-  sendOn(packet: Uint8Array<ArrayBuffer>): Promise<Uint8Array>;
+  /** Forwards a message to the datacenter object. Returns its response if it refuses. */
+  sendOn(packet: Uint8Array<ArrayBuffer>): Promise<Uint8Array | Response>;
 }
 
 /** The result of a read, with a test for whether it is still current. */
@@ -42,7 +41,7 @@ export class ReplicaDns {
 
   constructor(options: ReplicaDnsOptions) {
     this.#options = options;
-    const config = configOf(options.environment, options.datacenter);
+    const { config } = options;
     const { consistency, maxStaleMs = Number.POSITIVE_INFINITY } = dnsQueryOptions(config);
     this.#isStale = consistency === "stale";
     this.#service = new DnsService({
@@ -57,7 +56,7 @@ export class ReplicaDns {
   }
 
   /** Returns null if the message should be dropped. */
-  async handle(packet: Uint8Array, transport: "udp" | "tcp", from: string): Promise<Uint8Array | null> {
+  async handle(packet: Uint8Array, transport: "udp" | "tcp", from: string): Promise<Uint8Array | Response | null> {
     const answer = this.#isStale ? await this.#service.handle(packet, transport, from) : undefined;
     if (answer === null) return null;
     if (answer !== undefined && ((answer[RCODE_AT] as number) & RCODE_MASK) !== RCODE.SERVFAIL) return answer;

@@ -3,7 +3,7 @@
 import { concat } from "../../../src/util/bytes.ts";
 import { PING, PONG } from "../object-protocol.ts";
 import type { ObjectStub, WorkerSocket } from "../object-state.ts";
-import { REPLICA_PATH, type ReplicaAsk, type ReplicaTold } from "../datacenter/replica-sockets.ts";
+import { REPLICA_PATH, type ReplicaAsk, type ReplicaTold } from "./replica-protocol.ts";
 
 /** The connection is closed if a ping goes unanswered for this long. */
 export const SILENT_MS = 5000;
@@ -45,6 +45,7 @@ class SocketLink implements Link {
   /** The message whose body frames are still arriving. */
   #told: ReplicaTold | null = null;
   #frames: Uint8Array[] = [];
+  #lastBody = new Uint8Array(0);
   #pingedAtMs: number | null = null;
   #isLost = false;
   heardAtMs: number;
@@ -100,7 +101,8 @@ class SocketLink implements Link {
     else this.#frames.push(new Uint8Array(data));
     const told = this.#told;
     if (told === null || this.#frames.length < told.Frames) return;
-    const body = concat(this.#frames);
+    const body = told.IsRepeat === true ? this.#lastBody : concat(this.#frames);
+    if (body.length > 0) this.#lastBody = body;
     this.#told = null;
     this.#frames = [];
     this.#listener.told(told, body);

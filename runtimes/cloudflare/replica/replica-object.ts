@@ -1,16 +1,20 @@
 // Answers stale reads close to the client. Each datacenter has one object per region, named `<datacenter>:r:<region>`.
 // It only caches answers in memory (replica.ts), and fetches them again after it has been evicted.
 import { Timers } from "../../../src/host/timers.ts";
-import { answerDns, packetRequest } from "../dns.ts";
+import { answerDns, DNS_SERVICES_MAX, packetRequest } from "../dns.ts";
 import { held } from "../worker/held-watches.ts";
 import { DATACENTER_HEADER, DNS_PATH, REPLICA_HEADER } from "../object-protocol.ts";
 import type { ObjectState, ObjectStub } from "../object-state.ts";
 import { RegionReplica, type StaleAnswer } from "./replica.ts";
 import { ReplicaDns } from "./replica-dns.ts";
-import { openLink } from "./replica-link.ts";
+import { openLink, SILENT_MS } from "./replica-link.ts";
 import { type Environment, objectOf } from "../settings.ts";
 import { addressOf } from "../datacenter/socket-request.ts";
 import { staleQuestionOf } from "../worker/stale-reads.ts";
+import type { AgentConfig } from "../../../src/config/config-types.ts";
+import { TwoGenerationCache } from "../../../src/util/two-generation-cache.ts";
+import { givenToken, marking, TOKEN_HEADER, unmarked } from "../acl-mark.ts";
+import { configOf } from "../datacenter/agent-settings.ts";
 
 /** The class to bind as `REPLICA`. */
 export class ReplicaObject {
@@ -19,7 +23,9 @@ export class ReplicaObject {
   readonly #timers: Timers;
   #timer: ReturnType<typeof setTimeout> | undefined;
   #replica: RegionReplica | null = null;
-  #dns: ReplicaDns | null = null;
+  #config: AgentConfig | null = null;
+  /** By token, because a DNS service caches whole replies. */
+  readonly #dns = new TwoGenerationCache<string, ReplicaDns>(DNS_SERVICES_MAX);
 
   constructor({ id }: ObjectState, environment: Environment) {
     this.#environment = environment;
@@ -27,49 +33,60 @@ export class ReplicaObject {
     this.#timers = new Timers({ now: () => Date.now(), wakeAt: (at) => this.#wakeAt(at) });
   }
 
-  /** Answers a read that the Worker has authenticated. */
-  async fetch(request: Request): Promise<Response> {
-    const datacenter = request.headers.get(DATACENTER_HEADER) ?? "";
-    const object = (): ObjectStub => objectOf(this.#environment, datacenter);
+  /** Answers a read from the Worker. If this throws, the Worker asks the datacenter object. */
+  async fetch(sent: Request): Promise<Response> {
+    const config = (this.#config ??= configOf(this.#environment, sent.headers.get(DATACENTER_HEADER) ?? ""));
+    const request = unmarked(sent, config.acl.enabled);
+    if (request instanceof Response) return request;
+    const token = givenToken(request);
+    const object = (): ObjectStub => this.#object(config);
     const url = new URL(request.url);
     if (url.pathname === DNS_PATH) {
-      const dns = this.#dnsOf(datacenter);
+      const dns = this.#dns.get(token) ?? this.#createDns(config, token);
       const response = await answerDns((...asked) => dns.handle(...asked), request, addressOf(request));
       response.headers.set(REPLICA_HEADER, this.#region);
       return response;
     }
-    const question = staleQuestionOf(url, datacenter);
-    const answer = question === null ? null : await this.#of(datacenter).ask(question);
+    const question = staleQuestionOf(url, config.datacenter);
+    const answer = question === null ? null : await this.#of(config).ask(question, token);
     return answer === null ? (held(request, request, object) ?? object().fetch(request)) : this.#response(answer);
   }
 
-  #of(datacenter: string): RegionReplica {
+  #object({ datacenter, acl }: AgentConfig): ObjectStub {
+    return marking(objectOf(this.#environment, datacenter), acl.enabled);
+  }
+
+  #of(config: AgentConfig): RegionReplica {
+    const { datacenter, acl } = config;
     this.#replica ??= new RegionReplica({
       timers: this.#timers,
       now: () => Date.now(),
-      open: (listener) =>
-        openLink(objectOf(this.#environment, datacenter), { [DATACENTER_HEADER]: datacenter }, listener),
+      ageMaxMs: acl.enabled ? Math.max(SILENT_MS, acl.tokenTtlMs) : Infinity,
+      open: (listener) => openLink(this.#object(config), { [DATACENTER_HEADER]: datacenter }, listener),
     });
     return this.#replica;
   }
 
-  #dnsOf(datacenter: string): ReplicaDns {
-    this.#dns ??= new ReplicaDns({
-      environment: this.#environment,
+  #createDns(config: AgentConfig, token: string): ReplicaDns {
+    const { datacenter, acl } = config;
+    const dns = new ReplicaDns({
+      config,
       datacenter,
       read: async (path, maxStaleMs) => {
         const question = staleQuestionOf(new URL(path, "https://replica.internal"), datacenter);
-        const answer = question && (await this.#of(datacenter).ask({ ...question, maxStaleMs }));
+        const asker = acl.enabled && token === "" ? null : token;
+        const answer = question && (await this.#of(config).ask({ ...question, maxStaleMs }, asker));
         return answer?.kept ?? null;
       },
-      has: (kept) => this.#of(datacenter).has(kept),
+      has: (kept) => this.#of(config).has(kept),
       sendOn: async (packet) => {
-        const request = packetRequest(packet, { [DATACENTER_HEADER]: datacenter });
-        const response = await objectOf(this.#environment, datacenter).fetch(request);
-        return new Uint8Array(await response.arrayBuffer());
+        const headers = { [DATACENTER_HEADER]: datacenter, [TOKEN_HEADER]: encodeURIComponent(token) };
+        const response = await this.#object(config).fetch(packetRequest(packet, headers));
+        return response.ok ? new Uint8Array(await response.arrayBuffer()) : new Response(response.body, response);
       },
     });
-    return this.#dns;
+    this.#dns.set(token, dns);
+    return dns;
   }
 
   #response({ kept: { Status, Headers, body }, ageMs, isLinked }: StaleAnswer): Response {

@@ -1,11 +1,20 @@
 // A replica of answers, since the whole store would not fit. It caches recent queries, and the datacenter object pushes
 // changes (replica-sockets.ts). When disconnected, it keeps serving its cache and reports each answer's age, like a
-// Consul server without a leader.
+// Consul server without a leader. A replica knows no rules: with ACLs on, it follows a query once for each token.
 import type { Timers } from "../../../src/host/timers.ts";
 import type { Link, LinkListener } from "./replica-link.ts";
 import { SILENT_MS } from "./replica-link.ts";
-import { ALL, AS_IT_WAS, ASK_DIRECTLY, type ReplicaAsk, type ReplicaTold } from "../datacenter/replica-sockets.ts";
+import {
+  ALL,
+  AS_IT_WAS,
+  ASK_DIRECTLY,
+  REFUSED,
+  type ReplicaAsk,
+  type ReplicaToken,
+  type ReplicaTold,
+} from "./replica-protocol.ts";
 import type { StaleQuestion } from "../worker/stale-reads.ts";
+import { SharedBodies } from "./shared-bodies.ts";
 
 /** An answer that has not been requested for this long is evicted. */
 export const IDLE_MS = 60_000;
@@ -40,14 +49,22 @@ export interface ReplicaOptions {
   readonly timers: Timers;
   /** Epoch milliseconds. */
   now(): number;
+  /** With ACLs on, the age at which an answer is no longer served, because its token may have been revoked. */
+  readonly ageMaxMs?: number;
   /** Connects to the datacenter's object. */
   open(listener: LinkListener): Promise<Link>;
 }
+
+const keyOf = (target: string, token: ReplicaToken): string =>
+  token === "" ? target : JSON.stringify([target, token]);
 
 /** A query whose answer is kept up to date. */
 class Followed {
   readonly id: number;
   readonly target: string;
+  readonly token: ReplicaToken;
+  /** When the answer's lease ends. */
+  leaseEndMs = Infinity;
   /** Null until the first answer arrives, or if only the datacenter can answer. */
   kept: Kept | null = null;
   isDirect = false;
@@ -60,7 +77,8 @@ class Followed {
   /** Callbacks of requests that are waiting for a change. */
   readonly waiting = new Set<() => void>();
 
-  constructor(id: number, target: string) {
+  constructor(id: number, target: string, token: ReplicaToken) {
+    this.token = token;
     this.id = id;
     this.target = target;
   }
@@ -73,11 +91,11 @@ class Followed {
 /** The answers of one datacenter in one region. */
 export class RegionReplica {
   readonly #options: ReplicaOptions;
-  /** Keyed by target, least recently used first. */
+  /** Keyed by target and token, least recently used first. */
   readonly #followed = new Map<string, Followed>();
   readonly #byId = new Map<number, Followed>();
   #lastId = ALL;
-  #bytes = 0;
+  readonly #bodies = new SharedBodies();
   #link: Link | null = null;
   /** Cancellations. They are sent with the next queries, to avoid waking the object just for them. */
   #takenBack: ReplicaAsk[] = [];
@@ -96,33 +114,39 @@ export class RegionReplica {
     return this.#followed.size;
   }
 
-  /** Whether this is still the cached answer. */
+  /** Whether this is still the cached answer, and may still be served. */
   has(kept: Kept): boolean {
-    return this.#byId.get(kept.ID)?.kept === kept;
+    const followed = this.#byId.get(kept.ID);
+    return followed?.kept === kept && this.#mayServe(followed);
   }
 
   /**
    * Answers from the cache and keeps the answer up to date from then on. A blocking query waits for a change. Returns
    * null if only the datacenter can answer.
    */
-  async ask({ target, index, waitMs, maxStaleMs }: StaleQuestion): Promise<StaleAnswer | null> {
+  async ask(
+    { target, index, waitMs, maxStaleMs }: StaleQuestion,
+    token: ReplicaToken = "",
+  ): Promise<StaleAnswer | null> {
     const { now } = this.#options;
-    const followed = this.#follow(target);
+    const followed = this.#follow(target, token);
     const canCome = !followed.isDirect && (this.#link !== null || this.#openingAtMs !== null);
     if (followed.kept === null && canCome) await this.#news(followed, FIRST_MS);
     const { kept } = followed;
-    if (kept === null || this.#ageMs(followed) > maxStaleMs) return null;
+    if (kept === null || this.#ageMs(followed) > maxStaleMs || !this.#mayServe(followed)) return null;
     // The client is ahead of this replica, so let the datacenter answer if it is reachable.
     if (index > kept.Index && this.#isLinked) return null;
     if (index >= kept.Index) {
       const untilMs = now() + waitMs * (1 + Math.random() / JITTER_DIVISOR);
+      if (untilMs >= followed.leaseEndMs) return null;
       // After reconnecting, the replica may first receive the answer that the client already has.
-      const isSeen = (one: Kept | null): boolean => one === kept || one?.Index === index;
+      const isSeen = (one: Kept | null): boolean =>
+        one === kept || (one?.Index === index && one.Rights === kept.Rights);
       while (isSeen(followed.kept) && now() < untilMs) await this.#news(followed, untilMs - now());
       followed.askedAtMs = now();
     }
     const ageMs = this.#ageMs(followed);
-    return followed.kept === null || ageMs > maxStaleMs
+    return followed.kept === null || ageMs > maxStaleMs || !this.#mayServe(followed)
       ? null
       : { kept: followed.kept, ageMs, isLinked: this.#isLinked };
   }
@@ -137,6 +161,9 @@ export class RegionReplica {
     }
     const followed = this.#byId.get(told.ID);
     if (followed === undefined) return;
+    // Refusals are not cached, so that invented tokens do not fill the cache.
+    if (told.Status === REFUSED) return this.#forget(followed);
+    followed.leaseEndMs = told.UntilMs ?? Infinity;
     followed.trueAtMs = followed.sentAtMs;
     if (told.Status === AS_IT_WAS) {
       followed.isHeld = true;
@@ -145,18 +172,18 @@ export class RegionReplica {
     followed.isHeld = false;
     // A duplicate: the query was sent twice while the object was waking.
     if (followed.kept?.Version === told.Version) return;
-    this.#bytes += body.length - (followed.kept?.body.length ?? 0);
+    if (followed.kept !== null) this.#bodies.release(followed.kept.body);
     if (told.Status === ASK_DIRECTLY) {
       followed.kept = null;
       followed.isDirect = true;
     } else {
       followed.trueAtMs = Math.max(followed.sentAtMs, this.#link?.heardAtMs ?? 0);
-      followed.kept = { ...told, body };
+      followed.kept = { ...told, body: this.#bodies.add(body) };
       this.#send([followed]);
     }
     followed.tell();
     for (const [, oldest] of this.#followed) {
-      if (this.#bytes <= BYTES_MAX) break;
+      if (this.#bodies.bytes <= BYTES_MAX) break;
       this.#forget(oldest);
     }
   }
@@ -179,17 +206,27 @@ export class RegionReplica {
     return Math.max(0, this.#options.now() - Math.max(trueAtMs, heardAtMs));
   }
 
-  #follow(target: string): Followed {
-    let followed = this.#followed.get(target);
+  #mayServe(followed: Followed): boolean {
+    const { now, ageMaxMs = Infinity } = this.#options;
+    return now() < followed.leaseEndMs && this.#ageMs(followed) <= ageMaxMs;
+  }
+
+  #follow(target: string, token: ReplicaToken): Followed {
+    const key = keyOf(target, token);
+    let followed = this.#followed.get(key);
+    if (followed !== undefined && followed.leaseEndMs <= this.#options.now()) {
+      this.#forget(followed);
+      followed = undefined;
+    }
     if (followed === undefined) {
-      followed = new Followed(++this.#lastId, target);
+      followed = new Followed(++this.#lastId, target, token);
       this.#byId.set(followed.id, followed);
       this.#send([followed]);
       const [oldest] = this.#followed.values();
       if (this.#followed.size >= ANSWERS_MAX) this.#forget(oldest as Followed);
     }
-    this.#followed.delete(target);
-    this.#followed.set(target, followed);
+    this.#followed.delete(key);
+    this.#followed.set(key, followed);
     followed.askedAtMs = this.#options.now();
     if (!this.#isBeating) this.#options.timers.after(BEAT_MS, () => this.#beat());
     this.#isBeating = true;
@@ -198,9 +235,9 @@ export class RegionReplica {
   }
 
   #forget(followed: Followed): void {
-    this.#followed.delete(followed.target);
+    this.#followed.delete(keyOf(followed.target, followed.token));
     this.#byId.delete(followed.id);
-    this.#bytes -= followed.kept?.body.length ?? 0;
+    if (followed.kept !== null) this.#bodies.release(followed.kept.body);
     followed.kept = null;
     followed.isDirect = true;
     if (this.#link !== null) this.#takenBack.push([followed.id, "", ""]);
@@ -290,7 +327,8 @@ export class RegionReplica {
     const sentAtMs = this.#options.now();
     const asks = questions.map((followed): ReplicaAsk => {
       followed.sentAtMs = sentAtMs;
-      return [followed.id, followed.target, followed.kept?.Version ?? ""];
+      const ask = [followed.id, followed.target, followed.kept?.Version ?? ""] as const;
+      return followed.token === "" ? ask : [...ask, followed.token];
     });
     this.#link.ask([...this.#takenBack, ...asks]);
     this.#takenBack = [];

@@ -1,9 +1,14 @@
 // Access control. One secret grants full access, sent as `X-Consul-Token`, a bearer token or `?token=`. If no secret is
 // set, all requests are refused, so a public control plane cannot be deployed by accident. `wrangler dev` is local and
 // needs no secret, but it refuses cross-origin requests from pages in a local browser.
+// With ACLs on, the agent decides API requests, and only calls between agents still need a secret.
 import { equal, utf8 } from "../../../src/util/bytes.ts";
 import type { Environment } from "../settings.ts";
+import { WITNESS_PREFIX } from "../../../src/config/witness.ts";
+import { isCallPath, OBJECT_PREFIX } from "../object-protocol.ts";
 
+/** A token must fit in a socket's attachment, as JSON. Cloudflare limits secrets to 5 KB. */
+const TOKEN_CHARS_MAX = 6000;
 const LOOPBACK = new Set(["localhost", "127.0.0.1", "[::1]"]);
 const FOREIGN = "Cross-origin request refused: CORS_ORIGIN does not name the origin of this page\n";
 const TO_DO =
@@ -11,18 +16,32 @@ const TO_DO =
   "Set one with `npx wrangler secret put PROCONSUL_TOKEN`, and send it as X-Consul-Token (or CONSUL_HTTP_TOKEN for the CLI).\n";
 
 /** Returns the response that refuses a request, or null if the request is allowed. */
-export async function refusalOf(request: Request, environment: Environment): Promise<Response | null> {
+export async function refusalOf(
+  request: Request,
+  url: URL,
+  environment: Environment,
+  hasAcls: boolean,
+): Promise<Response | null> {
   const { PROCONSUL_TOKEN: secret, CORS_ORIGIN: welcome } = environment;
   if (secret === undefined || secret === "") {
     if (!isLocal(request)) return refused(TO_DO);
     return isForeignPage(request, welcome) ? refused(FOREIGN) : null;
   }
+  const { pathname } = url;
+  const secrets = [secret];
+  if (pathname.startsWith(WITNESS_PREFIX)) secrets.push(environment.PROCONSUL_WITNESS_TOKEN ?? "");
+  else if (hasAcls && isCallPath(pathname)) secrets.push(environment.PROCONSUL_GATEWAY_TOKEN ?? "");
+  else if (hasAcls && !pathname.startsWith(OBJECT_PREFIX))
+    return JSON.stringify(aclTokenOf(request, url)).length > TOKEN_CHARS_MAX ? refused("ACL not found") : null;
   const given = tokenOf(request);
   if (given === null) return refused("Permission denied: the secret of this datacenter is missing (X-Consul-Token)\n");
-  return (await isSame(given, secret))
-    ? null
-    : refused("Permission denied: this is not the secret of this datacenter\n");
+  for (const one of secrets) if (one !== "" && (await isSame(given, one))) return null;
+  return refused("Permission denied: this is not the secret of this datacenter\n");
 }
+
+/** A request's ACL token, or "". As in Consul, `?token=` comes first. */
+export const aclTokenOf = (request: Request, url: URL): string =>
+  url.searchParams.get("token") || tokenOf(request) || "";
 
 /** Whether a request is local. Cloudflare's edge adds `cf-ray` to every request that passes through it. */
 function isLocal(request: Request): boolean {

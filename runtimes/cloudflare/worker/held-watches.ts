@@ -155,13 +155,16 @@ async function answerOf(inner: Request, object: Reach): Promise<Response> {
     const waitMs = waitOf(searchParams.get("wait")) * (1 + Math.random() / 16);
     const until = Date.now() + waitMs;
     let known: Response | null = null;
+    let leaseEndMs = Infinity;
     for (;;) {
       const head = await messages.next(Math.max(0, until - Date.now()));
-      if (head === undefined && known !== null && (await isAlive(messages))) return known;
-      // The wait ended without an answer, or the object was lost. Fetch the current answer.
+      if (head === undefined && known !== null && Date.now() < leaseEndMs && (await isAlive(messages))) return known;
+      // The wait ended without a valid answer, or the object was lost. Fetch the current answer.
       if (typeof head !== "string") return await object().fetch(withoutWait(inner));
       if (head === PONG) continue;
-      const answer = await answerFrom(JSON.parse(head) as PollHead, messages);
+      const parsed = JSON.parse(head) as PollHead;
+      leaseEndMs = parsed.UntilMs ?? Infinity;
+      const answer = await answerFrom(parsed, messages);
       if (answer === null) return await object().fetch(withoutWait(inner));
       if (!answer.isHeld) return answer.response;
       known = answer.response;

@@ -2,7 +2,7 @@
 // nearby replica for stale reads. It holds watches and blocking queries itself.
 import { EVENT_STREAM } from "../../../src/http/event-stream.ts";
 import { together } from "./shared-reads.ts";
-import { refusalOf } from "./guard.ts";
+import { aclTokenOf, refusalOf } from "./guard.ts";
 import { held } from "./held-watches.ts";
 import { CHECKER_HEADER, DATACENTER_HEADER, DNS_PATH, REPLICA_HEADER, replicaName } from "../object-protocol.ts";
 import type { ObjectStub } from "../object-state.ts";
@@ -10,15 +10,17 @@ import type { AskerPlace } from "../regions.ts";
 import { datacentersOf, type Environment, objectOf, replicaRegionOf } from "../settings.ts";
 import { staleQuestionOf } from "./stale-reads.ts";
 import { answerWitness } from "./witness-route.ts";
+import { marking, TOKEN_HEADER } from "../acl-mark.ts";
+import { aclsEnabled } from "./acl-setting.ts";
 
 /** The Worker's liveness check. It calls no object, so it costs nothing and reveals nothing. */
 const LIVENESS_PATH = "/livez";
 const ALLOWED_HEADERS = "Authorization, Content-Type, X-Consul-Index, X-Consul-Token";
 /**
- * Headers stripped from external requests. Two carry the secret, which the agent would mistake for an ACL token and
- * store. The third marks requests from the Worker's own objects.
+ * Headers stripped from external requests. The first two may carry a secret that is not an ACL token, which the agent
+ * would store. Only the Worker and its objects may set the others.
  */
-const NOT_FROM_OUTSIDE = ["x-consul-token", "authorization", CHECKER_HEADER];
+const NOT_FROM_OUTSIDE = ["x-consul-token", "authorization", CHECKER_HEADER, TOKEN_HEADER];
 
 /** Answers one request. */
 export async function answer(request: Request, environment: Environment): Promise<Response> {
@@ -28,7 +30,8 @@ export async function answer(request: Request, environment: Environment): Promis
   // A CORS preflight carries no secret.
   if (origin !== "" && request.method === "OPTIONS" && request.headers.has("access-control-request-method"))
     return preflight(origin);
-  const refusal = await refusalOf(request, environment);
+  const hasAcls = await aclsEnabled(environment);
+  const refusal = await refusalOf(request, url, environment, hasAcls);
   if (refusal !== null) {
     if (origin !== "") refusal.headers.set("Access-Control-Allow-Origin", origin);
     return refusal;
@@ -38,18 +41,28 @@ export async function answer(request: Request, environment: Environment): Promis
   // The agent would redirect too, but to a URL without the secret.
   if (url.pathname.includes("//")) return moved(url.pathname.replace(/\/+/g, "/") + url.search, origin);
   const datacenter = datacenterOf(url, environment);
+  const token = hasAcls ? aclTokenOf(request, url) : "";
   const inner = new Request(withoutToken(url, request), request);
   for (const name of NOT_FROM_OUTSIDE) inner.headers.delete(name);
   inner.headers.set(DATACENTER_HEADER, datacenter);
-  const object = (): ObjectStub => objectOf(environment, datacenter);
+  if (hasAcls) inner.headers.set(TOKEN_HEADER, encodeURIComponent(token));
+  const object = (): ObjectStub => marking(objectOf(environment, datacenter), hasAcls);
   // Blocking queries for an external datacenter must be held by the object, which forwards them.
   const isElsewhere = !datacentersOf(environment).includes(url.searchParams.get("dc") ?? datacenter);
   const response =
-    (isElsewhere ? null : await stale(inner, datacenter, environment, placeOf(request))) ??
+    (isElsewhere ? null : await stale(inner, datacenter, environment, placeOf(request), hasAcls)) ??
     (await ((isElsewhere ? null : held(request, inner, object)) ?? object().fetch(inner)));
   if (origin !== "" && response.headers.get("content-type") === EVENT_STREAM)
     response.headers.set("Access-Control-Allow-Origin", origin);
-  return response;
+  return hasAcls && response.status !== 101 ? asPrivate(response) : response;
+}
+
+/** HTTP caches do not know that `X-Consul-Token` is a credential, and would give the reply to other askers. */
+function asPrivate(response: Response): Response {
+  const copy = new Response(response.body, response);
+  copy.headers.set("Cache-Control", `private, ${response.headers.get("cache-control") ?? "no-store"}`);
+  copy.headers.append("Vary", "Authorization, X-Consul-Token");
+  return copy;
 }
 
 /** The client's location according to the edge. */
@@ -61,6 +74,7 @@ async function stale(
   datacenter: string,
   environment: Environment,
   from: AskerPlace | undefined,
+  hasAcls: boolean,
 ): Promise<Response | null> {
   const { REPLICA: replicas, REPLICA_REGIONS: regions = "" } = environment;
   if (regions === "" || inner.headers.has("upgrade")) return null;
@@ -77,13 +91,14 @@ async function stale(
   if (replicas === undefined || region === null) return null;
   const name = replicaName(datacenter, region);
   const ask = (): Promise<Response> =>
-    replicas.get(replicas.idFromName(name), { locationHint: region }).fetch(inner.clone());
+    marking(replicas.get(replicas.idFromName(name), { locationHint: region }), hasAcls).fetch(inner.clone());
   try {
     if (question === null) return await ask();
     const { target, index, maxStaleMs } = question;
     // Blocking queries are not coalesced, because each has its own deadline.
     if (index > 0) return await ask();
-    return await together(`${name} ${maxStaleMs} ${target}`, ask, ({ headers }) => headers.has(REPLICA_HEADER));
+    const key = JSON.stringify([name, maxStaleMs, target, inner.headers.get(TOKEN_HEADER)]);
+    return await together(key, ask, ({ headers }) => headers.has(REPLICA_HEADER));
   } catch {
     return null;
   }

@@ -5,6 +5,7 @@ import type { ObjectState, SqlStorage } from "../../../runtimes/cloudflare/objec
 import { PURPOSES } from "../../../runtimes/cloudflare/datacenter/socket-kinds.ts";
 import type { Environment } from "../../../runtimes/cloudflare/settings.ts";
 import { attach, attachmentOf, type SocketPurpose } from "../../../runtimes/cloudflare/datacenter/sockets.ts";
+import { ACL_MARK } from "../../../runtimes/cloudflare/acl-mark.ts";
 
 /** How often the classes below were made, and what the last one is to do, by datacenter: outlasts an instance, not the process. */
 const instances = new Map<string, number>();
@@ -31,7 +32,7 @@ export class DatacenterObject extends Product {
 
   override async fetch(request: Request): Promise<Response> {
     const { pathname, searchParams } = new URL(request.url);
-    switch (pathname) {
+    switch (pathname.replace(ACL_MARK, "")) {
       case "/test/evict":
         this.#state.abort("evicted by a test");
         return new Response();

@@ -52,7 +52,7 @@ export interface LocalWorkerOptions {
   /** One of its own, when absent. */
   port?: number;
   /** Objects of these classes (`ReplicaObject`) run another version, as they may for minutes after a deployment. */
-  others?: { code: WorkerCode; classes: readonly string[] };
+  others?: { code: WorkerCode; classes: readonly string[]; bindings?: Record<string, string> };
 }
 
 const CLASSES = {
@@ -108,7 +108,8 @@ export class LocalWorker {
     process.env.MINIFLARE_WORKERD_PATH ??= workerd();
     const variables = { DATACENTERS: "dc1", ...bindings };
     const workers = [workerOf("worker", code, variables, others?.classes ?? [])];
-    if (others !== undefined) workers.push(workerOf("others", others.code, variables, others.classes));
+    if (others !== undefined)
+      workers.push(workerOf("others", others.code, { ...variables, ...others.bindings }, others.classes));
     const miniflare = new Miniflare({
       workers: workers as [WorkerOptions, ...WorkerOptions[]],
       // Nothing is asked of Cloudflare: what its edge says of who asks is made up.

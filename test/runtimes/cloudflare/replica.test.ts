@@ -11,12 +11,13 @@ import {
   ASK_DIRECTLY,
   type ReplicaAsk,
   type ReplicaTold,
-} from "../../../runtimes/cloudflare/datacenter/replica-sockets.ts";
+} from "../../../runtimes/cloudflare/replica/replica-protocol.ts";
 import type { Environment } from "../../../runtimes/cloudflare/settings.ts";
 import { answer } from "../../../runtimes/cloudflare/worker/worker.ts";
 import { staleQuestionOf } from "../../../runtimes/cloudflare/worker/stale-reads.ts";
 import { Timers } from "../../../src/host/timers.ts";
 import { text, utf8 } from "../../../src/util/bytes.ts";
+import { SharedBodies } from "../../../runtimes/cloudflare/replica/shared-bodies.ts";
 
 const ANY = Number.POSITIVE_INFINITY;
 
@@ -117,8 +118,9 @@ class World {
   link: (Link & { heardAtMs: number }) | null = null;
   #listener: LinkListener | null = null;
 
-  constructor() {
+  constructor(ageMaxMs = Infinity) {
     this.replica = new RegionReplica({
+      ageMaxMs,
       timers: this.timers,
       now: () => this.nowMs,
       open: async (listener) => {
@@ -173,7 +175,35 @@ class World {
 const valueOf = ({ body }: Kept): string => text(body);
 const settled = (): Promise<void> => new Promise((resolve) => setTimeout(resolve));
 
+test("identical bodies are stored once, until their last use ends", () => {
+  const bodies = new SharedBodies();
+  const kept = ["one", "one", "other"].map((value) => bodies.add(utf8(value)));
+  assert.equal(kept[0], kept[1]);
+  assert.deepEqual(
+    kept.map((body) => (bodies.release(body), bodies.bytes)),
+    [8, 5, 0],
+  );
+});
+
 describe("a replica", () => {
+  for (const reason of ["its lease ends", "the datacenter is silent for too long"])
+    test(`with ACLs on, stops serving an answer when ${reason}`, async () => {
+      const isLeased = reason === "its lease ends";
+      const world = new World(2000);
+      const first = world.replica.ask({ target: "/v1/kv/a?stale=", index: 0, waitMs: 0, maxStaleMs: ANY });
+      await settled();
+      await world.tell("one", 5);
+      await world.say({ ID: 1, ...(isLeased && { UntilMs: world.nowMs + 2000 }) });
+      const { kept } = (await first)!;
+      await world.pass(1500, isLeased);
+      assert.ok(world.replica.has(kept));
+      await world.pass(1000, isLeased);
+      assert.ok(!world.replica.has(kept));
+      const again = world.ask("/v1/kv/a?stale");
+      await world.pass(10_000, isLeased);
+      assert.equal(await again, null);
+    });
+
   test("asks once for all who ask the same, and goes by what it is told from then on", async () => {
     const world = new World();
     const both = [world.ask("/v1/kv/a?stale"), world.ask("/v1/kv/a?dc=dc1&stale")];

@@ -1,0 +1,51 @@
+// What the object needs to know about askers. The agent's gate decides each request. But the Worker and the replicas
+// hold answers while the object sleeps, so they must be told which rights an answer is for, and for how long.
+import { ANONYMOUS_ACCESSOR_ID } from "../../../src/acl/builtin.ts";
+import { TokenRights } from "../../../src/agent/acl/token-rights.ts";
+import type { Agent } from "../../../src/agent/agent.ts";
+import type { Lease } from "../object-protocol.ts";
+import { hasExternalDatacenters } from "./agent-settings.ts";
+
+/** The rights of a token, or of the default token for "". Null if ACLs are off or the token is invalid. */
+export async function rightsOf({ gate, tokens }: Agent, token: string): Promise<TokenRights | null> {
+  const rights = await gate.identify(token || tokens.default);
+  return rights instanceof TokenRights ? rights : null;
+}
+
+/** The lease of an answer that is read after these rights were resolved. */
+export function leaseOf({ gate, timers }: Agent, rights: TokenRights | null): Lease {
+  if (rights === null) return gate.isOn ? { UntilMs: 0 } : {};
+  const untilMs = Math.min(rights.token?.expiresAtMs ?? Infinity, Date.now() + rights.staleAtMs - timers.now);
+  return { Rights: rights.fingerprint, ...(untilMs < Infinity && { UntilMs: untilMs }) };
+}
+
+/** Runs a blocking read. Cancels it and returns null if the rights end first, or have ended already. */
+export async function whileRightsLast<T>(
+  rights: TokenRights | null,
+  over: AbortSignal,
+  read: (signal: AbortSignal) => T | Promise<T>,
+): Promise<T | null> {
+  if (rights === null) return read(over);
+  const reading = new AbortController();
+  let end = (): void => {};
+  const ended = new Promise<null>((resolve) => (end = () => resolve(null)));
+  const forget = rights.watch(end);
+  over.addEventListener("abort", end);
+  try {
+    return await Promise.race([read(reading.signal), ended]);
+  } finally {
+    forget();
+    over.removeEventListener("abort", end);
+    reading.abort();
+  }
+}
+
+/**
+ * True if a request must be refused for lack of a valid token. A forwarded request is decided where it runs, so a public
+ * Worker would otherwise open a connected datacenter without ACLs to everybody.
+ */
+export async function lacksRequiredToken(agent: Agent, token: string): Promise<boolean> {
+  if (!agent.gate.isOn || !hasExternalDatacenters(agent.config)) return false;
+  const known = token === "" ? null : (await rightsOf(agent, token))?.token;
+  return !known || known.accessorId === ANONYMOUS_ACCESSOR_ID;
+}
