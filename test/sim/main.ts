@@ -26,6 +26,7 @@ const USAGE = `npm run sim -- [options]
   --servers 3|5       instead of what the seed picks
   --witness           two servers and a witness
   --upgrade           agents are upgraded from version 0.1.0, and go back
+  --acl               ACLs are on, and tokens and policies keep changing
   --seconds S         how long faults happen in each run
   --ops N             operations a second
   --jobs N            so many processes at once
@@ -62,6 +63,7 @@ const { values: flags } = parseArgs({
     servers: { type: "string" },
     witness: { type: "boolean" },
     upgrade: { type: "boolean" },
+    acl: { type: "boolean" },
     seconds: { type: "string" },
     ops: { type: "string" },
     jobs: { type: "string" },
@@ -196,6 +198,7 @@ function wishesOf(): ScenarioWishes {
   if (datacenters !== undefined) wishes.datacenters = datacenters;
   if (flags.witness === true) wishes.witness = true;
   if (flags.upgrade === true) wishes.upgrade = true;
+  if (flags.acl === true) wishes.acl = true;
   if (seconds !== undefined) wishes.chaosMs = seconds * SECOND_MS;
   if (ops !== undefined) wishes.opsPerSecond = ops;
   const names = flags.faults?.split(",").filter((name) => name !== "") ?? [];

@@ -5,9 +5,20 @@ import type { Scenario } from "./scenario.ts";
 import type { Parties } from "./simulate.ts";
 import { createSuite } from "./suite.ts";
 import type { World } from "./world.ts";
+import { Access } from "./check/access.ts";
+import { Tokens } from "./workload/tokens.ts";
 
 /** Makes them anew for a run. */
-export function parties({ opsPerSecond, workloads }: Scenario, worlds: readonly World[]): Parties {
+export function parties({ opsPerSecond, workloads, acl }: Scenario, worlds: readonly World[]): Parties {
   const options = { opsPerSecond, ...(workloads === undefined ? {} : { workloads }) };
-  return worlds.length > 1 ? createFederationSuite(worlds, options) : createSuite(options);
+  if (worlds.length > 1) return createFederationSuite(worlds, options);
+  const suite = createSuite(options);
+  if (acl === undefined) return suite;
+  const access = new Access(worlds[0] as World, suite.reference, acl);
+  const tokens = new Tokens(access);
+  return {
+    workloads: [...suite.workloads, tokens],
+    checkers: [...suite.checkers, access],
+    operations: () => suite.operations() + tokens.answered,
+  };
 }

@@ -44,6 +44,10 @@ test("sim: a new seed of agents that are upgraded from version 0.1.0 stands all 
   await run(makeScenario(seed, faultKinds, { upgrade: true, chaosMs: 2 * SECONDS }));
 });
 
+test("sim: a seed with ACLs on passes all checks", async () => {
+  await run(makeScenario(1, faultKinds, { acl: true, chaosMs: SECONDS / 2, opsPerSecond: 10 }));
+});
+
 for (const name of readdirSync(SCENARIOS).filter((file) => file.endsWith(".json")))
   test(`sim: scenario ${name} stands all checks`, async () => {
     await run(JSON.parse(readFileSync(new URL(name, SCENARIOS), "utf8")) as Scenario);

@@ -1,6 +1,7 @@
 // A run as data: what decides it is here and in the code, nothing else. A seed makes one; a shrunk failure is one in a file.
 import { Random } from "../../src/util/random.ts";
 import { between, chance, exponential, pick, Streams } from "./streams.ts";
+import { type AclSettings, makeAclSettings } from "./acl-settings.ts";
 
 /** One fault that is to happen. */
 export interface FaultInstance {
@@ -49,6 +50,8 @@ export interface Scenario {
   witness?: true;
   /** The agents begin with version 0.1.0 and are upgraded, to code that speaks levels up to this. */
   upgradeTo?: number;
+  /** Absent: ACLs are off. */
+  acl?: AclSettings;
   /** Client agents besides. */
   clients: number;
   /** How long faults happen. */
@@ -67,6 +70,8 @@ export interface ScenarioWishes {
   witness?: true;
   /** Agents are upgraded from version 0.1.0. */
   upgrade?: true;
+  /** ACLs are on. */
+  acl?: true;
   servers?: number;
   clients?: number;
   chaosMs?: number;
@@ -101,6 +106,7 @@ const FAR_RATES = [20, 20, 20, 20, 20, 40, 40, 80];
 const SERVERS = [3, 3, 3, 5];
 /** Client agents besides. */
 const CLIENTS = [0, 0, 1, 2];
+const ACL_CLIENTS = [1, 2];
 /** The same of each of several datacenters, whose servers are many already. */
 const FAR_CLIENTS = [0, 0, 0, 0, 0, 1, 1, 2];
 /** An agent's own is the first: the others leave a processor more time for what happens between two heartbeats. */
@@ -126,6 +132,9 @@ export function makeScenario(seed: number, rhythms: readonly Rhythm[], wishes: S
   const settings = makeSettings(streams.of("settings"));
   const near = { share: between(random, ...ON_SHARE), pace: pick(random, PACES) };
   const { datacenters = 1 } = wishes;
+  if (wishes.acl === true && (datacenters > 1 || wishes.upgrade === true))
+    throw new Error("--acl cannot be combined with --datacenters or --upgrade");
+  const clients = wishes.acl === true ? ACL_CLIENTS : CLIENTS;
   const federation = datacenters === 1 ? null : makeFederation(streams.of("federation"), datacenters);
   const faults = rhythms.flatMap((rhythm): FaultInstance[] => {
     const own = streams.of(`schedule ${rhythm.name}`);
@@ -147,8 +156,9 @@ export function makeScenario(seed: number, rhythms: readonly Rhythm[], wishes: S
     ...(federation === null ? {} : { datacenters }),
     ...(wishes.witness === true ? { witness: true } : {}),
     ...(wishes.upgrade === true ? { upgradeTo: pick(streams.of("upgrade"), [1, 2]) } : {}),
+    ...(wishes.acl === true ? { acl: makeAclSettings(streams.of("acl")) } : {}),
     servers: wishes.witness === true ? 2 : (wishes.servers ?? (federation === null ? servers : SERVERS[0]!)),
-    clients: wishes.clients ?? pick(streams.of("clients"), federation === null ? CLIENTS : FAR_CLIENTS),
+    clients: wishes.clients ?? pick(streams.of("clients"), federation === null ? clients : FAR_CLIENTS),
     chaosMs,
     opsPerSecond: wishes.opsPerSecond ?? pick(streams.of("rate"), federation === null ? RATES : FAR_RATES),
     ...(wishes.workloads === undefined ? {} : { workloads: wishes.workloads }),

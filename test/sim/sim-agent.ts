@@ -17,6 +17,7 @@ import { NodeClock } from "./node-clock.ts";
 import { agentMaker, forReleased } from "./releases.ts";
 import { SimWitness } from "./sim-witness.ts";
 import type { SeamNode, SimReply } from "./types.ts";
+import { MANAGEMENT_TOKEN } from "./acl-settings.ts";
 
 /** What a machine is made with. */
 export interface SimAgentOptions {
@@ -250,7 +251,9 @@ export class SimAgent implements SeamNode {
   }
 
   async #handle(method: string, target: string, body: string | undefined): Promise<SimReply> {
-    const reply = await (this.running as RunningAgent).handle(new SimRequest(method, target, body));
+    const running = this.running as RunningAgent;
+    const token = running.agent.config.acl.enabled ? MANAGEMENT_TOKEN : null;
+    const reply = await running.handle(new SimRequest(method, target, body, token));
     const headers = new Map<string, string>();
     for (let at = 0; at < reply.headers.length; at += 2)
       headers.set((reply.headers[at] as string).toLowerCase(), reply.headers[at + 1] as string);
@@ -296,14 +299,17 @@ class SimRequest implements HttpRequest {
   readonly target: string;
   readonly remoteAddress = "127.0.0.1";
   readonly #bytes: Uint8Array;
+  readonly #token: string | null;
 
-  constructor(method: string, target: string, body: string | undefined) {
+  constructor(method: string, target: string, body: string | undefined, token: string | null) {
+    this.#token = token;
     this.method = method;
     this.target = target;
     this.#bytes = body === undefined ? NO_BYTES : utf8(body);
   }
 
   header(name: string): string | null {
+    if (name === "x-consul-token") return this.#token;
     if (name === "host") return "127.0.0.1:8500";
     return name === "content-length" && this.#bytes !== NO_BYTES ? String(this.#bytes.length) : null;
   }

@@ -18,6 +18,7 @@ import { prepareReleased } from "./releases.ts";
 import { chance, pick } from "./streams.ts";
 import type { Checker, Workload } from "./types.ts";
 import { Violation, World } from "./world.ts";
+import { CALM_AFTER_MS } from "./check/access.ts";
 
 /** What came of a run. */
 export interface Outcome {
@@ -172,7 +173,7 @@ class Run {
 
   async #phases(): Promise<void> {
     const { world } = this;
-    const { chaosMs, faults } = this.#scenario;
+    const { chaosMs, faults, acl } = this.#scenario;
     for (const each of this.worlds) each.populate();
     for (const each of this.worlds) each.begin();
     for (const everyMs of new Set(this.#checkers.map((checker) => checker.everyMs ?? 0)))
@@ -183,6 +184,8 @@ class Run {
     this.#heal();
     await this.#progress();
     await this.#pass(world.now + (this.worlds.length > 1 ? Math.min(CALM_FAR_MS, chaosMs) : CALM_MS), () => false);
+    // The time limits of ACLs are strictest in calm times, so every run has some.
+    if (acl !== undefined) await this.#pass(world.now + 2 * CALM_AFTER_MS + acl.ttlMs, () => false);
     for (const workload of this.#workloads) workload.stop();
     const open = (): readonly Workload[] => this.#workloads.filter((each) => !each.settled());
     await this.#demand(

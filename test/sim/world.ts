@@ -18,6 +18,7 @@ import type { Said, Sim, SimNode } from "./types.ts";
 import { MESSAGE_PATH } from "../../src/rpc/message-sender.ts";
 import { Weather } from "./weather.ts";
 import { raftMessages } from "./wire.ts";
+import { aclConfigOf } from "./acl-settings.ts";
 
 /** A checker has found something, or the product has said that it has a bug. */
 export class Violation extends Error {
@@ -379,6 +380,7 @@ export class World implements Sim {
     const others = this.servers.filter((other) => other !== agent && !other.retired);
     return {
       ...this.#base,
+      acl: aclConfigOf(this.#base.acl, this.scenario.acl),
       nodeName: agent.name,
       nodeId: agent.id,
       server: agent.kind === "server",

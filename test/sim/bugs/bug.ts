@@ -19,4 +19,6 @@ export interface Bug {
   readonly datacenters?: number;
   /** It shows only when agents are upgraded. */
   readonly upgrade?: true;
+  /** It shows only with ACLs on. */
+  readonly acl?: true;
 }

@@ -138,7 +138,9 @@ async function answer(
 ): Promise<Outcome> {
   try {
     const reply = await node.request(method, target, body);
-    if (ANSWERS.has(reply.status)) return reply;
+    // A transaction reports a denial as 409. Even the management token is denied until ACLs are set up.
+    const isDenied = reply.status === 409 && reply.body.includes("Permission denied");
+    if (ANSWERS.has(reply.status) && !isDenied) return reply;
     // Whatever befell it on its way between agents, the request itself is in order.
     if (reply.status === 400)
       sim.found?.("nobody is blamed", `${node.name}: ${method} ${target}: ${reply.status} ${reply.body}`);
