@@ -5,11 +5,13 @@
 import { rmSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
+import { buildPage } from "./page.ts";
 
 const root = fileURLToPath(new URL("..", import.meta.url));
 
 /** Writes index.js and what it imports into an empty folder. */
 export async function buildWorker(main: string, outdir: string): Promise<void> {
+  await buildPage();
   await build({
     absWorkingDir: root,
     entryPoints: { index: main },

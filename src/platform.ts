@@ -63,6 +63,8 @@ export interface Platform {
   readonly dns?: DnsClient;
   /** Runs programs for script checks and watch handlers. Absent if the runtime cannot. */
   readonly exec?: Exec;
+  /** Reads a file of `ui_config.dir`. Returns null if it cannot be read. Absent without a file system. */
+  readFile?(path: string): Promise<Uint8Array<ArrayBuffer> | null>;
   /** Resolves a name to IP addresses, and rejects if it has none. Absent if names resolve only on connect. */
   resolve?(name: string): Promise<readonly string[]>;
   /** Host information for `/v1/agent/host` and the metrics. */

@@ -42,6 +42,8 @@ export function nodeCliIo(
     writeFile: writeWhole,
     storage: (url) => openStorage(url, process.env),
     spawn: spawnChild,
+    serve: async (port, handle) => (await import("./cli-server.ts")).serveLocally(port, handle),
+    browse,
     machine: () => ({ hostname: hostname(), interfaces: interfaceAddresses() }),
     random: (length) => crypto.getRandomValues(new Uint8Array(length)),
     now: () => performance.now(),
@@ -192,4 +194,12 @@ function spawnChild(args: readonly string[], options: SpawnOptions): ChildHandle
     exit,
     kill: (signal) => void child.kill(signal),
   };
+}
+
+function browse(url: string): void {
+  const usual = process.platform === "darwin" ? "open" : process.platform === "win32" ? "explorer" : "xdg-open";
+  // The command has printed the address, so a missing browser is not an error.
+  spawn(process.env.BROWSER || usual, [url], { stdio: "ignore", detached: true })
+    .on("error", () => {})
+    .unref();
 }

@@ -1,5 +1,6 @@
 // The platform of Node, Bun and Deno: clocks, the timer, sockets and subprocesses, all built on `node:*` modules.
 import { lookup } from "node:dns/promises";
+import { readFile } from "node:fs/promises";
 import { connect } from "node:net";
 import { connect as connectTls, type ConnectionOptions } from "node:tls";
 import { arch, cpus, freemem, hostname, loadavg, platform as osPlatform, release, totalmem, uptime } from "node:os";
@@ -67,6 +68,7 @@ export class NodePlatform implements Platform {
   readonly dns: DnsClient = { recurse };
   readonly exec: Exec = { run: runProgram };
   readonly host: HostFacts = { hostname: hostname(), facts: hostFacts, memory: () => this.#memory() };
+  readonly readFile: NonNullable<Platform["readFile"]> = (path) => readFile(path).catch(() => null);
   readonly cipher: Cipher = cipher;
   readonly webSocket: NonNullable<Platform["webSocket"]> = openWebSocket;
   readonly #wake: () => void;

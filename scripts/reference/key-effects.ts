@@ -197,6 +197,12 @@ export const keyEffects: Record<string, Record<string, string>> = {
     "auto_config.authorization.static.{expiration,not_before,clock_skew}_leeway":
       "A tolerance for checking the JWT's times.",
   },
+  "Web page": {
+    "ui_config.enabled": "Serves the web page.",
+    "ui_config.content_path": "The path of the page. Default: `/ui/`.",
+    "ui_config.dir": "A directory to serve in place of the built-in page.",
+    "ui_config.read_only": "Hides the page's controls that write. It does not restrict the API.",
+  },
   "Access control": {
     "acl.enabled": "Enforces ACLs.",
     "acl.default_policy": "The result if no rule matches: `allow` or `deny`.",

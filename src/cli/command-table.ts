@@ -33,6 +33,7 @@ import { rtt } from "./commands/rtt.ts";
 import { services } from "./commands/services.ts";
 import { snapshots } from "./commands/snapshot.ts";
 import { tls } from "./commands/tls.ts";
+import { ui } from "./commands/ui.ts";
 import { unsupported } from "./commands/unsupported.ts";
 import { validate } from "./commands/validate.ts";
 import { version } from "./commands/version.ts";
@@ -85,6 +86,7 @@ export const commandTable: readonly Command[] = [
   ...services,
   ...snapshots,
   ...tls,
+  ui,
   validate,
   version,
   watch,

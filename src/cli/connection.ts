@@ -128,9 +128,14 @@ export type ConnectionIo = Pick<CliIo, "env" | "readFile" | "listDir" | "stat" |
 
 /** Creates a command's client. @throws CliError as `resolveConnection` does. */
 export async function connect(io: CliIo, flags: FlagValues): Promise<Client> {
+  return createClient(await connectionOf(io, flags));
+}
+
+/** Resolves a command's connection flags. @throws CliError as `resolveConnection` does. */
+export async function connectionOf(io: CliIo, flags: FlagValues): Promise<ClientOptions> {
   refuseTenancy("namespace", flags.string("namespace") || io.env.CONSUL_NAMESPACE);
   refuseTenancy("partition", flags.string("partition") || io.env.CONSUL_PARTITION);
-  const options = await resolveConnection(io, {
+  return resolveConnection(io, {
     address: flags.string("http-addr"),
     token: flags.string("token"),
     tokenFile: flags.string("token-file"),
@@ -141,7 +146,6 @@ export async function connect(io: CliIo, flags: FlagValues): Promise<Client> {
     keyFile: flags.string("client-key"),
     serverName: flags.string("tls-server-name"),
   });
-  return createClient(options);
 }
 
 /** @throws CliError if an address, file or variable is invalid, or the runtime lacks the transport. */

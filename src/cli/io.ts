@@ -50,6 +50,11 @@ export interface CliIo {
   /** Returns a `fetch` for a Unix socket, custom CA or client certificate. Absent if unsupported. */
   transport?(options: TransportOptions): Promise<Fetch>;
 
+  /** Serves HTTP on 127.0.0.1. Port 0 picks a free one. Absent if unsupported. */
+  serve?(port: number, handle: (request: Request) => Promise<Response>): Promise<LocalServer>;
+  /** Opens an address in the user's browser. Does nothing if there is none. */
+  browse?(url: string): void;
+
   /** Cryptographically random bytes. */
   random(length: number): Uint8Array;
   /** Monotonic milliseconds. */
@@ -66,6 +71,12 @@ export interface CliIo {
 
   /** Runs an agent with these arguments until it stops, and returns the exit code. */
   runAgent(args: readonly string[]): Promise<number>;
+}
+
+/** A running HTTP server on loopback. */
+export interface LocalServer {
+  readonly port: number;
+  close(): void;
 }
 
 export interface MachineInfo {

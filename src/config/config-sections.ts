@@ -78,6 +78,7 @@ export function uiConfig(reader: SettingReader): UiConfig {
   }
   return {
     enabled: reader.bool("ui_config.enabled"),
+    readOnly: reader.bool("ui_config.read_only"),
     dir: reader.string("ui_config.dir"),
     contentPath: reader.string("ui_config.content_path") === "" ? "/ui/" : `/${path}/`,
     metricsProvider,

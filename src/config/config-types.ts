@@ -157,6 +157,8 @@ export interface TlsListener {
 /** `ui_config` */
 export interface UiConfig {
   enabled: boolean;
+  /** Hides the page's controls that write. It does not restrict the API. */
+  readOnly: boolean;
   /** A directory to serve in place of the built-in page; "" for none. */
   dir: string;
   /** Begins and ends with a slash. */

@@ -319,8 +319,9 @@ add("accepted", "telemetry.", "string", {
 add("accepted", "telemetry.", "strings", { dogstatsd_tags: {} });
 
 // ---- User interface
-add("accepted", "ui_config.", "bool", { enabled: { default: false, dev: true } });
-add("accepted", "ui_config.", "string", { ...names("dir content_path"), metrics_provider: { reload } });
+add("supported", "ui_config.", "bool", { enabled: { default: false, dev: true }, read_only: {} });
+add("supported", "ui_config.", "string", names("dir content_path"));
+add("accepted", "ui_config.", "string", { metrics_provider: { reload } });
 add("accepted", "ui_config.", "strings", names("metrics_provider_files metrics_proxy.path_allowlist", { reload }));
 add("accepted", "ui_config.", "string", names("metrics_provider_options_json metrics_proxy.base_url", { reload }));
 add("accepted", "ui_config.", "any-maps", { "metrics_proxy.add_headers": { reload } });

@@ -11,6 +11,7 @@ import { Cors } from "./cors.ts";
 import { errorReply } from "./errors.ts";
 import { Guard } from "./guard.ts";
 import { acceptsGzip, gzipped, isLarge } from "./gzip.ts";
+import { isPagePath, pageReply } from "./page.ts";
 import { QueryString } from "./query-string.ts";
 import { RateLimit } from "./rate-limit.ts";
 import { type KeptReply, ReplyCache } from "./reply-cache.ts";
@@ -135,6 +136,11 @@ export class HttpApp {
     const path = pathOf(target);
     const refusal = this.#guard.refusal(asked, path) ?? this.#limit?.refusal(method, path) ?? null;
     if (refusal !== null) return this.#dress(refusal);
+    const { config, platform } = this.#agent;
+    if (isPagePath(config.uiConfig, path))
+      return pageReply(config.uiConfig, platform, asked, path)
+        .catch((error) => errorReply(error, () => {}))
+        .then((file) => this.#dress(file));
     // Consul's routes do not allow HEAD, but Hono would treat it as a GET.
     if (method === "HEAD") return this.#dress(textReply(405, "method HEAD not allowed"));
     return this.#hono.fetch(asked as unknown as Request) as unknown as Reply | Promise<Reply>;
@@ -305,7 +311,7 @@ function notFound(request: HttpRequest): Reply {
       : "Invalid URL path: if attempting to use the HTTP API, ensure the path starts with '/v1/'\n",
   );
 }
-const NO_UI = "Consul Agent: UI disabled. This build has no web page; the HTTP API begins with /v1/.\n";
+const NO_UI = "Consul Agent: UI disabled. To enable it, start the agent with -ui. The HTTP API begins with /v1/.\n";
 
 const plainText = (status: number, body: string): Reply => ({
   status,

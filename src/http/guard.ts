@@ -41,8 +41,7 @@ export class Guard {
     if (this.#isBlocked(path)) return forbidden("Endpoint is blocked by agent configuration");
     const { method } = request;
     const unsafe = method !== "GET" && method !== "HEAD" && method !== "OPTIONS";
-    if (unsafe && this.#writers.length > 0 && !this.#mayWrite(request.remoteAddress))
-      return forbidden("Access is restricted");
+    if (unsafe && !mayWriteFrom(this.#writers, request.remoteAddress)) return forbidden("Access is restricted");
     return this.foreignPage(request, unsafe);
   }
 
@@ -76,11 +75,6 @@ export class Guard {
     return this.#blocked.some((prefix) => said.startsWith(prefix) || read.startsWith(prefix));
   }
 
-  #mayWrite(address: string): boolean {
-    const ip = parseIp(address.replace(/^::ffff:/i, ""));
-    return ip !== null && this.#writers.some((network) => networkContains(network, ip));
-  }
-
   #isOwn(host: string): boolean {
     const name = host.startsWith("[") ? host.slice(1, host.indexOf("]")) : host.replace(/:\d+$/, "");
     return this.#names.has(name) || parseIp(name) !== null || this.#domains.some((domain) => name.endsWith(domain));
@@ -100,3 +94,10 @@ const isQuietPage = (request: HttpRequest): boolean =>
 const hostOf = (origin: string): string => origin.slice(origin.indexOf("//") + 2);
 
 const forbidden = (message: string): Reply => textReply(403, message);
+
+/** Whether `allow_write_http_from` lets an address write. An empty list allows all. */
+export function mayWriteFrom(writers: readonly IpNetwork[], address: string): boolean {
+  if (writers.length === 0) return true;
+  const ip = parseIp(address.replace(/^::ffff:/i, ""));
+  return ip !== null && writers.some((network) => networkContains(network, ip));
+}

@@ -18,6 +18,7 @@ import { meshDataRoutes } from "./mesh-data.ts";
 import { meshRoutes } from "./mesh.ts";
 import { metricsRoutes } from "./metrics.ts";
 import { operatorRoutes } from "./operator.ts";
+import { pageRoutes } from "./page.ts";
 import { queryRoutes } from "./query.ts";
 import type { RouteRow } from "./route-table.ts";
 import { sessionRoutes } from "./session.ts";
@@ -47,6 +48,7 @@ export const routes: readonly RouteRow[] = [
   ...federationRoutes,
   ...snapshotRoutes,
   ...internalRoutes,
+  ...pageRoutes,
   ...aclRoutes,
   ...aclRightsRoutes,
   ...intentionRoutes,

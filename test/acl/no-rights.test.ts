@@ -19,6 +19,7 @@ import { COORDINATE, FilledDatacenter, NODE, ROOT } from "./filled-datacenter.ts
 const PUBLIC_ROUTES = new Set([
   "GET status/leader",
   "GET status/peers",
+  "GET internal/ui/self",
   "GET agent/version",
   "GET catalog/datacenters",
   "GET coordinate/datacenters",

@@ -891,9 +891,9 @@ const doubts: readonly [string, Given, string[]][] = [
     ["these configuration keys have no effect in this build: limits.rpc_max_conns_per_client"],
   ],
   [
-    "a web page",
-    client({ ui_config: { enabled: true, content_path: "/ui/" } }),
-    ["these configuration keys have no effect in this build: ui_config.content_path, ui_config.enabled"],
+    "metrics in the web page",
+    client({ ui_config: { enabled: true, content_path: "/ui/", metrics_provider: "prometheus" } }),
+    ["these configuration keys have no effect in this build: ui_config.metrics_provider"],
   ],
   [
     "commands of others that are to be run, and not of updates that are not to be looked for",

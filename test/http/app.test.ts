@@ -15,12 +15,12 @@ async function start(options: TestAgentOptions = {}): Promise<TestAgent> {
 }
 
 test("what is no route: is 404 without the API's headers, and the root says that there is no page", async () => {
-  const { fetch } = await start();
+  const { fetch } = await start({ settings: { ui_config: { enabled: false } } });
   const cases: readonly [string, number, string][] = [
     ["/v1/nothing/here", 404, "Invalid URL path: not a recognized HTTP API endpoint\n"],
     ["/v1/", 404, "Invalid URL path: not a recognized HTTP API endpoint\n"],
     ["/nothing", 404, "Invalid URL path: if attempting to use the HTTP API, ensure the path starts with '/v1/'\n"],
-    ["/", 200, "Consul Agent: UI disabled. This build has no web page; the HTTP API begins with /v1/.\n"],
+    ["/", 200, "Consul Agent: UI disabled. To enable it, start the agent with -ui. The HTTP API begins with /v1/.\n"],
   ];
   for (const [path, status, body] of cases) {
     const reply = await fetch("GET", path);

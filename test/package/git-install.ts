@@ -10,7 +10,7 @@ import { packDependencies, succeed } from "./built-package.ts";
 
 const root = fileURLToPath(new URL("../../", import.meta.url));
 /** What the build reads. */
-const PACKED = /^(?:[^/]+|(?:src|runtimes|scripts)\/.*)$/;
+const PACKED = /^(?:[^/]+|(?:page|src|runtimes|scripts)\/.*)$/;
 const git = (...words: string[]): string[] => [
   "git",
   "-c",
@@ -34,7 +34,17 @@ async function makeRepository(path: string, dependencies: Record<string, string>
     cpSync(join(root, file), join(path, file));
   }
   const described = JSON.parse(readFileSync(join(root, "package.json"), "utf8")) as Record<string, unknown>;
-  const tools = ["@types/node", "esbuild", "idb-keyval", "tsup", "typescript", "unstorage"];
+  const tools = [
+    "@preact/signals",
+    "node-diff3",
+    "preact",
+    "@types/node",
+    "esbuild",
+    "idb-keyval",
+    "tsup",
+    "typescript",
+    "unstorage",
+  ];
   described["dependencies"] = dependencies;
   described["devDependencies"] = Object.fromEntries(
     tools.map((name) => [name, `file:${join(root, "node_modules", name)}`]),

@@ -38,6 +38,7 @@ export interface TestAgentOptions {
       | "peers"
       | "cipher"
       | "resolve"
+      | "readFile"
       | "barrier"
       | "checkRefusal"
       | "rotatedFile"

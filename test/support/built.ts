@@ -4,6 +4,7 @@ import { existsSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { buildPage } from "../../scripts/page.ts";
 
 const root = fileURLToPath(new URL("../../", import.meta.url));
 /** Names the folder to all processes of the run. */
@@ -13,6 +14,7 @@ const FOLDER = "PROCONSUL_TEST_BUILT";
 export async function buildForAll(dir: string): Promise<void> {
   // Who only asks for paths does without it.
   const { build } = await import("esbuild");
+  await buildPage();
   await build({
     entryPoints: [join(root, "runtimes/cli.ts")],
     outdir: dir,

@@ -15,6 +15,7 @@ import { aclsEnabled } from "./acl-setting.ts";
 
 /** The Worker's liveness check. It calls no object, so it costs nothing and reveals nothing. */
 const LIVENESS_PATH = "/livez";
+const PAGE_PATH = /^\/(?:$|ui(?:$|\/))/;
 const ALLOWED_HEADERS = "Authorization, Content-Type, X-Consul-Index, X-Consul-Token";
 /**
  * Headers stripped from external requests. The first two may carry a secret that is not an ACL token, which the agent
@@ -26,6 +27,9 @@ const NOT_FROM_OUTSIDE = ["x-consul-token", "authorization", CHECKER_HEADER, TOK
 export async function answer(request: Request, environment: Environment): Promise<Response> {
   const url = new URL(request.url);
   if (url.pathname === LIVENESS_PATH) return new Response("ok\n");
+  // The page holds no data, and is what asks a person for the secret.
+  if (request.method === "GET" && PAGE_PATH.test(url.pathname) && environment.UI !== "off")
+    return (await import("./page.ts")).answerPage(request, url.pathname);
   const origin = environment.CORS_ORIGIN ?? "";
   // A CORS preflight carries no secret.
   if (origin !== "" && request.method === "OPTIONS" && request.headers.has("access-control-request-method"))

@@ -1,0 +1,97 @@
+// Finds the API, learns what kind of agent serves it, and sends requests.
+import { signal } from "@preact/signals";
+import { ClientError, type Query, Transport } from "../../src/client/transport.ts";
+import { datacenter, root } from "./place.ts";
+import { recall, remember } from "./settings.ts";
+
+/** The reply of /v1/internal/ui/self. */
+interface Self {
+  Datacenter: string;
+  Domain: string;
+  ACLs: boolean;
+  /** Why this visitor may not write, or empty. */
+  ReadOnly: string;
+  /** A Worker's datacenter, which polling would keep awake. */
+  Sleeps: boolean;
+  /** The agent has only Consul's routes. */
+  isConsul?: boolean;
+}
+
+export const agent = signal<Self | null>(null);
+export const token = recall("token");
+export let api: Transport;
+
+const PASS_HEADER = "X-Proconsul-Pass";
+const TIMEOUT_MS = 30_000;
+
+export const inTime = (): { signal: AbortSignal } => ({ signal: AbortSignal.timeout(TIMEOUT_MS) });
+export const get = async <T>(path: string, query?: Query, missing?: T): Promise<T> =>
+  (await api.read<T>(path, inTime(), query, missing)).value;
+export const put = <T>(path: string, query?: Query, body?: object): Promise<T> =>
+  api.write<T>("PUT", path, inTime(), query, body);
+export const post = <T>(path: string, body: object, query?: Query): Promise<T> =>
+  api.write<T>("POST", path, inTime(), query, body);
+
+/** 0 if there was no reply. */
+export const statusOf = (error: unknown): number => (error instanceof ClientError ? error.status : 0);
+export const isRefusal = (error: unknown): boolean =>
+  statusOf(error) >= 400 && statusOf(error) < 500 && statusOf(error) !== 429;
+
+export function messageOf(error: unknown): string {
+  if (error instanceof ClientError && error.status > 0)
+    return error.body.slice(0, 400) || `The agent answered ${error.status}.`;
+  if (error instanceof ClientError || error instanceof DOMException) return "The agent did not answer.";
+  return (error as Error).message;
+}
+
+/** Trades the one-time code of `proconsul ui` for a pass. */
+async function redeemCode(): Promise<void> {
+  const code = /^#code=(\w+)$/.exec(location.hash)?.[1];
+  if (code === undefined) return;
+  history.replaceState(null, "", location.pathname + location.search);
+  const response = await fetch(`${root}pass`, { method: "POST", headers: { [PASS_HEADER]: code } });
+  if (response.ok) remember("pass", await response.text());
+}
+
+/** Looks for the API below the page's prefix, then at the root. @throws ClientError */
+export async function connect(): Promise<void> {
+  await redeemCode();
+  const headers: Record<string, string> = recall("pass") ? { [PASS_HEADER]: recall("pass") } : {};
+  const own = document.documentElement.dataset.root ?? "/ui/";
+  const prefix = root.endsWith(own) ? root.slice(0, -own.length) : root.replace(/\/[^/]*\/$|\/$/, "");
+  let self: Self | null = null;
+  for (const base of new Set([prefix, ""])) {
+    api = new Transport({ address: location.origin + base, token, headers, datacenter: datacenter.value || undefined });
+    self = await get<Self | null>("internal/ui/self", {}, null).catch((error) => {
+      // A proxy may answer unknown paths with a page of its own.
+      if (error instanceof SyntaxError) return null;
+      throw error;
+    });
+    if (self !== null) break;
+  }
+  self ??= await consulSelf();
+  datacenter.value ||= self.Datacenter;
+  agent.value = self;
+}
+
+async function consulSelf(): Promise<Self> {
+  type Described = { Config: { Datacenter: string }; DebugConfig?: { DNSDomain?: string } };
+  const [self, aclStatus] = await Promise.all([
+    get<Described>("agent/self").catch(() => null),
+    get("acl/token/self").then(() => 200, statusOf),
+  ]);
+  return {
+    // The list is sorted by distance, and needs no token.
+    Datacenter: self?.Config.Datacenter ?? (await get<string[]>("catalog/datacenters"))[0] ?? "",
+    Domain: (self?.DebugConfig?.DNSDomain ?? "consul").replace(/\.$/, ""),
+    ACLs: aclStatus !== 401,
+    ReadOnly: "",
+    Sleeps: false,
+    isConsul: true,
+  };
+}
+
+export function dnsName(name: string, kind = "service"): string {
+  const { Datacenter, Domain } = agent.value!;
+  return [name, kind, ...(datacenter.value === Datacenter ? [] : [datacenter.value]), Domain].join(".");
+}

@@ -1,0 +1,105 @@
+// A list that the server keeps up to date, by the shared stream or by blocking queries.
+import { signal } from "@preact/signals";
+import type { Query } from "../../src/client/transport.ts";
+import type { Uint64 } from "../../src/types/records.ts";
+import { agent, api, isRefusal } from "./agent.ts";
+import { pause, report } from "./connection.ts";
+
+export interface FeedSource<T> {
+  /** The path below /v1/watch/, with its query. Absent if there is no such watch. */
+  readonly of?: string;
+  /** The blocking query to use without a stream, and how to key the items of its answer. */
+  readonly poll?: { readonly path: string; readonly query?: Query; rows(item: never): [string, T][] };
+  /** Applies changes in place of the default, which keeps them in `rows`. */
+  apply?(changes: readonly FeedChange<T>[], isWhole: boolean): void;
+  changed?(before: T | undefined, after: T | undefined): void;
+}
+
+/** A deletion has no value. */
+export interface FeedChange<T> {
+  Key: string;
+  Value?: T;
+}
+
+export interface FeedState<T> {
+  /** Changed in place. The state around it is new after each change. */
+  readonly rows: ReadonlyMap<string, T>;
+  readonly isLoaded: boolean;
+  readonly error?: unknown;
+}
+
+export const RETRY_MS = 1500;
+const REFUSED_RETRY_MS = 30_000;
+/** A busy Consul would otherwise send the whole list as fast as the page can read it. */
+const POLL_GAP_MS = 500;
+
+export class Feed<T> {
+  readonly source: FeedSource<T>;
+  readonly #rows = new Map<string, T>();
+  readonly state = signal<FeedState<T>>({ rows: this.#rows, isLoaded: false });
+  /** Where the stream resumes. */
+  id = "";
+
+  constructor(source: FeedSource<T>) {
+    this.source = source;
+  }
+
+  receive(changes: readonly FeedChange<T>[], isWhole: boolean): void {
+    if (this.source.apply) this.source.apply(changes, isWhole);
+    else {
+      if (isWhole) for (const key of this.#rows.keys()) this.#set(key, undefined);
+      for (const { Key, Value } of changes) this.#set(Key, Value);
+    }
+    this.state.value = { rows: this.#rows, isLoaded: true };
+  }
+
+  #set(key: string, value: T | undefined): void {
+    this.source.changed?.(this.#rows.get(key), value);
+    if (value === undefined) this.#rows.delete(key);
+    else this.#rows.set(key, value);
+  }
+
+  /** A refusal also drops the rows, since the reader may no longer see them. */
+  fail(error: unknown): void {
+    if (isRefusal(error)) {
+      this.id = "";
+      this.receive([], true);
+    } else if (this.state.peek().isLoaded) return;
+    this.state.value = { rows: this.#rows, isLoaded: false, error };
+  }
+
+  /** Repeats the blocking query until `stop` aborts. */
+  async poll(stop: AbortSignal): Promise<void> {
+    const { poll } = this.source;
+    if (poll === undefined) return;
+    const consistency = agent.peek()?.Sleeps ? "default" : "stale";
+    let index: Uint64 | undefined;
+    this.id = "";
+    stop.addEventListener("abort", () => report(stop, false));
+    while (!stop.aborted) {
+      try {
+        const signal = AbortSignal.any([stop, AbortSignal.timeout(90_000)]);
+        const read = await api.read<never[] | null>(
+          poll.path,
+          { index, wait: "50s", consistency, signal },
+          poll.query,
+          null,
+        );
+        if (read.index !== index)
+          this.receive(
+            (read.value ?? []).flatMap(poll.rows).map(([Key, Value]) => ({ Key, Value })),
+            true,
+          );
+        index = read.index || 1;
+        report(stop, false);
+        await pause(POLL_GAP_MS);
+      } catch (error) {
+        if (stop.aborted) return;
+        index = undefined;
+        this.fail(error);
+        report(stop, !isRefusal(error));
+        await pause(isRefusal(error) ? REFUSED_RETRY_MS : RETRY_MS);
+      }
+    }
+  }
+}

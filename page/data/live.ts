@@ -1,0 +1,55 @@
+// Keeps the feeds that are in use connected.
+import { effect } from "@preact/signals";
+import { useLayoutEffect } from "preact/hooks";
+import { agent } from "./agent.ts";
+import { isSeen } from "./connection.ts";
+import type { Feed, FeedState } from "./feed.ts";
+
+const users = new Map<Feed<unknown>, number>();
+const polls = new Map<Feed<unknown>, AbortController>();
+let timer = 0;
+
+/** Follows a feed while the component is shown. */
+export function useFeed<T>(feed: Feed<T>, isWanted = true): FeedState<T> {
+  useLayoutEffect(() => {
+    if (!isWanted) return undefined;
+    use(feed, 1);
+    return () => use(feed, -1);
+  }, [feed, isWanted]);
+  return feed.state.value;
+}
+
+export function use(feed: Feed<unknown>, step: 1 | -1): void {
+  users.set(feed, (users.get(feed) ?? 0) + step);
+  if (users.get(feed) === 0) users.delete(feed);
+  schedule();
+}
+
+/** A change of view drops and adds several feeds. Waiting for all of them reconnects only once. */
+function schedule(): void {
+  clearTimeout(timer);
+  timer = setTimeout(reconnect);
+}
+
+function reconnect(): void {
+  const wanted = agent.value !== null && isSeen.value ? [...users.keys()] : [];
+  const polled = wanted;
+  for (const [feed, stop] of polls) {
+    if (polled.includes(feed)) continue;
+    stop.abort();
+    polls.delete(feed);
+  }
+  for (const feed of polled) {
+    if (polls.has(feed)) continue;
+    const stop = new AbortController();
+    polls.set(feed, stop);
+    void feed.poll(stop.signal);
+  }
+}
+
+export function keepLive(): void {
+  effect(() => {
+    void [agent.value, isSeen.value];
+    schedule();
+  });
+}

@@ -1,0 +1,59 @@
+// Short reports of what the reader just did, with Undo where that is possible.
+import { signal } from "@preact/signals";
+import { messageOf } from "./agent.ts";
+import { writes } from "./reads.ts";
+
+export interface Notice {
+  readonly text: string;
+  readonly undo?: () => Promise<unknown>;
+  readonly isError?: boolean;
+}
+
+const UNDO_MS = 600_000;
+const BRIEF_MS = 4000;
+
+export const notices = signal<readonly Notice[]>([]);
+/** How far a long write has got. */
+export const progress = signal("");
+
+export function dismiss(notice: Notice): void {
+  notices.value = notices.value.filter((other) => other !== notice);
+}
+
+function show(notice: Notice): void {
+  notices.value = [...notices.value.filter(({ undo }) => undo), notice];
+  setTimeout(() => dismiss(notice), notice.undo || notice.isError ? UNDO_MS : BRIEF_MS);
+}
+
+/** Reports a write. */
+export function notify(text: string, undo?: Notice["undo"]): void {
+  writes.value++;
+  show({ text, undo });
+}
+
+export const notifyError = (error: unknown): void => show({ text: messageOf(error), isError: true });
+
+/** Uses `execCommand`, because plain HTTP has no `navigator.clipboard`. */
+export function copy(text: string, what = text): void {
+  const focused = document.activeElement as HTMLElement | null;
+  const field = Object.assign(document.createElement("textarea"), {
+    value: text || " ",
+    readOnly: true,
+    className: "vh fixed",
+  });
+  // A field normalises line ends, so the event supplies the exact text.
+  field.addEventListener("copy", (event) => {
+    event.clipboardData?.setData("text/plain", text);
+    event.preventDefault();
+  });
+  (document.querySelector("dialog[open]") ?? document.body).append(field);
+  field.select();
+  const isCopied = document.execCommand("copy");
+  field.remove();
+  focused?.focus({ preventScroll: true });
+  show(
+    isCopied
+      ? { text: `Copied ${what}` }
+      : { text: "The browser refused to copy. Select the text instead.", isError: true },
+  );
+}

@@ -1,0 +1,184 @@
+// Joins nodes, instances and checks. A change rebuilds only its node and that node's services.
+import { byName } from "./words.ts";
+
+/** `hit` is an instance that is out only because its node is critical. */
+export type Status = "critical" | "warning" | "maintenance" | "hit" | "passing";
+/** Worst first. */
+export const STATUSES: readonly Status[] = ["critical", "warning", "maintenance", "hit", "passing"];
+
+export type Meta = Readonly<Record<string, string>> | null | undefined;
+export interface NodeRow {
+  Node: string;
+  Address: string;
+  Meta?: Meta;
+}
+export interface ServiceRow {
+  Node: string;
+  ID: string;
+  Service: string;
+  Address?: string;
+  Port?: number;
+  Tags?: string[] | null;
+  Meta?: Meta;
+}
+export interface CheckRow {
+  Node: string;
+  CheckID: string;
+  Name: string;
+  Status: string;
+  ServiceID: string;
+  Output: string;
+  Notes?: string;
+}
+export type CatalogRow = NodeRow | ServiceRow | CheckRow;
+
+export interface Instance {
+  readonly key: string;
+  readonly id: string;
+  readonly service: string;
+  readonly node: string;
+  readonly address: string;
+  readonly tags: readonly string[];
+  readonly meta: Meta;
+  readonly status: Status;
+  /** Its own checks, without the node's. */
+  readonly checks: readonly CheckRow[];
+}
+
+/** What a node and a service have in common. */
+export interface Group {
+  readonly name: string;
+  readonly status: Status;
+  readonly instances: readonly Instance[];
+  readonly counts: Counts;
+}
+export interface CatalogNode extends Group {
+  readonly address: string;
+  readonly meta: Meta;
+  readonly checks: readonly CheckRow[];
+}
+export type Counts = Readonly<Record<Status, number>>;
+export interface Catalog {
+  readonly nodes: ReadonlyMap<string, CatalogNode>;
+  readonly services: ReadonlyMap<string, Group>;
+}
+
+/** Consul represents maintenance as a critical check with a reserved ID. */
+export function statusOfCheck({ CheckID, Status }: Pick<CheckRow, "CheckID" | "Status">): Status {
+  if (CheckID === "_node_maintenance" || CheckID.startsWith("_service_maintenance:")) return "maintenance";
+  return Status === "passing" || Status === "warning" ? Status : "critical";
+}
+
+/** Maintenance comes first, because checks are expected to fail during it. */
+const PRECEDENCE = ["maintenance", "critical", "warning"] as const;
+export const statusOfChecks = (checks: readonly CheckRow[]): Status =>
+  PRECEDENCE.find((status) => checks.some((check) => statusOfCheck(check) === status)) ?? "passing";
+
+export function statusOnNode(own: Status, node: Status): Status {
+  if (own === "maintenance" || node === "maintenance") return "maintenance";
+  if (node === "critical") return "hit";
+  return own === "passing" ? node : own;
+}
+
+/** The number of instances that get no traffic. DNS still returns those that warn. */
+export const outOf = ({ counts }: Group): number => counts.critical + counts.hit + counts.maintenance;
+
+export const worstFirst = <T extends Group | Instance>(items: Iterable<T>): T[] =>
+  [...items].sort((a, b) => STATUSES.indexOf(a.status) - STATUSES.indexOf(b.status) || byName(nameOf(a), nameOf(b)));
+const nameOf = (item: Group | Instance): string => ("id" in item ? item.id : item.name);
+
+export const tagsOf = ({ instances }: Group): string[] =>
+  [...new Set(instances.flatMap(({ tags }) => tags))].sort(byName);
+
+/** From the metadata, or else from a tag that looks like a version. */
+export const versionOf = ({ meta, tags }: Instance): string =>
+  meta?.version ?? tags.find((tag) => /^v?\d+\.\d/.test(tag)) ?? "";
+
+/** Collects changes of rows, and applies them on `read`. */
+export class CatalogBuilder {
+  readonly #rows = new Map<string, Set<CatalogRow>>();
+  readonly #changed = new Set<string>();
+  readonly #nodes = new Map<string, CatalogNode>();
+  readonly #services = new Map<string, Group>();
+
+  change(before: CatalogRow | undefined, after: CatalogRow | undefined): void {
+    // Node names ignore case, and a check keeps the spelling that it was registered with.
+    const node = (after ?? before)?.Node.toLowerCase();
+    if (node === undefined) return;
+    const rows = entry(this.#rows, node, () => new Set());
+    if (before) rows.delete(before);
+    if (after) rows.add(after);
+    if (rows.size === 0) this.#rows.delete(node);
+    this.#changed.add(node);
+  }
+
+  /** `nodes` is keyed by the name in lower case. */
+  read(): Catalog {
+    const added = new Map<string, Instance[]>();
+    const removed = new Set<Instance>();
+    for (const name of this.#changed) {
+      for (const instance of this.#nodes.get(name)?.instances ?? []) {
+        removed.add(instance);
+        entry(added, instance.service, () => []);
+      }
+      const node = nodeOf(this.#rows.get(name) ?? []);
+      if (node === null) this.#nodes.delete(name);
+      else this.#nodes.set(name, node);
+      for (const instance of node?.instances ?? []) entry(added, instance.service, () => []).push(instance);
+    }
+    this.#changed.clear();
+    for (const [name, fresh] of added) {
+      const kept = this.#services.get(name)?.instances.filter((instance) => !removed.has(instance)) ?? [];
+      const instances = kept.concat(fresh);
+      const counts = countsOf(instances);
+      const worst = STATUSES.find((status) => counts[status] > 0);
+      const isDown = counts.hit > 0 && counts.passing + counts.warning === 0;
+      if (worst === undefined) this.#services.delete(name);
+      else this.#services.set(name, { name, instances, counts, status: isDown ? "critical" : worst });
+    }
+    return { nodes: this.#nodes, services: this.#services };
+  }
+}
+
+function nodeOf(rows: Iterable<CatalogRow>): CatalogNode | null {
+  let node: NodeRow | undefined;
+  const services: ServiceRow[] = [];
+  const checks = new Map<string, CheckRow[]>();
+  for (const row of rows) {
+    if ("CheckID" in row) entry(checks, row.ServiceID, () => []).push(row);
+    else if ("Service" in row) services.push(row);
+    else node = row;
+  }
+  if (node === undefined) return null;
+  const { Node: name, Address: address, Meta: meta } = node;
+  const status = statusOfChecks(checks.get("") ?? []);
+  const instances = services.map(({ ID, Service, Address, Port, Tags, Meta }): Instance => {
+    const own = checks.get(ID) ?? [];
+    const host = Address || address;
+    return {
+      key: `${name}/${ID}`,
+      id: ID,
+      service: Service,
+      node: name,
+      address: Port ? `${host.includes(":") ? `[${host}]` : host}:${Port}` : host,
+      tags: Tags ?? [],
+      meta: Meta,
+      checks: own,
+      status: statusOnNode(statusOfChecks(own), status),
+    };
+  });
+  return { name, address, meta, status, instances, checks: checks.get("") ?? [], counts: countsOf(instances) };
+}
+
+function countsOf(instances: readonly Instance[]): Counts {
+  const counts = { critical: 0, warning: 0, maintenance: 0, hit: 0, passing: 0 };
+  for (const { status } of instances) counts[status]++;
+  return counts;
+}
+
+/** Gets a map's value, and creates it if it is missing. */
+export function entry<K, V>(map: Map<K, V>, key: K, create: () => NoInfer<V>): V {
+  let value = map.get(key);
+  if (value === undefined) map.set(key, (value = create()));
+  return value;
+}

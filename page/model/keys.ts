@@ -1,0 +1,92 @@
+// Keys as folders, and their values as text.
+import { decodeBase64, encodeBase64 } from "../../src/client/json.ts";
+import type { Uint64 } from "../../src/types/records.ts";
+
+/** An entry as the API sends it. `Value` is base64. */
+export interface KeyEntry {
+  Key: string;
+  Value: string | null;
+  Flags: Uint64;
+  ModifyIndex: number;
+  Session?: string;
+}
+
+export const isFolder = (name: string): boolean => name === "" || name.endsWith("/");
+export const parentOf = (name: string): string => name.replace(/[^/]*\/?$/, "");
+export const isSecret = (text: string): boolean => /secret|password|token|credential/i.test(text);
+
+/** The folders that lead to a name, and the name itself: "a/", "a/b/", "a/b/c". */
+export const trailOf = (name: string): string[] =>
+  [...name.matchAll(/[^/]*\/|[^/]+/g)].map((part) => name.slice(0, part.index + part[0].length));
+
+/** A folder's direct children, each with its number of keys. Folders come first. */
+export function childrenOf(names: Iterable<string>, folder: string): { name: string; keys: number }[] {
+  const children = new Map<string, number>();
+  for (const name of names) {
+    if (!name.startsWith(folder) || name === folder) continue;
+    const child = name.slice(0, name.indexOf("/", folder.length) + 1 || undefined);
+    children.set(child, (children.get(child) ?? 0) + 1);
+  }
+  return [...children]
+    .map(([name, keys]) => ({ name, keys }))
+    .sort((a, b) => +isFolder(b.name) - +isFolder(a.name) || (a.name < b.name ? -1 : 1));
+}
+
+/** Whether a path has the service's name as a segment, with or without an extension. */
+export const mentions = (path: string, service: string): boolean =>
+  `/${path}/`.includes(`/${service}/`) || `/${path}`.includes(`/${service}.`);
+
+const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
+
+/** Null if the bytes are not UTF-8. */
+export function textOf(value: string | null): string | null {
+  try {
+    return decoder.decode(decodeBase64(value ?? ""));
+  } catch {
+    return null;
+  }
+}
+
+export const valueOf = (text: string): string => encodeBase64(new TextEncoder().encode(text));
+export const bytesIn = (value: string | null): number => Math.floor((value ?? "").replace(/=+$/, "").length * 0.75);
+
+export const hexOf = (value: string | null): string =>
+  Array.from(
+    decodeBase64(value ?? ""),
+    (byte, at) => byte.toString(16).padStart(2, "0") + (at % 16 === 15 ? "\n" : " "),
+  )
+    .join("")
+    .trim();
+
+/** Why a name cannot be given to a new key, or null. The API's paths could not reach such a key. */
+export const nameFault = (name: string): string | null =>
+  name === "" || /^\/|\/\/|(?:^|\/)\.\.?(?:\/|$)/.test(name)
+    ? "Enter a name without a leading slash, “//”, or a part that is “.” or “..”."
+    : null;
+
+/** One compare-and-set. Null means that the key does not exist. */
+export interface KeyEdit {
+  readonly key: string;
+  readonly before: KeyEntry | null;
+  readonly after: Pick<KeyEntry, "Value" | "Flags"> | null;
+}
+
+const OPERATIONS_MAX = 64;
+/** Below the default limit of 512 KiB for a transaction's body. */
+export const TRANSACTION_CHARS_MAX = 480_000;
+
+/** Splits edits into transactions, in order. A move lists each copy before its deletion, so no split can lose a key. */
+export function batchesOf(edits: readonly KeyEdit[]): KeyEdit[][] {
+  const batches: KeyEdit[][] = [];
+  let chars = Infinity;
+  for (const edit of edits) {
+    const weight = edit.key.length * 3 + (edit.after?.Value?.length ?? 0);
+    if (chars + weight > TRANSACTION_CHARS_MAX || batches.at(-1)?.length === OPERATIONS_MAX) {
+      batches.push([]);
+      chars = 0;
+    }
+    batches.at(-1)!.push(edit);
+    chars += weight;
+  }
+  return batches;
+}

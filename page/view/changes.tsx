@@ -1,0 +1,139 @@
+// The journal, newest first.
+import { useMemo, useState } from "preact/hooks";
+import { href, parameter, setParameter } from "../data/place.ts";
+import { journal } from "../data/store.ts";
+import { authorOf, type Change, type JournalRow } from "../model/changes.ts";
+import { entryText } from "../model/config.ts";
+import { type DiffLine, diffLines } from "../model/diff.ts";
+import { textOf } from "../model/keys.ts";
+import { clockTime, exactTime, firstLine } from "../model/words.ts";
+import { useHeld } from "./held.ts";
+import { Icon } from "./marks.tsx";
+import { Age, Bar, Button, Diff, Secret } from "./parts.tsx";
+import { Waiting } from "./table.tsx";
+
+const KINDS = {
+  "": "All kinds",
+  health: "Health",
+  catalog: "Registrations",
+  keys: "Keys",
+  locks: "Locks",
+  config: "Config",
+};
+const PAGE = 25;
+
+export function Changes({ about }: { about?: (change: Change) => boolean }) {
+  const state = journal.value;
+  const kind = about ? "" : parameter("changes");
+  const [most, setMost] = useState(PAGE);
+  const newest = useMemo(
+    () =>
+      state.history.changes
+        .filter((change) => about?.(change) ?? (kind === "" || change.kind === kind))
+        .slice(-most)
+        .reverse(),
+    [state, kind, most],
+  );
+  const { rows, waiting, classOf } = useHeld(newest, (change) => change);
+  if (!state.isLoaded) return null;
+  const oldest = state.history.changes[0];
+  const minuteOf = (change?: Change): number => Math.floor((change?.atMs ?? 0) / 60_000);
+  return (
+    <section aria-label="Changes">
+      <Bar title="Changes">
+        {!about && (
+          <select
+            aria-label="Kind of changes"
+            value={kind}
+            onChange={(event) => setParameter("changes", event.currentTarget.value)}
+          >
+            {Object.entries(KINDS).map(([value, title]) => (
+              <option value={value}>{title}</option>
+            ))}
+          </select>
+        )}
+      </Bar>
+      <div data-list>
+        <Waiting amount={waiting} what="change" />
+        {rows.map((change, at) => (
+          <ChangeRow
+            key={change}
+            change={change}
+            isFresh={classOf(change) === "fresh"}
+            startsMinute={minuteOf(change) !== minuteOf(rows[at - 1])}
+          />
+        ))}
+      </div>
+      <p class="foot">
+        {rows.length >= most ? (
+          <Button run={() => setMost(most + 4 * PAGE)}>Show earlier changes</Button>
+        ) : oldest ? (
+          `${rows.length === 0 ? "None. " : ""}Changes before ${clockTime(oldest.atMs)} are not known.`
+        ) : (
+          "The server knows of no recent changes."
+        )}
+      </p>
+    </section>
+  );
+}
+
+/** The text of one side of a change. Null if it is binary, or too long for the journal. */
+function contentOf({ Kind }: JournalRow, side: JournalRow["After"]): string | null {
+  if (!side) return "";
+  if (side.Truncated) return null;
+  return Kind === "kv" ? textOf(side.Value ?? null) : entryText(side);
+}
+
+function linesOf({ kind, row }: Change): DiffLine[] {
+  if ((kind !== "keys" && kind !== "config") || !row.Before) return [];
+  const [before, after] = [contentOf(row, row.Before), contentOf(row, row.After)];
+  return before === null || after === null
+    ? []
+    : diffLines(before, after).map(({ sign, text }) => ({ sign, text: firstLine(text) }));
+}
+
+function ChangeRow({ change, isFresh, startsMinute }: { change: Change; isFresh: boolean; startsMinute: boolean }) {
+  const { mark, view, name, title, text, atMs, row } = change;
+  const body = useMemo(() => {
+    const lines = linesOf(change);
+    const author = change.kind === "health" || change.kind === "catalog" ? "" : authorOf(row);
+    const detail = change.detail || (author && (row.By?.Reason ? author : `by ${author}`));
+    return (
+      <>
+        {mark === "+" || mark === "−" || mark === "~" ? (
+          <span class="sign" aria-hidden="true">
+            {mark}
+          </span>
+        ) : (
+          <Icon name={mark} />
+        )}
+        <p>
+          <a href={href(view, name)}>{title}</a> <span class="dim">{text}</span>
+        </p>
+        <time class="dim" title={exactTime(atMs)}>
+          {exactTime(atMs).slice(-3)}
+        </time>
+        {detail && (
+          <p class="detail" title={detail}>
+            {detail}
+          </p>
+        )}
+        {lines.length > 0 && (
+          <Secret hint={name + lines.map((line) => line.text).join()}>
+            <Diff lines={lines} most={4} />
+          </Secret>
+        )}
+      </>
+    );
+  }, [change]);
+  return (
+    <>
+      {startsMinute && (
+        <p class="minute">
+          {clockTime(atMs)} <Age ms={atMs} after=" ago" />
+        </p>
+      )}
+      <div class={isFresh ? "change fresh" : "change"}>{body}</div>
+    </>
+  );
+}

@@ -1,0 +1,232 @@
+// Servers, members, datacenters and replication.
+import { agent, api, get, inTime } from "../data/agent.ts";
+import { leader, noLeaderSince } from "../data/connection.ts";
+import { datacenter, href } from "../data/place.ts";
+import { type Reading, useRead } from "../data/reads.ts";
+import { byName, count, duration } from "../model/words.ts";
+import { Icon } from "./marks.tsx";
+import { Bar, Copy, Empty, Head } from "./parts.tsx";
+import { Denied, Missing, readRule } from "./sign-in.tsx";
+import { Table } from "./table.tsx";
+
+interface Server {
+  ID: string;
+  Name: string;
+  Address: string;
+  LastContact: string;
+  Leader: boolean;
+  Voter: boolean;
+  Healthy: boolean;
+  LastIndex: number;
+  SerfStatus: string;
+}
+interface Health {
+  FailureTolerance: number;
+  Servers: Server[] | null;
+}
+interface Member {
+  Name: string;
+  Addr: string;
+  Status: number;
+  Tags: Record<string, string>;
+}
+interface Link {
+  ReplicationType: string;
+  SourceDatacenter: string;
+  Prefix?: string;
+  Running: boolean;
+  State: string;
+  LagMs: number;
+  LastErrorMessage: string;
+}
+
+const MEMBER_STATES = ["unknown", "alive", "leaving", "left", "failed"];
+
+/** An unhealthy cluster answers 429, with the same body. */
+const readHealth = async (): Promise<Health> =>
+  (await api.send({ method: "GET", path: "operator/autopilot/health", options: inTime(), outcomes: [429] })).json();
+const useHealth = (): Reading<Health> => useRead("health", readHealth, leader.value, 5000);
+export const useDatacenters = (): string[] =>
+  useRead("datacenters", () => get<string[]>("catalog/datacenters"), null, 60_000).value ?? [];
+
+function summaryOf({ value, error }: Reading<Health>): string {
+  if (agent.value?.Sleeps) return "One Durable Object holds this datacenter.";
+  const leading = value?.Servers?.find(({ Leader }) => Leader);
+  if (!value?.Servers || !leading || error || noLeaderSince.value !== null) return "";
+  return `${count(value.Servers.length, "server")}: ${leading.Name} leads, ${["none", "one"][value.FailureTolerance] ?? value.FailureTolerance} may fail.`;
+}
+
+export const ServerSummary = () => <>{summaryOf(useHealth())}</>;
+
+export function Cluster() {
+  const health = useHealth();
+  const { ACLs, Sleeps, Datacenter } = agent.value!;
+  const servers = (health.value?.Servers ?? []).toSorted((a, b) => byName(a.Name, b.Name));
+  const newest = Math.max(...servers.map(({ LastIndex }) => LastIndex));
+  return (
+    <div class="pane">
+      <Head title="Cluster" text={summaryOf(health)} />
+      {!ACLs && !Sleeps && (
+        <p class="note">ACLs are off. This datacenter is open to everybody who reaches this port.</p>
+      )}
+      {!Sleeps && (
+        <>
+          <Bar title="Servers" />
+          {!health.isLoaded || health.error ? (
+            <Missing of={health} what="the servers' health" rule='operator = "read"' />
+          ) : (
+            <Table
+              label="Servers"
+              rows={servers}
+              keyOf={({ ID }) => ID}
+              empty={<Empty>The leader has not checked the servers yet.</Empty>}
+              columns={[
+                {
+                  title: "Server",
+                  cell: ({ Name, Healthy }) => (
+                    <>
+                      <Icon name={Healthy ? "passing" : "critical"} />
+                      <a class="name" href={href("nodes", Name)}>
+                        {Name}
+                      </a>
+                    </>
+                  ),
+                },
+                {
+                  title: "Role",
+                  cell: ({ Leader, Voter }) => (Leader ? <b>leader</b> : Voter ? "voter" : "non-voter"),
+                },
+                {
+                  title: "Log",
+                  class: "dim",
+                  cell: ({ LastIndex, SerfStatus }) =>
+                    SerfStatus !== "alive"
+                      ? SerfStatus
+                      : LastIndex === newest
+                        ? "up to date"
+                        : `${count(newest - LastIndex, "entry", "entries")} behind`,
+                },
+                { title: "Address", class: "wide", cell: ({ Address }) => <Copy text={Address} /> },
+                {
+                  title: "Last contact",
+                  class: "wide dim",
+                  cell: (server) => !server.Leader && server.LastContact.replace(/\.\d+/, ""),
+                },
+              ]}
+            />
+          )}
+        </>
+      )}
+      <Datacenters />
+      {/* An agent knows only the members of its own datacenter. */}
+      {Datacenter === datacenter.value && <Members />}
+    </div>
+  );
+}
+
+function Members() {
+  const members = useRead("members", () => get<Member[]>("agent/members"));
+  const rows = (members.value ?? []).toSorted((a, b) => b.Status - a.Status || byName(a.Name, b.Name));
+  const rule = readRule("node_prefix");
+  return (
+    <>
+      <Bar title="Members">
+        <span class="dim">{rows.length || ""}</span>
+      </Bar>
+      {!members.isLoaded ? (
+        <Missing of={members} what="members" rule={rule} />
+      ) : (
+        <Table
+          label="Members"
+          rows={rows}
+          keyOf={({ Name }) => Name}
+          empty={<Denied what="members" rule={rule} />}
+          columns={[
+            {
+              title: "Member",
+              cell: (row) => (
+                <>
+                  <Icon name={row.Status === 1 ? "passing" : row.Status === 4 ? "critical" : "warning"} />
+                  <a class="name" href={href("nodes", row.Name)}>
+                    {row.Name}
+                  </a>
+                </>
+              ),
+            },
+            { title: "Role", cell: ({ Tags }) => (Tags.role === "consul" ? "server" : "client") },
+            { title: "State", class: "dim", cell: (row) => MEMBER_STATES[row.Status] },
+            { title: "Address", class: "wide", cell: ({ Addr }) => <Copy text={Addr} /> },
+            {
+              title: "Version",
+              class: "wide dim",
+              cell: ({ Tags }) => /:proconsul-(.*)/.exec(Tags.build ?? "")?.[1] ?? Tags.build?.split(":")[0],
+            },
+          ]}
+        />
+      )}
+    </>
+  );
+}
+
+function Datacenters() {
+  const names = useDatacenters();
+  const { PrimaryDatacenter, Links = [] } =
+    useRead("replication", () => get<{ PrimaryDatacenter?: string; Links?: Link[] }>("operator/replication")).value ??
+    {};
+  return (
+    <>
+      <Bar title="Datacenters" />
+      <Table
+        label="Datacenters"
+        rows={names}
+        keyOf={(name) => name}
+        empty={null}
+        columns={[
+          {
+            title: "Datacenter",
+            class: "fifth",
+            cell: (name) => (
+              <a class="name" href={href("now", "", {}, name)}>
+                {name}
+              </a>
+            ),
+          },
+          {
+            title: "Role",
+            class: "dim",
+            cell: (name) => PrimaryDatacenter && (name === PrimaryDatacenter ? "primary" : "secondary"),
+          },
+        ]}
+      />
+      {Links.length > 0 && (
+        <>
+          <Bar title="Replication" />
+          <Table
+            label="Replication"
+            rows={Links}
+            keyOf={(link) => `${link.ReplicationType}/${link.SourceDatacenter}/${link.Prefix}`}
+            columns={[
+              {
+                title: "What",
+                cell: (link) => (
+                  <>
+                    <Icon name={link.Running ? "passing" : "critical"} />
+                    {link.ReplicationType} {link.Prefix}
+                  </>
+                ),
+              },
+              { title: "From", cell: (link) => link.SourceDatacenter },
+              { title: "State", class: "dim", cell: (link) => link.State },
+              { title: "Lag", class: "wide dim", cell: (link) => duration(link.LagMs) },
+              {
+                title: "Error",
+                class: "wide dim",
+                cell: (link) => !link.Running && <span title={link.LastErrorMessage}>{link.LastErrorMessage}</span>,
+              },
+            ]}
+          />
+        </>
+      )}
+    </>
+  );
+}

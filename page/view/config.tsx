@@ -1,0 +1,205 @@
+// Configuration entries, with the same viewer and editor as keys.
+import { agent, api, get, inTime, messageOf } from "../data/agent.ts";
+import { copy, notify } from "../data/notices.ts";
+import { datacenter, go, href, parameter, place } from "../data/place.ts";
+import { canWrite, isOnline, may, useRead, writes } from "../data/reads.ts";
+import { journal } from "../data/store.ts";
+import { entryText } from "../model/config.ts";
+import { isJson } from "../model/json.ts";
+import { textFilter } from "../model/search.ts";
+import { count } from "../model/words.ts";
+import { Changes } from "./changes.tsx";
+import { ask, closeDialog } from "./dialog.tsx";
+import { Editor, type Version, Viewer } from "./editor.tsx";
+import { Bar, Button, Empty, Filter, Gone, Head, Shown, useLastKnown } from "./parts.tsx";
+import { Missing, readRule } from "./sign-in.tsx";
+import { Table } from "./table.tsx";
+
+/** The API lists one kind at a time. */
+const KINDS = `api-gateway exported-services file-system-certificate http-route ingress-gateway inline-certificate
+  jwt-provider mesh proxy-defaults service-defaults service-intentions service-resolver service-router service-splitter
+  tcp-route terminating-gateway`.split(/\s+/);
+
+interface ConfigEntry {
+  Kind: string;
+  Name?: string;
+  ModifyIndex: number;
+}
+
+const nameOf = ({ Kind, Name = Kind }: ConfigEntry): string => `${Kind}/${Name}`;
+const pathOf = (name: string): string => `config/${name.split("/").map(encodeURIComponent).join("/")}`;
+const readEntry = (name: string): Promise<ConfigEntry | null> => get<ConfigEntry | null>(pathOf(name), {}, null);
+const lastConfigChange = (): unknown => journal.value.history.changes.findLast(({ kind }) => kind === "config");
+
+async function readAll(): Promise<ConfigEntry[]> {
+  const lists = KINDS.map((kind) =>
+    get<ConfigEntry[] | null>(`config/${kind}`).catch((error) => {
+      // An older Consul has fewer kinds.
+      if (/invalid config entry kind/i.test(messageOf(error))) return [];
+      throw error;
+    }),
+  );
+  return (await Promise.all(lists)).flatMap((list) => list ?? []);
+}
+
+/** The primary datacenter checks the index, and a secondary's copy has another one. */
+function useIsPrimary(): boolean | undefined {
+  const read = () =>
+    get<{ PrimaryDatacenter: string }>("operator/replication").then(
+      (status) => status.PrimaryDatacenter === datacenter.value,
+      () => true,
+    );
+  return useRead("primary", read, null, 60_000).value;
+}
+
+function mayWriteEntry(name: string): boolean {
+  const [kind = "", service] = name.split("/");
+  if (kind.startsWith("service-"))
+    return may("write", kind === "service-intentions" ? "intention" : "service", service) === true;
+  return may("write", agent.value?.isConsul ? "operator" : "mesh") === true;
+}
+
+/** Writes by compare-and-set, or deletes if `text` is null. */
+async function writeEntry(name: string, text: string | null, cas: number): Promise<void> {
+  const changed = new Error(`${name} was changed by someone else. Nothing was written.`);
+  // An older Consul ignores `cas` when deleting.
+  if (text === null && (await readEntry(name))?.ModifyIndex !== cas) throw changed;
+  const request =
+    text === null
+      ? ({ method: "DELETE", path: pathOf(name) } as const)
+      : ({ method: "PUT", path: "config", body: text } as const);
+  const response = await api.send({ ...request, query: { cas }, options: inTime() });
+  if ((await response.text()).trim() !== "false") return;
+  writes.value++;
+  throw changed;
+}
+
+async function saveEntry(name: string, text: string | null, base: Version): Promise<void> {
+  if (text !== null && (!isJson(text) || nameOf(JSON.parse(text) ?? {}) !== name))
+    throw new Error(`The entry must be valid JSON, with the Kind and Name of ${name}.`);
+  await writeEntry(name, text, base.index);
+  const index = text === null ? 0 : ((await readEntry(name))?.ModifyIndex ?? 0);
+  const done = `${text === null ? "Deleted" : "Saved"} ${name}`;
+  notify(done, () =>
+    writeEntry(name, base.index === 0 ? null : base.text, index).then(() => notify(`Undone: ${done}`)),
+  );
+}
+
+const askForEntry = (): void =>
+  ask({
+    title: "New configuration entry",
+    field: { label: "Kind and name", value: "service-defaults/" },
+    verb: "Write the entry",
+    run(name) {
+      if (!KINDS.includes(/^(.+?)\/./.exec(name)?.[1] ?? ""))
+        throw new Error(`Enter kind/name. The kinds are ${KINDS.join(", ")}.`);
+      closeDialog();
+      go(href("config", name, { edit: "" }));
+    },
+  });
+
+export const Config = ({ name }: { name: string }) => (
+  <div class="pane">{/.\/./.test(name) ? <EntryView name={name} /> : <Entries prefix={name} />}</div>
+);
+
+function Entries({ prefix }: { prefix: string }) {
+  const list = useRead("config", readAll, lastConfigChange(), 30_000);
+  const isPrimary = useIsPrimary();
+  const matches = textFilter(`${prefix} ${parameter("q")}`);
+  const all = list.value ?? [];
+  const rows = all.filter((each) => matches(nameOf(each)));
+  return (
+    <>
+      <Head title="Configuration entries" text={list.isLoaded && count(all.length, "entry", "entries")}>
+        {isPrimary && canWrite("service") && <Button run={askForEntry}>New entry…</Button>}
+      </Head>
+      <Bar>
+        <Shown amount={rows.length} of={all.length} />
+        <Filter what="entries" />
+      </Bar>
+      {!list.isLoaded ? (
+        <Missing of={list} what="configuration entries" rule={readRule("service_prefix")} />
+      ) : (
+        <Table
+          label="Entries"
+          rows={rows}
+          keyOf={nameOf}
+          empty={
+            all.length > 0 ? undefined : (
+              <Empty command="proconsul config write web.hcl">There are no entries that you can read.</Empty>
+            )
+          }
+          age={{ title: "Changed", kind: "config" }}
+          columns={[
+            {
+              title: "Name",
+              cell: (row) => (
+                <a class="name" href={href("config", nameOf(row))}>
+                  {row.Name ?? row.Kind}
+                </a>
+              ),
+            },
+            { title: "Kind", class: "dim", cell: ({ Kind }) => Kind },
+          ]}
+        />
+      )}
+    </>
+  );
+}
+
+function EntryView({ name }: { name: string }) {
+  const state = useRead(name, () => readEntry(name), lastConfigChange());
+  const { known, goneMs } = useLastKnown(state.value ?? undefined);
+  const isPrimary = useIsPrimary();
+  const [, Kind = "", Name] = /^(.+?)\/(.*)$/s.exec(name) ?? [];
+  const current = {
+    text: entryText(known ?? (Kind === "mesh" ? { Kind } : { Kind, Name })),
+    index: state.value?.ModifyIndex ?? 0,
+  };
+  const isWritable = isPrimary && mayWriteEntry(name);
+  const isEditing = isWritable && place.value.query.has("edit");
+  return (
+    <>
+      <Head
+        title={
+          <>
+            <a class="up" href={href("config", "", { q: Kind })}>
+              {Kind}/
+            </a>
+            {Name}
+          </>
+        }
+        text={
+          isPrimary === false
+            ? "This is a copy. Edit it in the primary datacenter."
+            : known && `index ${known.ModifyIndex}`
+        }
+      >
+        {!isEditing && state.value && (
+          <>
+            {isWritable && isOnline.value && (
+              <Button kind="primary" shortcut="e" run={() => go(href("config", name, { edit: "" }))}>
+                Edit
+              </Button>
+            )}
+            <Button shortcut="c" run={() => copy(current.text, "the entry")}>
+              Copy entry
+            </Button>
+            {isWritable && isOnline.value && <Button run={() => saveEntry(name, null, current)}>Delete</Button>}
+          </>
+        )}
+      </Head>
+      {!state.isLoaded ? (
+        <Missing of={state} what={name} rule={readRule("service", Name)} />
+      ) : isEditing ? (
+        <Editor name={name} current={current} save={(text, base) => saveEntry(name, text, base)} />
+      ) : (
+        <>
+          <Gone what="This entry was deleted" ms={goneMs} />
+          {known ? <Viewer text={current.text} /> : <Empty>There is no such entry.</Empty>}
+          <Changes about={(change) => change.kind === "config" && change.name === name} />
+        </>
+      )}
+    </>
+  );
+}

@@ -1,0 +1,242 @@
+// Shows and edits the text of a key or a configuration entry.
+import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
+import { messageOf } from "../data/agent.ts";
+import { hasDraft, href, place, replace } from "../data/place.ts";
+import { isOnline } from "../data/reads.ts";
+import { journal } from "../data/store.ts";
+import { changedLines, diffLines, firstChangedLine, mergeLines, type MergePart } from "../model/diff.ts";
+import { expectsJson, formatJson, jsonFault } from "../model/json.ts";
+import { count } from "../model/words.ts";
+import { Button, Diff } from "./parts.tsx";
+
+/** A text as it was read. Index 0 means that it does not exist. */
+export interface Version {
+  readonly text: string;
+  readonly index: number;
+}
+
+const Numbers = ({ text }: { text: string }) => (
+  <pre class="numbers" aria-hidden="true">
+    {text
+      .split("\n")
+      .map((_, at) => at + 1)
+      .join("\n")}
+  </pre>
+);
+
+export const Viewer = ({ text, label = "Value" }: { text: string; label?: string }) => (
+  <div class="code">
+    <Numbers text={text} />
+    <pre tabIndex={0} role="region" aria-label={label}>
+      {text}
+    </pre>
+  </div>
+);
+
+interface Props<V> {
+  name: string;
+  /** What the server has now. */
+  current: V;
+  /** Must write by compare-and-set against `base`. */
+  save(text: string, base: V): Promise<void>;
+}
+
+export function Editor<V extends Version>({ name, current, save }: Props<V>) {
+  const [base, setBase] = useState(current);
+  const [draft, setDraft] = useState(current.text);
+  const [stage, setStage] = useState<"editing" | "warned" | "saving">("editing");
+  const [error, setError] = useState("");
+  const field = useRef<HTMLTextAreaElement>(null);
+  const lines = useMemo(() => diffLines(base.text, draft, 2), [base, draft]);
+  const wantsJson = useMemo(() => expectsJson(name, base.text), [base]);
+  const fault = wantsJson ? jsonFault(draft) : null;
+  const isChanged = draft !== base.text;
+  const isBehind = current.index !== base.index && stage !== "saving";
+  const canSave = isOnline.value && !isBehind && stage !== "saving" && (isChanged || base.index === 0);
+
+  const rebase = (text: string): void => {
+    setBase(current);
+    setDraft(text);
+    setError("");
+  };
+  useLayoutEffect(() => {
+    // Nothing needs merging if only one side has changed the text.
+    if (isBehind && current.index !== 0 && (!isChanged || current.text === base.text))
+      rebase(isChanged ? draft : current.text);
+    hasDraft.value = isChanged;
+  });
+  useLayoutEffect(() => {
+    field.current?.focus();
+    return () => void (hasDraft.value = false);
+  }, []);
+
+  const { view } = place.value;
+  const close = (): void => {
+    // The reader may have left while the write was under way.
+    if (field.current) replace(href(view, name));
+  };
+  const submit = async (): Promise<void> => {
+    if (!canSave) return;
+    if (fault && stage === "editing") return setStage("warned");
+    setStage("saving");
+    await save(draft, base).then(close, (failure) => {
+      setError(messageOf(failure));
+      setStage("editing");
+    });
+  };
+  const type = (text: string): void => {
+    // A text area turns every line end into "\n".
+    setDraft(base.text.includes("\r\n") ? text.replaceAll("\n", "\r\n") : text);
+    setStage("editing");
+  };
+  const onKeyDown = (event: KeyboardEvent): void => {
+    if (event.key !== "s" || !(event.ctrlKey || event.metaKey)) return;
+    event.preventDefault();
+    void submit();
+  };
+  const verb =
+    stage === "warned"
+      ? "Save invalid JSON"
+      : stage === "saving"
+        ? "Saving…"
+        : base.index === 0
+          ? "Create"
+          : isChanged
+            ? `Save ${count(changedLines(lines), "line")}`
+            : "Save";
+  return (
+    <div onKeyDown={onKeyDown}>
+      <div class="editor">
+        <div>
+          <h2>
+            Value{" "}
+            {wantsJson && (
+              <span class={fault ? "critical" : "good"} role="status">
+                {fault ? `Invalid JSON at ${fault}` : "JSON ✓"}
+              </span>
+            )}
+          </h2>
+          <div class="code">
+            <Numbers text={draft} />
+            <textarea
+              ref={field}
+              aria-label="Value"
+              wrap="off"
+              spellcheck={false}
+              autocapitalize="off"
+              readOnly={stage === "saving"}
+              rows={Math.max(10, draft.split("\n").length + 1)}
+              value={draft.replaceAll("\r\n", "\n")}
+              onInput={(event) => type(event.currentTarget.value)}
+            />
+          </div>
+        </div>
+        <section aria-label="What you change">
+          <h2>What you change</h2>
+          <div class="sheet">{isChanged ? <Diff lines={lines} most={400} /> : <p class="dim">Nothing yet.</p>}</div>
+        </section>
+      </div>
+      {isBehind && (
+        <Merge
+          key={`${current.index}/${draft}`}
+          name={name}
+          base={base.text}
+          draft={draft}
+          current={current}
+          done={rebase}
+        />
+      )}
+      {error && (
+        <p class="note bad" role="alert">
+          {error}
+        </p>
+      )}
+      <div class="actions pinned">
+        <button
+          type="button"
+          class={`button ${stage === "warned" ? "danger" : "primary"}`}
+          disabled={!canSave}
+          onClick={submit}
+        >
+          {verb}
+        </button>
+        <Button run={close}>Discard</Button>
+        {wantsJson && !fault && stage !== "saving" && <Button run={() => type(formatJson(draft))}>Format</Button>}
+        <span class="dim">
+          {!isOnline.value ? (
+            "Writes are off for now. Your text stays here."
+          ) : isBehind ? (
+            "Merge before you save."
+          ) : (
+            <kbd>Ctrl+S</kbd>
+          )}
+        </span>
+      </div>
+    </div>
+  );
+}
+
+function Merge({
+  name,
+  base,
+  draft,
+  current,
+  done,
+}: {
+  name: string;
+  base: string;
+  draft: string;
+  current: Version;
+  done: (text: string) => void;
+}) {
+  const [parts, setParts] = useState(() => mergeLines(base, draft, current.text));
+  const change = journal.value.history.changes.findLast(
+    (each) => each.name === name && each.row.Index === current.index,
+  );
+  const who = change?.row.By?.Name || "Someone";
+  if (current.index === 0)
+    return (
+      <div class="note" role="alert">
+        <p>Someone deleted this while you were editing.</p>
+        <Button run={() => done(draft)}>Keep my text</Button>
+      </div>
+    );
+  const settle = (next: MergePart[]): void =>
+    next.every(Array.isArray) ? done(next.flat().join("\n")) : setParts(next);
+  const isClean = parts.every(Array.isArray);
+  return (
+    <div class="note" role="alert">
+      <p>
+        {who} changed line {firstChangedLine(base, current.text)} while you were editing.{" "}
+        {isClean ? "Your changes do not overlap." : "Choose which lines to keep."}
+      </p>
+      {isClean && (
+        <>
+          <Diff lines={diffLines(base, current.text)} most={20} />
+          <Button run={() => settle(parts)}>Merge</Button>
+        </>
+      )}
+      {parts.map(
+        (part, at) =>
+          !Array.isArray(part) && (
+            <div class="conflict">
+              <div>
+                <h3>Before</h3>
+                <pre>{part.base.join("\n")}</pre>
+              </div>
+              <div>
+                <h3>Theirs</h3>
+                <pre>{part.theirs.join("\n")}</pre>
+                <Button run={() => settle(parts.with(at, part.theirs))}>Keep theirs</Button>
+              </div>
+              <div>
+                <h3>Mine</h3>
+                <pre>{part.mine.join("\n")}</pre>
+                <Button run={() => settle(parts.with(at, part.mine))}>Keep mine</Button>
+              </div>
+            </div>
+          ),
+      )}
+    </div>
+  );
+}

@@ -1,0 +1,191 @@
+// The top bar, and the settings behind it.
+import { computed } from "@preact/signals";
+import { useEffect } from "preact/hooks";
+import { agent, get, token } from "../data/agent.ts";
+import { lostSince, noLeaderSince } from "../data/connection.ts";
+import { datacenter, href, place, root } from "../data/place.ts";
+import { useRead, whyReadOnly } from "../data/reads.ts";
+import { shortcuts, theme, THEMES } from "../data/settings.ts";
+import { catalog, openProblems } from "../data/store.ts";
+import { VIEW_TITLES } from "../model/address.ts";
+import { byName } from "../model/words.ts";
+import { type AclRecord, titleOf } from "./access.tsx";
+import { useDatacenters } from "./cluster.tsx";
+import { closeDialog, dialog, Dialog } from "./dialog.tsx";
+import { Find } from "./find.tsx";
+import { Age, Button } from "./parts.tsx";
+import { SignIn } from "./sign-in.tsx";
+
+export function Header() {
+  const self = agent.value;
+  return (
+    <header>
+      <a
+        class="skip"
+        href="#main"
+        onClick={(event) => {
+          event.preventDefault();
+          document.querySelector("main")?.focus();
+        }}
+      >
+        Skip to content
+      </a>
+      <a class="brand" aria-label="Proconsul" href={self ? href("now") : root}>
+        <svg width="18" height="18" aria-hidden="true">
+          <path d="M3 16V4.5M7 16V4.5M11 16V4.5M15 16V4.5M1.5 2.5h15" />
+        </svg>
+        <span class="wide">Proconsul</span>
+      </a>
+      {self && (
+        <>
+          <DatacenterChoice />
+          <Navigation />
+          <button type="button" class="find" data-key="/" onClick={() => (dialog.value = <Find />)}>
+            <span>Find a service, node, key, lock…</span>
+            <kbd>/</kbd>
+          </button>
+          <Liveness />
+          <Account />
+        </>
+      )}
+    </header>
+  );
+}
+
+function DatacenterChoice() {
+  const names = [...new Set([datacenter.value, ...useDatacenters()])].sort(byName);
+  const open = (name: string): void => location.assign(href(place.value.view, place.value.name, {}, name));
+  return (
+    <select aria-label="Datacenter" value={datacenter.value} onChange={(event) => open(event.currentTarget.value)}>
+      {names.map((name) => (
+        <option key={name}>{name}</option>
+      ))}
+    </select>
+  );
+}
+
+const currentView = computed(() => place.value.view);
+
+function Navigation() {
+  const counts: Record<string, number | undefined> = {
+    now: openProblems.value.length,
+    services: catalog.value.services.size,
+    nodes: catalog.value.nodes.size,
+  };
+  useEffect(() => {
+    // On a phone the bar scrolls sideways.
+    document.querySelector("header [aria-current=page]")?.scrollIntoView({ block: "nearest", inline: "nearest" });
+  }, [currentView.value]);
+  return (
+    <nav aria-label="Views">
+      {Object.entries(VIEW_TITLES)
+        .filter(([view]) => view !== "acls" || agent.value?.ACLs)
+        .map(([view, title]) => (
+          <a href={href(view)} aria-current={view === currentView.value && "page"}>
+            {title}{" "}
+            {!!counts[view] && (
+              <small class={view === "now" ? openProblems.value[0]?.status : "dim"}>{counts[view]}</small>
+            )}
+          </a>
+        ))}
+    </nav>
+  );
+}
+
+function Liveness() {
+  if (noLeaderSince.value !== null) return <span class="live off">no leader</span>;
+  if (lostSince.value !== null)
+    return (
+      <span class="live off">
+        lost
+        <Age ms={lostSince.value} before=", " after=" ago" />
+      </span>
+    );
+  if (!catalog.value.isLoaded) return <span class="live idle">{catalog.value.error ? "not live" : "connecting"}</span>;
+  return (
+    <span
+      class="live"
+      title={
+        agent.value?.Sleeps
+          ? "The datacenter sleeps while nothing changes, and wakes by itself"
+          : "Changes arrive as they happen"
+      }
+    >
+      live
+    </span>
+  );
+}
+
+function Account() {
+  const hasAcls = agent.value?.ACLs;
+  const own = useRead("token", async () => (hasAcls ? get<AclRecord>("acl/token/self") : null), null, 60_000).value;
+  const name =
+    own && !own.AccessorID?.endsWith("0000-000000000002") ? titleOf(own) : hasAcls && !token ? "Sign in" : "";
+  const label =
+    [name, whyReadOnly.value ? "may read" : !hasAcls && "may write"].filter(Boolean).join(" · ") || "Settings";
+  return (
+    <button
+      type="button"
+      class="button account"
+      data-key="?"
+      title="Settings and shortcuts"
+      onClick={() => (dialog.value = <Settings />)}
+    >
+      {label}
+    </button>
+  );
+}
+
+const SHORTCUTS = {
+  "/": "Find anything",
+  f: "Filter the list",
+  "j k": "Next and previous row, also with the arrows",
+  Enter: "Open the row",
+  Esc: "Go up",
+  c: "Copy the DNS name, address or value",
+  e: "Edit",
+  m: "Maintenance",
+  g: "Then n, s, o, k or l: Now, Services, Nodes, Keys, Locks",
+  "?": "Show this list",
+};
+
+const Settings = () => (
+  <Dialog label="Settings">
+    <h2>Settings</h2>
+    {whyReadOnly.value && <p class="dim">You may only read, because {whyReadOnly.value}.</p>}
+    {(agent.value?.ACLs || token) && <SignIn />}
+    <div class="fields">
+      <label>
+        Theme{" "}
+        <select value={theme.value} onChange={(event) => (theme.value = event.currentTarget.value)}>
+          {Object.entries(THEMES).map(([value, title]) => (
+            <option value={value}>{title}</option>
+          ))}
+        </select>
+      </label>
+      <label>
+        <input
+          type="checkbox"
+          checked={shortcuts.value !== "off"}
+          onChange={(event) => (shortcuts.value = event.currentTarget.checked ? "" : "off")}
+        />{" "}
+        Use keyboard shortcuts
+      </label>
+    </div>
+    <dl class="wide">
+      {Object.entries(SHORTCUTS).map(([keys, what]) => (
+        <div>
+          <dt>
+            {keys.split(" ").map((key) => (
+              <kbd>{key}</kbd>
+            ))}
+          </dt>
+          <dd>{what}</dd>
+        </div>
+      ))}
+    </dl>
+    <div class="actions">
+      <Button run={closeDialog}>Close</Button>
+    </div>
+  </Dialog>
+);

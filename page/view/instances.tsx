@@ -1,0 +1,137 @@
+// The instances of a service or of a node.
+import { useMemo } from "preact/hooks";
+import { href, parameter } from "../data/place.ts";
+import { catalog, lastChangeMs } from "../data/store.ts";
+import {
+  type CheckRow,
+  type Group,
+  type Instance,
+  STATUSES,
+  statusOfCheck,
+  versionOf,
+  worstFirst,
+} from "../model/catalog.ts";
+import { instanceFilter } from "../model/search.ts";
+import { byName } from "../model/words.ts";
+import { Maintenance } from "./maintenance.tsx";
+import { Icon } from "./marks.tsx";
+import { Age, Bar, Chip, Copy, Empty, Facts, Filter, NodeLink, Shown } from "./parts.tsx";
+import { Table } from "./table.tsx";
+
+const VERSIONS_MAX = 6;
+
+export const instanceHref = ({ service, node, id }: Instance): string =>
+  href("services", service, { q: `node:${node} ${id}` });
+
+export function Instances({ of, onNode = false }: { of: Group; onNode?: boolean }) {
+  const query = parameter("q");
+  const sorted = useMemo(() => worstFirst(of.instances), [of]);
+  const rows = useMemo(() => sorted.filter(instanceFilter(query)), [sorted, query]);
+  const versions = useMemo(() => {
+    const terms = new Map<string, number>();
+    for (const instance of onNode ? [] : sorted) {
+      const term = `${instance.meta?.version ? "meta.version" : "tag"}:${versionOf(instance)}`;
+      if (/:\S+$/.test(term)) terms.set(term, (terms.get(term) ?? 0) + 1);
+    }
+    return [...terms].sort(([a], [b]) => byName(b, a)).slice(0, VERSIONS_MAX);
+  }, [sorted]);
+  return (
+    <>
+      <Bar title="Instances">
+        <Shown amount={rows.length} of={sorted.length} />
+        <Chip term="status:not-passing" amount={sorted.length - of.counts.passing}>
+          Not passing
+        </Chip>
+        {versions.length > 1 &&
+          versions.map(([term, amount]) => (
+            <Chip term={term} amount={amount}>
+              {term.replace(/.*?:/, "")}
+            </Chip>
+          ))}
+        <Filter what="instances" hint="id, tag:, node:" />
+      </Bar>
+      <Table
+        label="Instances"
+        rows={rows}
+        keyOf={({ key }) => key}
+        empty={query ? undefined : <Empty>No service runs here.</Empty>}
+        age={{ title: "Since", kind: "instance" }}
+        columns={[
+          {
+            title: "Instance",
+            cell: (row) => (
+              <>
+                <Icon name={row.status} />
+                <a class="name" href={instanceHref(row)}>
+                  {row.id}
+                </a>
+              </>
+            ),
+          },
+          onNode
+            ? {
+                title: "Service",
+                class: "wide",
+                cell: ({ service }) => (
+                  <a class="dim" href={href("services", service)}>
+                    {service}
+                  </a>
+                ),
+              }
+            : { title: "Node", class: "wide", cell: ({ node }) => <NodeLink name={node} /> },
+          { title: "Address", cell: ({ address }) => <Copy text={address} /> },
+          {
+            title: "Tags",
+            class: "wide tags",
+            cell: (row) => row.tags.filter((tag) => tag !== versionOf(row)).join(" "),
+          },
+          { title: "Version", class: "s wide tags", cell: versionOf },
+          { title: "Actions", class: "m end wide controls", cell: (row) => <Maintenance of={row} /> },
+        ]}
+      />
+      {rows.length > 0 && (
+        <InstanceDetail
+          instance={rows.length === 1 ? rows[0] : rows.find(({ node, id }) => query === `node:${node} ${id}`)}
+        />
+      )}
+    </>
+  );
+}
+
+function InstanceDetail({ instance }: { instance: Instance | undefined }) {
+  if (instance === undefined) return null;
+  const ofNode = catalog.value.nodes.get(instance.node.toLowerCase())?.checks ?? [];
+  return (
+    <>
+      <Bar title={`Checks of ${instance.id}`}>
+        <NodeLink name={instance.node} />
+        <span class="narrow">
+          <Maintenance of={instance} />
+        </span>
+      </Bar>
+      <Checks of={[...instance.checks, ...ofNode]} />
+      <Facts title={`Metadata of ${instance.id}`} facts={Object.entries(instance.meta ?? {})} />
+    </>
+  );
+}
+
+export function Checks({ of }: { of: readonly CheckRow[] }) {
+  if (of.length === 0) return <Empty>There are no checks.</Empty>;
+  const rank = (check: CheckRow): number => STATUSES.indexOf(statusOfCheck(check));
+  return (
+    <div class="problems">
+      {of
+        .toSorted((a, b) => rank(a) - rank(b) || byName(a.CheckID, b.CheckID))
+        .map((check) => (
+          <article key={check.CheckID} class={`problem is-${statusOfCheck(check)}`}>
+            <Icon name={statusOfCheck(check)} />
+            <p class="title">
+              <b>{check.Name}</b> <span class="dim">{check.Notes || check.CheckID}</span>
+            </p>
+            <Age ms={lastChangeMs("check", `${check.Node}/${check.CheckID}`)} before="for " />
+            {check.Output && <pre class="output">{check.Output}</pre>}
+          </article>
+        ))}
+    </div>
+  );
+}

@@ -1,0 +1,279 @@
+// The tree of folders, a folder's keys, and one key.
+import { useEffect, useMemo, useRef } from "preact/hooks";
+import { pause } from "../data/connection.ts";
+import { readEntries, useEntries, useNames, writeKeys } from "../data/keys.ts";
+import { copy } from "../data/notices.ts";
+import { go, hasDraft, href, parameter, place, replace } from "../data/place.ts";
+import { canWrite, may, useRead } from "../data/reads.ts";
+import { lastChangeMs } from "../data/store.ts";
+import {
+  bytesIn,
+  childrenOf,
+  hexOf,
+  isFolder,
+  type KeyEntry,
+  parentOf,
+  textOf,
+  trailOf,
+  valueOf,
+} from "../model/keys.ts";
+import { textFilter } from "../model/search.ts";
+import { count, shellWord, size } from "../model/words.ts";
+import { Changes } from "./changes.tsx";
+import { Editor, Viewer } from "./editor.tsx";
+import { askForNewKey, KeyActions } from "./key-actions.tsx";
+import { Holder } from "./locks.tsx";
+import { Icon } from "./marks.tsx";
+import { Age, Bar, Button, Empty, Filter, Gone, Head, Secret, useLastKnown } from "./parts.tsx";
+import { Denied, Missing, readRule } from "./sign-in.tsx";
+import { Table } from "./table.tsx";
+
+/** A folder with more keys below it is not followed as a whole. Its visible rows read their own values. */
+const FOLLOWED_KEYS_MAX = 1000;
+const BRANCHES_MAX = 60;
+
+type Names = ReturnType<typeof useNames>;
+
+export function Keys({ name }: { name: string }) {
+  const folder = isFolder(name) ? name : parentOf(name);
+  const names = useNames(folder);
+  const tree = useMemo(() => <Branch names={[...names.rows.keys()]} folder="" open={folder} />, [names, folder]);
+  return (
+    <div class="with-tree">
+      <nav class="tree wide" aria-label="Folders">
+        <a href={href("kv")} aria-current={folder === ""}>
+          All keys
+        </a>
+        {tree}
+      </nav>
+      <div class="pane">
+        {isFolder(name) ? <Folder name={name} names={names} /> : <KeyView name={name} names={names} />}
+      </div>
+    </div>
+  );
+}
+
+function Branch({ names, folder, open }: { names: readonly string[]; folder: string; open: string }) {
+  const folders = childrenOf(names, folder).filter(({ name }) => isFolder(name));
+  return (
+    <ul>
+      {folders
+        .filter(({ name }, at) => at < BRANCHES_MAX || open.startsWith(name))
+        .map(({ name }) => (
+          <li key={name}>
+            <a href={href("kv", name)} aria-current={name === open}>
+              {name.slice(folder.length)}
+            </a>
+            {open.startsWith(name) && <Branch names={names} folder={name} open={open} />}
+          </li>
+        ))}
+      {folders.length > BRANCHES_MAX && (
+        <li>
+          <a href={href("kv", folder)}>All {folders.length} folders</a>
+        </li>
+      )}
+    </ul>
+  );
+}
+
+const Trail = ({ name }: { name: string }) => (
+  <>
+    {trailOf(name).map((part) => {
+      const label = part.slice(parentOf(part).length);
+      return part === name ? (
+        label
+      ) : (
+        <a class="up" href={href("kv", part)}>
+          {label}
+        </a>
+      );
+    })}
+  </>
+);
+
+function Folder({ name, names }: { name: string; names: Names }) {
+  const query = parameter("q");
+  const below = useMemo(() => [...names.rows.keys()].filter((key) => key.startsWith(name)).sort(), [names]);
+  const rows = useMemo(() => {
+    const matches = textFilter(query);
+    return query === ""
+      ? childrenOf(below, name)
+      : below.filter((key) => matches(key.slice(name.length))).map((key) => ({ name: key, keys: 1 }));
+  }, [below, query]);
+  const isFollowed = names.isWhole && below.length <= FOLLOWED_KEYS_MAX;
+  const entries = useEntries(name, isFollowed && rows.some((row) => !isFolder(row.name)));
+  const rule = readRule("key_prefix", name);
+  const empty =
+    may("read", "key", name) === false ? (
+      <Denied what="keys here" rule={rule} />
+    ) : (
+      <Empty command={`proconsul kv put ${shellWord(`${name || "app/"}color`)} blue`}>There are no keys here.</Empty>
+    );
+  return (
+    <>
+      <Head
+        title={name === "" ? "Keys" : <Trail name={name} />}
+        text={names.isLoaded && (names.isWhole ? count(below.length, "key") : "Listed one folder at a time")}
+      >
+        {canWrite("key", name) && <Button run={() => askForNewKey(name)}>New key…</Button>}
+        {name !== "" && below.length > 0 && <KeyActions name={name} />}
+      </Head>
+      <Bar>
+        <span class="dim">
+          {names.isLoaded && (query ? count(rows.length, "match", "matches") : `${rows.length} in this folder`)}
+        </span>
+        <Filter what="keys" />
+      </Bar>
+      {!names.isLoaded ? (
+        <Missing of={names} what="keys" rule={rule} />
+      ) : (
+        <Table
+          label="Keys"
+          rows={rows}
+          keyOf={(row) => row.name}
+          empty={query ? undefined : empty}
+          age={{ title: "Changed", kind: "kv" }}
+          columns={[
+            {
+              title: "Name",
+              class: "third",
+              cell: (row) => (
+                <>
+                  <Icon name={isFolder(row.name) ? "folder" : "key"} />
+                  <a class="name" href={href("kv", row.name)}>
+                    {row.name.slice(name.length)}
+                  </a>
+                </>
+              ),
+            },
+            {
+              title: "Value",
+              cell: (row) =>
+                isFolder(row.name) ? (
+                  names.isWhole && !query && <span class="dim">{count(row.keys, "key")}</span>
+                ) : isFollowed ? (
+                  <Preview of={entries.rows.get(row.name)} />
+                ) : (
+                  <ReadPreview name={row.name} />
+                ),
+            },
+          ]}
+        />
+      )}
+    </>
+  );
+}
+
+function ReadPreview({ name }: { name: string }) {
+  const element = useRef<HTMLDivElement>(null);
+  // The pause skips rows that are only scrolled past.
+  const read = () => pause(150).then(() => (element.current ? readEntries(name) : []));
+  return (
+    <div ref={element}>
+      <Preview of={useRead(name, read, lastChangeMs("kv", name), 60_000).value?.[0]} />
+    </div>
+  );
+}
+
+function Preview({ of }: { of: KeyEntry | undefined }) {
+  const text = useMemo(() => textOf(of?.Value ?? null), [of]);
+  if (of === undefined) return null;
+  // The first line of indented JSON is only a brace.
+  const start = text?.slice(0, 200).replace(/\s+/g, " ");
+  return (
+    <div class="preview">
+      {of.Session && <Icon name="lock" />}
+      <code>
+        {start === undefined ? <span class="dim">binary</span> : <Secret hint={of.Key + start}>{start}</Secret>}
+      </code>
+      <span class="dim wide">{size(bytesIn(of.Value))}</span>
+      {text !== null && <button type="button" hidden data-key="c" onClick={() => copy(text, "the value")} />}
+      <a hidden data-key="e" href={href("kv", of.Key, { edit: "" })} />
+    </div>
+  );
+}
+
+function KeyView({ name, names }: { name: string; names: Names }) {
+  const state = useEntries(name);
+  const stored = state.rows.get(name);
+  const { known, goneMs } = useLastKnown(stored);
+  const text = useMemo(() => textOf(known?.Value ?? null), [known]);
+  const isEditing = place.value.query.has("edit") && text !== null && may("write", "key", name) === true;
+  // Consul's links to folders may lack the final slash.
+  const isReallyFolder =
+    state.isLoaded &&
+    !known &&
+    !place.value.query.has("edit") &&
+    [...names.rows.keys()].some((key) => key.startsWith(`${name}/`));
+  useEffect(() => {
+    if (isReallyFolder) replace(href("kv", `${name}/`));
+  }, [isReallyFolder]);
+  const facts = known && (
+    <>
+      {size(bytesIn(known.Value))}
+      {text === null && ", not UTF-8"} · index {known.ModifyIndex}
+      {known.Flags > 0 && ` · flags ${known.Flags}`}
+      <Age ms={lastChangeMs("kv", name)} before=" · changed " after=" ago" />
+    </>
+  );
+  return (
+    <>
+      <Head title={<Trail name={name} />} text={facts}>
+        {!isEditing && state.isLoaded && (
+          <>
+            {text !== null && canWrite("key", name) && (
+              <Button kind="primary" shortcut="e" run={() => go(href("kv", name, { edit: "" }))}>
+                {stored ? "Edit" : "Create key"}
+              </Button>
+            )}
+            {known && (
+              <Button shortcut="c" run={() => copy(text ?? hexOf(known.Value), "the value")}>
+                Copy value
+              </Button>
+            )}
+            {stored && <KeyActions name={name} shown={stored} />}
+          </>
+        )}
+      </Head>
+      {stored?.Session && (
+        <p class="holder">
+          <Icon name="lock" />
+          Locked by <Holder id={stored.Session} />
+          <Age ms={lastChangeMs("lock", name)} before=" for " />
+        </p>
+      )}
+      {!state.isLoaded && <Missing of={state} what={name} rule={readRule("key", name)} />}
+      {isEditing && (state.isLoaded || hasDraft.peek()) ? (
+        <Editor
+          name={name}
+          current={{ text: stored ? text : "", index: stored?.ModifyIndex ?? 0, stored }}
+          save={(draft, base) =>
+            writeKeys(`Saved ${name}`, [
+              {
+                key: name,
+                before: base.stored ?? null,
+                after: { Value: valueOf(draft), Flags: base.stored?.Flags ?? 0 },
+              },
+            ])
+          }
+        />
+      ) : (
+        state.isLoaded && (
+          <>
+            <Gone what="This key was deleted" ms={goneMs} />
+            {known ? (
+              <Secret hint={name}>
+                <Viewer text={text ?? hexOf(known.Value)} />
+              </Secret>
+            ) : may("read", "key", name) === false ? (
+              <Denied what={name} rule={readRule("key", name)} />
+            ) : (
+              <Empty>There is no such key.</Empty>
+            )}
+            <Changes about={(change) => change.view === "kv" && change.name === name} />
+          </>
+        )
+      )}
+    </>
+  );
+}

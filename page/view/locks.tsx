@@ -1,0 +1,165 @@
+// Locks with their holders, and sessions.
+import { useMemo } from "preact/hooks";
+import { put } from "../data/agent.ts";
+import { useEntries, useNames } from "../data/keys.ts";
+import { useFeed } from "../data/live.ts";
+import { notify } from "../data/notices.ts";
+import { go, href, parameter } from "../data/place.ts";
+import { canWrite, may } from "../data/reads.ts";
+import { type Session, sessionFeed } from "../data/store.ts";
+import { isFolder, type KeyEntry } from "../model/keys.ts";
+import { textFilter } from "../model/search.ts";
+import { byName, count } from "../model/words.ts";
+import { ask } from "./dialog.tsx";
+import { Icon } from "./marks.tsx";
+import { Bar, Button, Copy, Empty, Filter, Head, NodeLink, Shown } from "./parts.tsx";
+import { Denied, Missing, readRule } from "./sign-in.tsx";
+import { Table } from "./table.tsx";
+
+/** Finding locks means reading values, so a larger store is searched one folder at a time. */
+const SEARCHED_KEYS_MAX = 5000;
+
+function EndSession({ session: { ID, Name, Node, Behavior }, locks }: { session: Session; locks?: number }) {
+  const end = (): void =>
+    ask({
+      title: `End session ${Name || ID} on ${Node}`,
+      text: `This ${Behavior === "delete" ? "deletes" : "releases"} ${locks ? `the ${count(locks, "key")} listed here, and any others` : "any keys"} that it holds. It cannot be undone.`,
+      verb: "End session",
+      run: () => put(`session/destroy/${ID}`).then(() => notify(`Ended session ${Name || ID}`)),
+    });
+  return canWrite("session", Node) ? <Button run={end}>End…</Button> : null;
+}
+
+export const Sessions = ({ rows }: { rows: readonly Session[] }) => (
+  <Table
+    label="Sessions"
+    rows={rows}
+    keyOf={({ ID }) => ID}
+    columns={[
+      { title: "Session", cell: ({ Name, ID }) => Name || ID.slice(0, 8) },
+      { title: "ID", class: "wide", cell: ({ ID }) => <Copy text={ID} /> },
+      { title: "Node", cell: ({ Node }) => <NodeLink name={Node} /> },
+      { title: "TTL", class: "xs end dim", cell: ({ TTL }) => TTL || "none" },
+      { title: "Actions", class: "xs end controls", cell: (session) => <EndSession session={session} /> },
+    ]}
+  />
+);
+
+export function Holder({ id }: { id: string }) {
+  const session = useFeed(sessionFeed).rows.get(id);
+  return (
+    <>
+      {session?.Name || `session ${id.slice(0, 8)}`}
+      {session && (
+        <span class="dim">
+          {" "}
+          on{" "}
+          <a class="link" href={href("nodes", session.Node)}>
+            {session.Node}
+          </a>
+        </span>
+      )}
+    </>
+  );
+}
+
+export function Locks({ name: folder }: { name: string }) {
+  const sessions = useFeed(sessionFeed);
+  const names = useNames("");
+  const isTooLarge = folder === "" && (!names.isWhole || names.rows.size > SEARCHED_KEYS_MAX);
+  const entries = useEntries(folder, folder !== "" || (names.isLoaded && !isTooLarge));
+  const locks = useMemo(
+    () => [...entries.rows.values()].filter((each) => each.Session).sort((a, b) => byName(a.Key, b.Key)),
+    [entries],
+  );
+  const holderOf = (lock: KeyEntry): Session | undefined => sessions.rows.get(lock.Session!);
+  const holders = new Set(locks.map(holderOf));
+  const matches = textFilter(parameter("q"));
+  const describe = (session?: Session): string => (session ? `${session.Name} ${session.Node} ${session.ID}` : "");
+  const rows = locks.filter((lock) => matches(`${lock.Key} ${describe(holderOf(lock))}`));
+  const others = [...sessions.rows.values()].filter((session) => !holders.has(session) && matches(describe(session)));
+  const choose = (): void =>
+    ask({
+      title: "Look for locks in a folder",
+      field: { label: "Folder", value: folder },
+      verb: "Show locks",
+      run: (name) => go(href("locks", isFolder(name) ? name : `${name}/`)),
+    });
+  const rule = readRule("session_prefix");
+  return (
+    <div class="pane">
+      <Head
+        title={folder ? `Locks below ${folder}` : "Locks"}
+        text={entries.isLoaded && `${count(locks.length, "lock")}, ${count(sessions.rows.size, "session")}`}
+      >
+        {(isTooLarge || folder) && <Button run={choose}>Choose a folder…</Button>}
+      </Head>
+      <Bar>
+        {entries.isLoaded && <Shown amount={rows.length} of={locks.length} />}
+        <Filter what="locks" />
+      </Bar>
+      {isTooLarge ? (
+        <Empty>The page cannot search all keys for locks here. Choose a folder.</Empty>
+      ) : !entries.isLoaded ? (
+        <Missing of={entries} what="keys" rule={readRule("key_prefix", folder)} />
+      ) : (
+        <Table
+          label="Locks"
+          rows={rows}
+          keyOf={({ Key }) => Key}
+          empty={
+            locks.length > 0 ? undefined : (
+              <Empty command="proconsul lock jobs/nightly ./run.sh">No key that you can read is locked.</Empty>
+            )
+          }
+          age={{ title: "Since", kind: "lock" }}
+          columns={[
+            {
+              title: "Key",
+              cell: ({ Key }) => (
+                <>
+                  <Icon name="lock" />
+                  <a class="name" href={href("kv", Key)}>
+                    {Key}
+                  </a>
+                </>
+              ),
+            },
+            { title: "Holder", cell: (lock) => <Holder id={lock.Session!} /> },
+            {
+              title: "TTL",
+              class: "xs end dim wide",
+              cell: (lock) => holderOf(lock) && (holderOf(lock)!.TTL || "none"),
+            },
+            {
+              title: "Actions",
+              class: "xs end controls",
+              cell: (lock) =>
+                holderOf(lock) && (
+                  <EndSession
+                    session={holderOf(lock)!}
+                    locks={locks.filter((other) => other.Session === lock.Session).length}
+                  />
+                ),
+            },
+          ]}
+        />
+      )}
+      {!sessions.isLoaded ? (
+        <Missing of={sessions} what="sessions" rule={rule} />
+      ) : (
+        sessions.rows.size === 0 && may("read", "session") === false && <Denied what="sessions" rule={rule} />
+      )}
+      {others.length > 0 && (
+        <>
+          <Bar
+            title={
+              entries.isLoaded && folder === "" && may("read", "key") ? "Sessions without a lock" : "Other sessions"
+            }
+          />
+          <Sessions rows={others} />
+        </>
+      )}
+    </div>
+  );
+}

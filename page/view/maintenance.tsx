@@ -1,0 +1,65 @@
+// Starts and ends maintenance for a node or an instance, at the agent that owns it.
+import { agent, put } from "../data/agent.ts";
+import { notify } from "../data/notices.ts";
+import { canWrite } from "../data/reads.ts";
+import { catalog } from "../data/store.ts";
+import { type CatalogNode, type Instance, statusOfCheck } from "../model/catalog.ts";
+import { shellWord } from "../model/words.ts";
+import { ask, closeDialog, dialog, Dialog } from "./dialog.tsx";
+import { Button, Copy } from "./parts.tsx";
+
+export function Maintenance({ of }: { of: Instance | CatalogNode }) {
+  const instance = "id" in of ? of : null;
+  const [name, node] = "id" in of ? [of.id, of.node] : [of.name, of.name];
+  const current = of.checks.find((check) => statusOfCheck(check) === "maintenance");
+  // Only a live agent can do it. External nodes have none, and no agent owns the service "consul".
+  const hasAgent = catalog.value.nodes
+    .get(node.toLowerCase())
+    ?.checks.some(({ CheckID, Status }) => CheckID === "serfHealth" && Status === "passing");
+  if (
+    !hasAgent ||
+    instance?.service === "consul" ||
+    !(instance ? canWrite("service", instance.service) : canWrite("node", node))
+  )
+    return null;
+
+  const path = instance ? `agent/service/maintenance/${encodeURIComponent(name)}` : "agent/maintenance";
+  const set = (enable: boolean, reason = "") => put(path, { enable: String(enable), reason, node });
+  const change = async (reason = ""): Promise<void> => {
+    await set(!current, reason);
+    notify(`${name} ${current ? "left" : "is in"} maintenance`, () => set(!!current, current?.Notes));
+  };
+  const showCommand = (): void => {
+    dialog.value = (
+      <Dialog label="Maintenance">
+        <h2>Run this on {node}</h2>
+        <p class="dim">This agent cannot pass the request on to that node.</p>
+        <p>
+          <Copy
+            text={`${agent.value?.isConsul ? "consul" : "proconsul"} maint ${current ? "-disable" : "-enable"}${instance ? ` -service=${shellWord(name)}` : ""}`}
+          />
+        </p>
+        <div class="actions">
+          <Button run={closeDialog}>Close</Button>
+        </div>
+      </Dialog>
+    );
+  };
+  const start = (): void =>
+    ask({
+      title: `Put ${name} into maintenance`,
+      text: instance
+        ? `It keeps running on ${node}, but gets no traffic.`
+        : "Its instances keep running, but get no traffic.",
+      field: { label: "Reason", value: "" },
+      verb: "Start maintenance",
+      run: change,
+    });
+  // A Consul ignores `?node=`, and would put its own node into maintenance.
+  const canForward = false as boolean;
+  return (
+    <Button shortcut="m" run={canForward ? (current ? change : start) : showCommand}>
+      {current ? `End maintenance${canForward ? "" : "…"}` : "Maintenance…"}
+    </Button>
+  );
+}

@@ -1,0 +1,161 @@
+// The list of nodes, and one node.
+import { useMemo } from "preact/hooks";
+import { agent, dnsName, get, put } from "../data/agent.ts";
+import { useFeed } from "../data/live.ts";
+import { copy, notify } from "../data/notices.ts";
+import { datacenter, href, parameter } from "../data/place.ts";
+import { canWrite } from "../data/reads.ts";
+import { catalog, nodes, sessionFeed } from "../data/store.ts";
+import type { CatalogNode } from "../model/catalog.ts";
+import { isSecret } from "../model/keys.ts";
+import { nodeFilter } from "../model/search.ts";
+import { count } from "../model/words.ts";
+import { Changes } from "./changes.tsx";
+import { ask } from "./dialog.tsx";
+import { Checks, Instances } from "./instances.tsx";
+import { Sessions } from "./locks.tsx";
+import { Maintenance } from "./maintenance.tsx";
+import { Icon, Marks, Passing } from "./marks.tsx";
+import { Bar, Button, Chip, Copy, Facts, Filter, Gone, Head, Secret, Shown, Split, useLastKnown } from "./parts.tsx";
+import { Unknown } from "./services.tsx";
+import { Denied, Missing, readRule, seesCatalog } from "./sign-in.tsx";
+import { Table } from "./table.tsx";
+
+export function Nodes() {
+  const all = nodes.value;
+  const query = parameter("q");
+  const rows = useMemo(() => all.filter(nodeFilter(query)), [all, query]);
+  const failing = all.filter(({ status }) => status !== "passing").length;
+  const rule = readRule("node_prefix");
+  return (
+    <div class="pane">
+      <Head title="Nodes" text={all.length > 0 && `${all.length - failing} of ${count(all.length, "node")} passing`} />
+      {!catalog.value.isLoaded ? (
+        <Missing of={catalog.value} what="nodes" rule={rule} />
+      ) : all.length === 0 && !seesCatalog() ? (
+        <Denied what="nodes" rule={rule} />
+      ) : (
+        <>
+          <Bar>
+            <Shown amount={rows.length} of={all.length} />
+            <Chip term="status:not-passing" amount={failing}>
+              Not passing
+            </Chip>
+            <Filter what="nodes" hint="name, meta.zone:" />
+          </Bar>
+          <Table
+            label="Nodes"
+            rows={rows}
+            keyOf={({ name }) => name}
+            age={{ title: "Changed", kind: "nodes" }}
+            columns={[
+              {
+                title: "Node",
+                cell: ({ name, status }) => (
+                  <>
+                    <Icon name={status} />
+                    <a class="name" href={href("nodes", name)}>
+                      {name}
+                    </a>
+                  </>
+                ),
+              },
+              { title: "Instances", class: "l clip", cell: (row) => <Marks of={row} /> },
+              { title: "Passing", class: "s end", cell: (row) => <Passing of={row} /> },
+              { title: "Address", class: "wide", cell: ({ address }) => <Copy text={address} /> },
+              {
+                title: "Metadata",
+                class: "wide tags",
+                cell: (row) =>
+                  metaOf(row)
+                    .filter(([key]) => !isSecret(key))
+                    .map((pair) => pair.join("="))
+                    .join("\u2002"),
+              },
+            ]}
+          />
+        </>
+      )}
+    </div>
+  );
+}
+
+const metaOf = ({ meta }: CatalogNode): [string, string][] =>
+  Object.entries(meta ?? {}).filter(([, value]) => value !== "");
+
+export function NodeView({ name }: { name: string }) {
+  const { known: node, goneMs } = useLastKnown(catalog.value.nodes.get(name.toLowerCase()));
+  const sessions = [...useFeed(sessionFeed).rows.values()].filter((session) => session.Node === node?.name);
+  const changes = <Changes about={(change) => change.node === name} />;
+  if (node === undefined)
+    return (
+      <Split side={changes}>
+        <Unknown view="nodes" name={name} />
+      </Split>
+    );
+  const serf = node.checks.find(({ CheckID }) => CheckID === "serfHealth");
+  const side = (
+    <>
+      <Facts
+        title="Addresses"
+        facts={[
+          ["IP", <Copy text={node.address} />],
+          ["DNS", <Copy text={dnsName(name, "node")} />],
+        ]}
+      />
+      <Facts title="Metadata" facts={metaOf(node).map(([key, value]) => [key, <Secret hint={key}>{value}</Secret>])} />
+      {changes}
+    </>
+  );
+  return (
+    <Split side={side}>
+      <Head
+        title={
+          <>
+            <Icon name={node.status} />
+            {node.name}
+          </>
+        }
+        text={`${node.counts.passing} of ${count(node.instances.length, "instance")} passing`}
+      >
+        <Button shortcut="c" run={() => copy(node.address)}>
+          Copy address
+        </Button>
+        <Maintenance of={node} />
+        {/* A live agent would register itself again at once. */}
+        {goneMs === undefined && serf?.Status !== "passing" && canWrite("node", name) && (
+          <Button run={() => askToRemove(node, sessions.length)}>Remove node…</Button>
+        )}
+      </Head>
+      <Gone what={`${name} left`} ms={goneMs} />
+      <Checks of={node.checks} />
+      <Instances of={node} onNode />
+      {sessions.length > 0 && (
+        <>
+          <Bar title="Sessions" />
+          <Sessions rows={sessions} />
+        </>
+      )}
+    </Split>
+  );
+}
+
+function askToRemove({ name, instances, checks }: CatalogNode, sessions: number): void {
+  ask({
+    title: `Remove ${name} and its ${count(instances.length, "instance")}`,
+    text: `${sessions > 0 ? `This also ends ${count(sessions, "session")}. ` : ""}It cannot be undone here. If the node's agent comes back, it registers again.`,
+    verb: `Remove ${name}`,
+    async run() {
+      // The leader would register a failed member again, so it must leave the pool first.
+      if (checks.some(({ CheckID }) => CheckID === "serfHealth")) {
+        if (datacenter.value !== agent.value?.Datacenter)
+          throw new Error(`Open the page of an agent in ${datacenter.value} to remove one of its members.`);
+        const members = await get<{ Name: string }[]>("agent/members");
+        if (members.some(({ Name }) => Name === name))
+          await put(`agent/force-leave/${encodeURIComponent(name)}`, { prune: true });
+      }
+      await put("catalog/deregister", {}, { Node: name, Datacenter: datacenter.value });
+      notify(`Removed ${name}`);
+    },
+  });
+}

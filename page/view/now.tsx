@@ -1,0 +1,61 @@
+// The first view: what is wrong, since when, and what changed.
+import { computed } from "@preact/signals";
+import { useMemo } from "preact/hooks";
+import { now } from "../data/connection.ts";
+import { catalog, hasJournal, journal, openProblems, problems } from "../data/store.ts";
+import { trafficSummary } from "../model/problems.ts";
+import { count } from "../model/words.ts";
+import { Changes } from "./changes.tsx";
+import { ServerSummary } from "./cluster.tsx";
+import { Head, Split } from "./parts.tsx";
+import { Problems } from "./problems.tsx";
+import { ServiceTable } from "./services.tsx";
+import { seesCatalog } from "./sign-in.tsx";
+
+export function Now() {
+  const state = catalog.value;
+  const open = openProblems.value.length;
+  const isBlind = state.nodes.size === 0;
+  const title = !state.isLoaded || isBlind ? "Now" : open === 0 ? "No problems" : count(open, "problem");
+  return (
+    <Split side={hasJournal.value && <Changes />}>
+      <Head
+        title={title}
+        text={
+          <>
+            {trafficSummary(state)} {!isBlind && !seesCatalog() && "Your token may not see everything."}{" "}
+            <ServerSummary />
+          </>
+        }
+      >
+        <Spark />
+      </Head>
+      <Problems of={problems.value} />
+      <ServiceTable title="Services" />
+    </Split>
+  );
+}
+
+const tenSeconds = computed(() => Math.floor(now.value / 10_000));
+
+function Spark() {
+  const counts = useMemo(
+    () => journal.peek().history.outByMinute(catalog.peek(), Date.now()),
+    [tenSeconds.value, hasJournal.value, catalog.value.isLoaded],
+  );
+  const most = Math.max(...counts);
+  if (counts.length < 2 || most === 0) return null;
+  const start = 240 - counts.length * 4;
+  const steps = counts.map((out) => `V${30 - (out / most) * 28}h4`).join("");
+  const span = counts.length === 60 ? "last hour" : `last ${counts.length} min`;
+  return (
+    <div class="spark wide">
+      <svg width="240" height="32" role="img" aria-label={`Up to ${count(most, "instance")} out in the ${span}`}>
+        <path class="axis" d="M0 30.5h240" />
+        <path class="area" d={`M${start} 30${steps}V30`} />
+        <path d={`M${start} 30${steps}`} />
+      </svg>
+      instances out, {span}
+    </div>
+  );
+}

@@ -1,0 +1,179 @@
+// Small pieces that most views use.
+import { computed } from "@preact/signals";
+import type { ComponentChildren } from "preact";
+import { useMemo, useRef, useState } from "preact/hooks";
+import { now } from "../data/connection.ts";
+import { copy, notifyError } from "../data/notices.ts";
+import { href, parameter, setParameter } from "../data/place.ts";
+import type { DiffLine } from "../model/diff.ts";
+import { isSecret } from "../model/keys.ts";
+import { termsOf } from "../model/search.ts";
+import { clockTime, count, duration, exactTime } from "../model/words.ts";
+
+type Children = { children?: ComponentChildren };
+
+export const Head = ({ title, text, children }: { title: ComponentChildren; text?: ComponentChildren } & Children) => (
+  <div class="head">
+    <div>
+      <h1>{title}</h1>
+      {text && <p class="dim">{text}</p>}
+    </div>
+    <div class="actions">{children}</div>
+  </div>
+);
+
+export const Bar = ({ title, children }: { title?: string } & Children) => (
+  <div class={title ? "bar titled" : "bar"}>
+    {title && <h2>{title}</h2>}
+    {children}
+  </div>
+);
+
+/** A view with a column at its right. */
+export const Split = ({ side, children }: { side: ComponentChildren } & Children) => (
+  <div class={side ? "split" : ""}>
+    <div class="pane">{children}</div>
+    {side && <div class="pane side">{side}</div>}
+  </div>
+);
+
+/** `shortcut` is the key that presses it. */
+export const Button = ({
+  run,
+  shortcut,
+  kind = "",
+  children,
+}: { run: () => unknown; shortcut?: string; kind?: string } & Children) => (
+  <button
+    type="button"
+    class={`button ${kind}`}
+    data-key={shortcut}
+    onClick={() => Promise.resolve(run()).catch(notifyError)}
+  >
+    {children}
+  </button>
+);
+
+export const Copy = ({ text }: { text: string }) => (
+  <button type="button" class="copy" title="Copy" data-key="c" onClick={() => copy(text)}>
+    {text}
+  </button>
+);
+
+export const NodeLink = ({ name }: { name: string }) => (
+  <a class="dim" href={href("nodes", name)}>
+    {name}
+  </a>
+);
+
+/** The time since `ms`. Only its text node changes as the clock ticks. */
+export function Age({ ms, before = "", after = "" }: { ms: number | undefined; before?: string; after?: string }) {
+  const text = useMemo(() => computed(() => before + duration(now.value - (ms ?? 0)) + after), [ms, before, after]);
+  return ms === undefined ? null : (
+    <time class="dim" title={exactTime(ms)}>
+      {text}
+    </time>
+  );
+}
+
+/** Shows dots until it is clicked, if `hint` suggests a secret. */
+export function Secret({ hint, children }: { hint: string } & Children) {
+  const [isShown, show] = useState(false);
+  if (isShown || !isSecret(hint)) return <>{children}</>;
+  return (
+    <button type="button" class="dots" aria-label="Show the hidden value" title="Show" onClick={() => show(true)}>
+      ••••••••
+    </button>
+  );
+}
+
+export const Diff = ({ lines, most }: { lines: readonly DiffLine[]; most: number }) => (
+  <div class="diff">
+    {lines.slice(0, most).map(({ sign, text }) => (
+      <div class={sign === "-" ? "removed" : sign === "+" ? "added" : "dim"}>
+        {sign} {text}
+      </div>
+    ))}
+    {lines.length > most && <div class="dim">and {count(lines.length - most, "more line")}</div>}
+  </div>
+);
+
+export const Facts = ({ title, facts }: { title: string; facts: readonly (readonly [string, ComponentChildren])[] }) =>
+  facts.length === 0 ? null : (
+    <>
+      <Bar title={title} />
+      <dl>
+        {facts.map(([name, value]) => (
+          <div>
+            <dt>{name}</dt>
+            <dd>{value}</dd>
+          </div>
+        ))}
+      </dl>
+    </>
+  );
+
+export const Empty = ({ command, children }: { command?: string } & Children) => (
+  <div class="empty">
+    <p>{children}</p>
+    {command && <Copy text={command} />}
+  </div>
+);
+
+/** The filter of a list. Its text is `?q=`. */
+export const Filter = ({ what, hint = "" }: { what: string; hint?: string }) => (
+  <input
+    id="filter"
+    type="search"
+    aria-label={`Filter ${what}`}
+    placeholder={`Filter ${what}${hint && `: ${hint}`}`}
+    autocomplete="off"
+    autocapitalize="off"
+    spellcheck={false}
+    value={parameter("q")}
+    onInput={(event) => setParameter("q", event.currentTarget.value)}
+  />
+);
+
+/** Toggles a term such as `status:critical`, in place of others for the same field. */
+export function Chip({ term, amount, children }: { term: string; amount: number } & Children) {
+  const terms = termsOf(parameter("q"));
+  const isOn = terms.includes(term);
+  const toggle = (): void => {
+    const others = terms.filter((other) => !other.startsWith(term.slice(0, term.indexOf(":") + 1)));
+    setParameter("q", (isOn ? others : [...others, term, ""]).join(" "));
+    // On a phone this would open the keyboard.
+    if (!matchMedia("(pointer: coarse)").matches) document.getElementById("filter")?.focus();
+  };
+  return amount === 0 && !isOn ? null : (
+    <button type="button" class="chip" aria-pressed={isOn} onClick={toggle}>
+      {children} <span class="dim">{amount}</span>
+    </button>
+  );
+}
+
+/** Keeps the last known value after it disappears, and notes when that happened. */
+export function useLastKnown<T>(value: T | undefined): { known?: T; goneMs?: number } {
+  const last = useRef<{ known?: T; goneMs?: number }>({});
+  if (value !== undefined) last.current = { known: value };
+  else if (last.current.known !== undefined) last.current.goneMs ??= Date.now();
+  return last.current;
+}
+
+export const Gone = ({ what, ms }: { what: string; ms: number | undefined }) =>
+  ms === undefined ? null : (
+    <p class="note">
+      {what} at {clockTime(ms)}. This is what was last known.
+    </p>
+  );
+
+/** Shows how many rows there are, and clears the filter. */
+export const Shown = ({ amount, of }: { amount: number; of: number }) => (
+  <button type="button" class="chip shown" aria-pressed={parameter("q") === ""} onClick={() => setParameter("q", "")}>
+    All{" "}
+    <span class="dim">
+      {of}
+      {amount < of && `, ${amount} shown`}
+    </span>
+  </button>
+);

@@ -1,0 +1,99 @@
+// The list of problems.
+import { useState } from "preact/hooks";
+import { href } from "../data/place.ts";
+import { journal } from "../data/store.ts";
+import type { Problem } from "../model/problems.ts";
+import { count, duration, firstLine, someOf } from "../model/words.ts";
+import { useHeld } from "./held.ts";
+import { instanceHref } from "./instances.tsx";
+import { Maintenance } from "./maintenance.tsx";
+import { Icon } from "./marks.tsx";
+import { Age, Button, Copy, NodeLink } from "./parts.tsx";
+import { Waiting } from "./table.tsx";
+
+const PAGE = 20;
+const INSTANCES_MAX = 4;
+
+/** `inFull` shows whole outputs and leaves the instances to the table below. */
+export function Problems({ of, inFull = false }: { of: readonly Problem[]; inFull?: boolean }) {
+  const { rows, waiting, classOf } = useHeld(of, ({ key }) => key);
+  const [most, setMost] = useState(PAGE);
+  if (rows.length === 0) return null;
+  const opened = rows.filter(({ view, status }) => view === "services" && status === "critical").slice(0, 3);
+  return (
+    <section class="problems" aria-label="Problems" data-list>
+      <Waiting amount={waiting} what="problem" />
+      {rows.slice(0, most).map((problem) => (
+        <ProblemRow
+          key={problem.key}
+          problem={problem}
+          state={classOf(problem)}
+          isOpen={!inFull && opened.includes(problem)}
+          inFull={inFull}
+        />
+      ))}
+      {rows.length > most && (
+        <p class="rest">
+          <Button run={() => setMost(most + 5 * PAGE)}>Show more of {rows.length}</Button>
+        </p>
+      )}
+    </section>
+  );
+}
+
+function ProblemRow({
+  problem,
+  state,
+  isOpen,
+  inFull,
+}: {
+  problem: Problem;
+  state: string;
+  isOpen: boolean;
+  inFull: boolean;
+}) {
+  const { view, name, status, summary, output, instances, sinceMs } = problem;
+  const hint = journal.value.history.hint(problem);
+  const which =
+    view === "services" && !isOpen ? ` · ${someOf(instances.map(({ id, node }) => `${id} on ${node}`))}` : "";
+  return (
+    <article class={`problem is-${status} ${state}`} data-row={problem.key}>
+      <Icon name={status} />
+      <p class="title">
+        <a href={href(view, name)}>{name}</a>{" "}
+        <span class="dim">
+          {summary}
+          {which}
+        </span>
+      </p>
+      <Age ms={sinceMs} before="for " />
+      {output && <pre class={isOpen || inFull ? "output" : "line"}>{inFull ? output : firstLine(output)}</pre>}
+      {isOpen && (
+        <ul>
+          {instances.slice(0, INSTANCES_MAX).map((instance) => (
+            <li key={instance.key} data-row={instance.key}>
+              <a href={instanceHref(instance)}>{instance.id}</a>
+              <NodeLink name={instance.node} />
+              <Copy text={instance.address} />
+              <Maintenance of={instance} />
+            </li>
+          ))}
+        </ul>
+      )}
+      {isOpen && instances.length > INSTANCES_MAX && (
+        <p class="hint">
+          <a href={href(view, name, { q: "status:critical" })}>
+            {count(instances.length - INSTANCES_MAX, "more instance")}
+          </a>
+        </p>
+      )}
+      {hint && (
+        <p class="hint">
+          {duration(Math.max(1000, sinceMs! - hint.atMs))} before, <a href={href(hint.view, hint.name)}>{hint.title}</a>{" "}
+          {hint.text.startsWith("left") ? "" : "was "}
+          {hint.text}.
+        </p>
+      )}
+    </article>
+  );
+}

@@ -1,0 +1,215 @@
+// The list of services, and one service.
+import { useMemo } from "preact/hooks";
+import { dnsName } from "../data/agent.ts";
+import { useNames } from "../data/keys.ts";
+import { copy } from "../data/notices.ts";
+import { datacenter, href, parameter } from "../data/place.ts";
+import { catalog, journal, problems, services } from "../data/store.ts";
+import { entry, type Group, tagsOf } from "../model/catalog.ts";
+import { mentions } from "../model/keys.ts";
+import { trafficSummary } from "../model/problems.ts";
+import { serviceFilter } from "../model/search.ts";
+import { byName, clockTime, count, someOf } from "../model/words.ts";
+import { Changes } from "./changes.tsx";
+import { Instances } from "./instances.tsx";
+import { Icon, Marks, Passing } from "./marks.tsx";
+import {
+  Bar,
+  Button,
+  Chip,
+  Copy,
+  Empty,
+  Facts,
+  Filter,
+  Gone,
+  Head,
+  Secret,
+  Shown,
+  Split,
+  useLastKnown,
+} from "./parts.tsx";
+import { Problems } from "./problems.tsx";
+import { CATALOG_RULES, Denied, Missing, seesCatalog } from "./sign-in.tsx";
+import { Table } from "./table.tsx";
+
+export const Services = () => (
+  <div class="pane">
+    <Head title="Services" text={trafficSummary(catalog.value)} />
+    <ServiceTable />
+  </div>
+);
+
+/** Cached by service, which stays the same object until one of its nodes changes. */
+const remarks = new WeakMap<Group, string>();
+function remarkOn(service: Group): string {
+  if (!remarks.has(service)) {
+    const lost = new Set(service.instances.filter(({ status }) => status === "hit").map(({ node }) => node));
+    remarks.set(service, lost.size > 0 ? `without ${someOf([...lost])}` : tagsOf(service).slice(0, 20).join("\u2002"));
+  }
+  return remarks.get(service)!;
+}
+
+export function ServiceTable({ title }: { title?: string }) {
+  const all = services.value;
+  const query = parameter("q");
+  const rows = useMemo(() => all.filter(serviceFilter(query)), [all, query]);
+  if (!catalog.value.isLoaded) return <Missing of={catalog.value} what="services" rule={CATALOG_RULES} />;
+  if (all.length === 0 && !seesCatalog()) return <Denied what="services" rule={CATALOG_RULES} />;
+  return (
+    <>
+      <Bar title={title}>
+        <Shown amount={rows.length} of={all.length} />
+        <Chip term="status:not-passing" amount={all.filter(({ status }) => status !== "passing").length}>
+          Not passing
+        </Chip>
+        <Chip term="status:critical" amount={all.filter(({ counts }) => counts.critical + counts.hit > 0).length}>
+          Critical
+        </Chip>
+        <Filter what="services" hint="name, tag:, node:" />
+      </Bar>
+      {all.length > 0 && (
+        <Table
+          label="Services"
+          rows={rows}
+          keyOf={({ name }) => name}
+          age={{ title: "Changed", kind: "services" }}
+          columns={[
+            {
+              title: "Service",
+              cell: ({ name, status }) => (
+                <>
+                  <Icon name={status} />
+                  <a class="name" href={href("services", name)}>
+                    {name}
+                  </a>
+                </>
+              ),
+            },
+            { title: "Instances", class: "l clip", cell: (row) => <Marks of={row} /> },
+            { title: "Passing", class: "s end", cell: (row) => <Passing of={row} /> },
+            { title: "Tags", class: "wide tags", cell: remarkOn },
+            { title: "DNS name", class: "wide dns", cell: ({ name }) => <Copy text={dnsName(name)} /> },
+          ]}
+        />
+      )}
+      {all.every(({ name }) => name === "consul") && (
+        <Empty command="proconsul services register -name=web -port=8080">
+          Your services appear here once they are registered.
+        </Empty>
+      )}
+    </>
+  );
+}
+
+export function Service({ name }: { name: string }) {
+  const { known: service, goneMs } = useLastKnown(catalog.value.services.get(name));
+  const own = useMemo(
+    () => problems.value.filter(({ instances }) => instances.some((each) => each.service === name)),
+    [problems.value],
+  );
+  const side = useMemo(
+    () => (
+      <>
+        {service && <ServiceFacts service={service} />}
+        <ServiceKeys name={name} />
+        <Changes about={(change) => change.view !== "nodes" && mentions(change.name, name)} />
+      </>
+    ),
+    [service],
+  );
+  if (service === undefined)
+    return (
+      <Split side={side}>
+        <Unknown view="services" name={name} />
+      </Split>
+    );
+  return (
+    <Split side={side}>
+      <Head
+        title={
+          <>
+            <Icon name={service.status} />
+            {name}
+          </>
+        }
+        text={`${service.counts.passing} of ${count(service.instances.length, "instance")} passing`}
+      >
+        <Button shortcut="c" run={() => copy(dnsName(name))}>
+          Copy DNS name
+        </Button>
+      </Head>
+      <Gone what={`The last instance of ${name} left`} ms={goneMs} />
+      <Problems of={own} inFull />
+      <Instances of={service} />
+    </Split>
+  );
+}
+
+/** A service or node that is not in the catalog. */
+export function Unknown({ view, name }: { view: "services" | "nodes"; name: string }) {
+  const last = journal.value.history.changes.findLast((change) => change.view === view && change.name === name);
+  return (
+    <>
+      <Head title={name} />
+      {!catalog.value.isLoaded ? (
+        <Missing of={catalog.value} what={name} rule={CATALOG_RULES} />
+      ) : !seesCatalog() ? (
+        <Denied what={name} rule={CATALOG_RULES} />
+      ) : (
+        <Empty>
+          {name} is not registered in {datacenter.value}.{" "}
+          {last && `${last.title} ${last.text} at ${clockTime(last.atMs)}.`}
+        </Empty>
+      )}
+    </>
+  );
+}
+
+function ServiceFacts({ service }: { service: Group }) {
+  const { name, instances } = service;
+  const meta = new Map<string, Set<string>>();
+  for (const instance of instances)
+    for (const [key, value] of Object.entries(instance.meta ?? {})) entry(meta, key, () => new Set()).add(value);
+  const tags = tagsOf(service)
+    .filter((tag) => /^[\w.-]+$/.test(tag))
+    .slice(0, 6);
+  const names = [
+    ["A", name],
+    ["SRV", `_${name}._tcp`],
+    ...tags.map((tag) => ["By tag", `${tag}.${name}`] as const),
+  ] as const;
+  return (
+    <>
+      <Facts title="DNS names" facts={names.map(([kind, label]) => [kind, <Copy text={dnsName(label)} />])} />
+      <Facts
+        title="Metadata"
+        facts={[...meta].map(([key, values]) => [key, <Secret hint={key}>{someOf([...values].sort(byName))}</Secret>])}
+      />
+    </>
+  );
+}
+
+const KEYS_MAX = 10;
+
+function ServiceKeys({ name }: { name: string }) {
+  const names = useNames("");
+  const keys = useMemo(() => [...names.rows.keys()].filter((key) => mentions(key, name)).sort(), [names]);
+  if (keys.length === 0) return null;
+  return (
+    <>
+      <Bar title="Keys" />
+      <ul class="links">
+        {keys.slice(0, KEYS_MAX).map((key) => (
+          <li>
+            <a href={href("kv", key)}>{key}</a>
+          </li>
+        ))}
+        {keys.length > KEYS_MAX && (
+          <li>
+            <a href={href("kv", "", { q: name })}>and {keys.length - KEYS_MAX} more</a>
+          </li>
+        )}
+      </ul>
+    </>
+  );
+}

@@ -1,0 +1,66 @@
+// What stands in place of data that is missing, and the form that asks for a token.
+import { agent, messageOf, statusOf, token } from "../data/agent.ts";
+import { may } from "../data/reads.ts";
+import { switchToken } from "../data/settings.ts";
+import { Button, Copy } from "./parts.tsx";
+
+export function SignIn() {
+  const submit = (form: HTMLFormElement): void => {
+    const fields = new FormData(form);
+    switchToken(String(fields.get("token")).trim(), fields.has("stay"));
+  };
+  return (
+    <form
+      class="fields"
+      onSubmit={(event) => {
+        event.preventDefault();
+        submit(event.currentTarget);
+      }}
+    >
+      <label>
+        Token <input name="token" type="password" autocomplete="current-password" pattern="[ -~]+" required />
+      </label>
+      <label>
+        <input name="stay" type="checkbox" /> Stay signed in
+      </label>
+      <button class="button primary">Sign in</button>
+      {token && <Button run={() => switchToken("")}>Sign out</Button>}
+    </form>
+  );
+}
+
+/** The ACL rule that allows a read. */
+export const readRule = (resource: string, name = ""): string =>
+  `${resource} ${JSON.stringify(name)} { policy = "read" }`;
+export const CATALOG_RULES = `${readRule("service_prefix")} ${readRule("node_prefix")}`;
+
+export const Denied = ({ what, rule }: { what: string; rule: string }) => (
+  <div class="empty">
+    <p>
+      {token
+        ? `Your token may not read ${what}. This would allow it:`
+        : `To read ${what}, sign in with a token that has:`}
+    </p>
+    <Copy text={rule} />
+    <SignIn />
+  </div>
+);
+
+/** Says why something has not loaded. */
+export function Missing({ of: { error }, what, rule }: { of: { error?: unknown }; what: string; rule?: string }) {
+  if (error === undefined) return <p class="dim asking">Asking {location.host}…</p>;
+  const message = messageOf(error);
+  const needsToken = statusOf(error) === 403 && /permission|ACL|token|secret/i.test(message);
+  if (needsToken && rule && agent.value?.ACLs && /permission/i.test(message)) return <Denied what={what} rule={rule} />;
+  return (
+    <div class="empty">
+      <p>
+        Cannot read {what}. {/ACL not found/.test(message) ? "The token is wrong or has expired." : message}
+      </p>
+      {needsToken && <SignIn />}
+    </div>
+  );
+}
+
+/** ACLs filter lists silently, so an empty catalog may only look empty. */
+export const seesCatalog = (): boolean => may("read", "service") !== false && may("read", "node") !== false;

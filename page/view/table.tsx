@@ -1,0 +1,117 @@
+// A table that draws only the rows near the window. All rows have the same height.
+import type { ComponentChildren } from "preact";
+import { useEffect, useRef, useState } from "preact/hooks";
+import { hasJournal, lastChangeMs } from "../data/store.ts";
+import { count } from "../model/words.ts";
+import { release, useHeld } from "./held.ts";
+import { rowHash, selectRow } from "./keyboard.ts";
+import { Age, Empty } from "./parts.tsx";
+
+interface Column<T> {
+  readonly title: string;
+  /** CSS classes: a width (`xs`, `s`, `m`, `l`), `end` to align right, `wide` to hide it on a phone. */
+  readonly class?: string;
+  cell(row: T): ComponentChildren;
+}
+
+interface Props<T> {
+  label: string;
+  rows: readonly T[];
+  keyOf: (row: T) => string;
+  columns: readonly Column<T>[];
+  /** Adds a column of times from the journal, if there is one. `kind` and the row's key say what to look up. */
+  age?: { title: string; kind: string };
+  empty?: ComponentChildren;
+}
+
+/** Rows are drawn in blocks, so that most scroll events change nothing. */
+const BLOCK = 8;
+/** Shorter tables are drawn whole, so that the browser's own search finds every row. */
+const WHOLE_MAX = 48;
+/** Must match `--row` in the style sheet. */
+const tall = matchMedia("(pointer: coarse), (max-width: 760px)");
+const rowHeight = (): number => (tall.matches ? 36 : 28);
+
+export const Waiting = ({ amount, what }: { amount: number; what: string }) =>
+  amount === 0 ? null : (
+    <button type="button" class="waiting" onClick={release}>
+      {count(amount, `new ${what}`)}
+    </button>
+  );
+
+export function Table<T>({
+  label,
+  rows: items,
+  keyOf,
+  columns: given,
+  age,
+  empty = <Empty>Nothing matches the filter.</Empty>,
+}: Props<T>) {
+  const { rows, waiting, classOf } = useHeld(items, keyOf);
+  const box = useRef<HTMLDivElement>(null);
+  const [first, setFirst] = useState(0);
+  const [visible, setVisible] = useState(32);
+  const isLong = rows.length > WHOLE_MAX;
+  useEffect(() => {
+    if (!isLong) return undefined;
+    const measure = (): void => {
+      setFirst(
+        Math.max(0, Math.floor(-(box.current?.getBoundingClientRect().top ?? 0) / rowHeight() / BLOCK - 0.5) * BLOCK),
+      );
+      setVisible(Math.ceil(innerHeight / rowHeight()));
+    };
+    measure();
+    const stop = new AbortController();
+    for (const event of ["scroll", "resize"]) addEventListener(event, measure, { signal: stop.signal });
+    return () => stop.abort();
+  }, [isLong]);
+  // Return to the row that the address names.
+  useEffect(() => {
+    const at = location.hash ? rows.findIndex((row) => rowHash(keyOf(row)) === location.hash) : -1;
+    if (at < 0) return;
+    scrollBy(0, box.current!.getBoundingClientRect().top + at * rowHeight() - innerHeight / 2);
+    setFirst(Math.max(0, at - BLOCK));
+    requestAnimationFrame(() => selectRow(box.current?.querySelector(`[aria-rowindex="${at + 2}"]`)));
+  }, []);
+  if (rows.length === 0) return <>{empty}</>;
+  const columns = [...given];
+  if (age && hasJournal.value) {
+    const cell = (row: T) => <Age ms={lastChangeMs(age.kind, keyOf(row))} />;
+    columns.splice(columns.findLastIndex((column) => !column.class?.includes("controls")) + 1, 0, {
+      title: age.title,
+      class: "xs end wide",
+      cell,
+    });
+  }
+  const drawn = isLong ? visible + 2 * BLOCK : rows.length;
+  const from = Math.max(0, Math.min(first, rows.length - drawn));
+  const spacer = (amount: number) =>
+    amount > 0 && <tr aria-hidden="true" style={{ height: `calc(${amount} * var(--row))` }} />;
+  return (
+    <div class="table" data-list ref={box}>
+      <Waiting amount={waiting} what="row" />
+      <table aria-label={label} aria-rowcount={rows.length + 1}>
+        <thead>
+          <tr aria-rowindex={1}>
+            {columns.map((column) => (
+              <th class={column.class}>
+                <span>{column.title}</span>
+              </th>
+            ))}
+          </tr>
+        </thead>
+        <tbody>
+          {spacer(from)}
+          {rows.slice(from, from + drawn).map((row, at) => (
+            <tr key={keyOf(row)} class={classOf(row)} data-row={keyOf(row)} aria-rowindex={from + at + 2}>
+              {columns.map((column) => (
+                <td class={column.class}>{column.cell(row)}</td>
+              ))}
+            </tr>
+          ))}
+          {spacer(rows.length - from - drawn)}
+        </tbody>
+      </table>
+    </div>
+  );
+}

@@ -1,0 +1,48 @@
+// Builds the web page into one module, src/http/page-built.js, so that serving it needs no file system.
+//
+//   node scripts/page.ts
+import { createHash } from "node:crypto";
+import { existsSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import { fileURLToPath } from "node:url";
+
+const root = fileURLToPath(new URL("..", import.meta.url));
+const TARGET = `${root}src/http/page-built.js`;
+const LICENCES =
+  "/*! Includes Preact (c) Jason Miller, Preact Signals (c) Preact Team, and node-diff3 (c) Tony Garnock-Jones and LShift Ltd. All are under the MIT licence. */";
+
+/** Builds the page. Several processes may do so at once. */
+export async function buildPage(): Promise<void> {
+  const { build } = await import("esbuild");
+  const { outputFiles } = await build({
+    absWorkingDir: root,
+    entryPoints: ["page/main.tsx", "page/style/page.css"],
+    outdir: "page",
+    write: false,
+    bundle: true,
+    minify: true,
+    format: "esm",
+    target: "es2023",
+    // Stated here because esbuild ignores a tsconfig below node_modules.
+    jsx: "automatic",
+    jsxImportSource: "preact",
+    banner: { js: LICENCES },
+    logLevel: "warning",
+  });
+  const [script, style] = [".js", ".css"].map((end) => outputFiles.find(({ path }) => path.endsWith(end))?.text);
+  const hash = createHash("sha256").update(`${script}${style}`).digest("hex").slice(0, 12);
+  const text = `// Written by scripts/page.ts.\nexport const built = ${JSON.stringify({ hash, script, style })};\n`;
+  // `wrangler dev` watches src, and would rebuild forever if every build touched the file.
+  if (existsSync(TARGET) && readFileSync(TARGET, "utf8") === text) return;
+  writeFileSync(`${TARGET}.${process.pid}`, text);
+  renameSync(`${TARGET}.${process.pid}`, TARGET);
+}
+
+if (import.meta.main) {
+  try {
+    await buildPage();
+  } catch (error) {
+    // After `npm ci --omit=dev` there is no bundler, but the agent should still start.
+    if (!process.argv.includes("--optional")) throw error;
+    console.error(`The web page was not built: ${(error as Error).message}`);
+  }
+}

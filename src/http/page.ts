@@ -1,0 +1,55 @@
+// Routes requests to the web page, and tells the page about its agent. The page's files are loaded on first use.
+import type { UiConfig } from "../config/config-types.ts";
+import type { Platform } from "../platform.ts";
+import type { Context } from "./context.ts";
+import { mayWriteFrom } from "./guard.ts";
+import { acceptsGzip, gzipped, isLarge } from "./gzip.ts";
+import { type Reply, textReply } from "./reply.ts";
+import type { HttpRequest } from "./request.ts";
+import type { RouteRow } from "./route-table.ts";
+
+/** Whether the page is on and this path belongs to it or leads to it. */
+export const isPagePath = ({ enabled, dir, contentPath }: UiConfig, path: string): boolean =>
+  (enabled || dir !== "") && !path.startsWith("/v1/") && (path === "/" || `${path}/`.startsWith(contentPath));
+
+/** Answers a request for which `isPagePath` holds. */
+export async function pageReply(
+  { dir, contentPath }: UiConfig,
+  platform: Platform,
+  request: HttpRequest,
+  path: string,
+): Promise<Reply> {
+  const { method } = request;
+  if (method !== "GET" && method !== "HEAD")
+    return textReply(405, `method ${method} not allowed`, ["Allow", "GET,HEAD"]);
+  const reply =
+    dir !== "" && path.startsWith(contentPath)
+      ? await (await import("./page-directory.ts")).directoryFile(platform, dir, path.slice(contentPath.length))
+      : await (await import("./page-files.ts")).pageFile(contentPath, path, request.header("if-none-match"));
+  return isLarge(reply) && acceptsGzip(request) ? gzipped(reply) : reply;
+}
+
+/** The page's first request. It needs no token, because the page must know where it is before it can ask for one. */
+export const pageRoutes: readonly RouteRow[] = [
+  {
+    method: "GET",
+    path: "/v1/internal/ui/self",
+    params: [],
+    summary: "Tells the web page its datacenter and whether it may write; not in Consul",
+    handle: (c) =>
+      c.reply({
+        Datacenter: c.agent.datacenter,
+        Domain: c.agent.config.domain.replace(/\.$/, ""),
+        ACLs: c.agent.config.acl.enabled,
+        ReadOnly: whyReadOnly(c),
+        Sleeps: c.agent.platform.anchor !== undefined,
+      }),
+  },
+];
+
+function whyReadOnly({ agent: { config }, request }: Context): string {
+  if (config.uiConfig.readOnly) return "ui_config.read_only is set";
+  return mayWriteFrom(config.httpConfig.allowWriteHttpFrom, request.remoteAddress)
+    ? ""
+    : "your address is not in http_config.allow_write_http_from";
+}
