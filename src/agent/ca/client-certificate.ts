@@ -25,7 +25,8 @@ import { type Issued, leafRenewalTime, type SigningRequest } from "./signing-req
 const WATCH_MS = 600_000;
 /** Prevents a busy loop if this agent's clock is far ahead. */
 const RENEWAL_GAP_MS = 5000;
-/** After a rotation, renewals are spread so that they stay below the default rate limit. */
+/** After a rotation, renewals are spread to avoid a burst of handshakes and the rate limit. */
+const SPREAD_MS = 10_000;
 const SPREAD_MS_PER_MEMBER = 50;
 const FAILURES_BEFORE_ENROLLING = 2;
 
@@ -113,9 +114,12 @@ export class ClientCertificate {
     const { index, shared } = await readRoots(this.#agent, askedBy(""), read);
     const { Roots, ActiveRootID } = shared.read.value;
     this.#rootsIndex = index;
-    this.#options.tls.setRoots(Roots.map(({ RootCert }) => RootCert));
+    // Each change makes the agent reconnect, so a cross-signed root waits for the renewal that follows.
+    const isCrossSigned = Roots.some(({ Active, IntermediateCerts }) => Active && IntermediateCerts !== null);
+    if (ActiveRootID === rootId || !isCrossSigned || this.#failures > 0)
+      this.#options.tls.setRoots(Roots.map(({ RootCert }) => RootCert));
     if (ActiveRootID === rootId) return;
-    const delayMs = random.float() * lan.pool.members.length * SPREAD_MS_PER_MEMBER;
+    const delayMs = RENEWAL_GAP_MS + random.float() * (SPREAD_MS + lan.pool.members.length * SPREAD_MS_PER_MEMBER);
     this.#renewAtMs = Math.min(this.#renewAtMs, platform.wall() + delayMs);
   }
 
