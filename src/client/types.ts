@@ -329,7 +329,7 @@ export interface RaftRecoveryPlan {
 
 /** The status of one replication link from another datacenter. Times are RFC 3339, and year 1 means never. */
 export interface ReplicationLinkStatus {
-  ReplicationType: "config-entries" | "primary" | "kv";
+  ReplicationType: "acl" | "config-entries" | "primary" | "kv";
   SourceDatacenter: string;
   /** Only for KV links, like the optional counters below. */
   Prefix?: string;

@@ -102,7 +102,7 @@ export class RestoreWriter {
         throw new OperationalError(
           "refused",
           `the snapshot is at level ${store.level} and this datacenter's servers are at level ${this.#host.state.level}: ` +
-            "upgrade all of them first, and enable ACLs or the certificate authority as in the snapshot's datacenter",
+            "upgrade all of them first",
         );
       await this.#writeParts(snapshot);
     } finally {
