@@ -122,7 +122,9 @@ export async function startAgentProcess(
     },
   };
   const deadline = performance.now() + READY_MS;
-  while (!(await isReady(agent.base, node, role === "client" || token !== undefined, token))) {
+  // With ACLs on, the catalog may be hidden, so having a leader must do.
+  const asker = token ?? (config["acl"] === undefined ? undefined : "");
+  while (!(await isReady(agent.base, node, role === "client" || asker !== undefined, asker))) {
     if (child.exitCode !== null || child.pid === undefined || performance.now() > deadline) {
       await agent.stop();
       throw new Error(

@@ -62,7 +62,9 @@ function commandText(text: string, agent: AgentProcess, normaliser: Normaliser):
     .replaceAll(/\b[\da-f]{8}\b/g, "<id>")
     .replaceAll(/index=\d+/g, "index=<int>")
     .replaceAll(/^(\w*Index +)\d+$/gm, "$1<int>")
-    .replaceAll(/[\d.]+ ?(?:ms|µs)\b/g, "<ms>");
+    .replaceAll(/[\d.]+ ?(?:ms|µs)\b/g, "<ms>")
+    .replaceAll(/^(\s*(?:"(?:Create|Modify)Index"|(?:Create|Modify) Index): +)\d+/gm, "$1<int>")
+    .replaceAll(/^(\s*"?Hash"?: +)"?[\w+/=]{20,}"?/gm, "$1<hash>");
 }
 
 /** Lines, with columns told apart by two spaces however wide they are. */

@@ -7,7 +7,7 @@ import { availableParallelism } from "node:os";
 import { describe, test } from "node:test";
 import { acceptedDifferences } from "./accepted.ts";
 import { type RuntimeName, RUNTIMES, toolCommand } from "./agent-process.ts";
-import { LATER_AREAS, type Outcome, replayArea } from "./replay.ts";
+import { isAclArea, type Outcome, replayArea } from "./replay.ts";
 import { type Area, areaNames, loadArea } from "./scenario.ts";
 
 const ACCEPTED_SHARE_MAX = 0.03;
@@ -18,7 +18,7 @@ const ONLY_ON_NODE: readonly string[] = ["cli"];
 const runtimes = (process.env.CONFORMANCE_RUNTIMES?.split(",") as RuntimeName[] | undefined) ?? RUNTIMES;
 const areas: Area[] = [];
 for (const name of process.env.CONFORMANCE_AREAS?.split(",") ?? areaNames())
-  if (!LATER_AREAS.includes(name)) areas.push(await loadArea(name));
+  if (!isAclArea(name)) areas.push(await loadArea(name));
 const accepted = acceptedDifferences();
 const outcomes: (Outcome & { runtime: RuntimeName })[] = [];
 

@@ -102,7 +102,8 @@ function reached(until: Record<string, unknown>, { status, body }: Received): bo
   );
 }
 
-function saved(from: string, { headers, body }: Received): unknown {
+function saved(from: string | RegExp, { headers, body }: Received): unknown {
+  if (from instanceof RegExp) return from.exec(String(body))?.[1];
   const header = /^header:(.+)$/.exec(from)?.[1];
   if (header !== undefined) return headers.get(header);
   return from === "" ? body : at(body, from);

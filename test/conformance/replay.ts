@@ -16,8 +16,8 @@ import { httpStep } from "./http-step.ts";
 import { Normaliser } from "./normalise.ts";
 import { type Area, areaNames, loadArea, type Scenario, type Step, stepId } from "./scenario.ts";
 
-/** Areas that wait for a later part of the project. */
-export const LATER_AREAS: readonly string[] = ["acl"];
+/** The ACL areas run only on request, because one waits a minute for a token to expire: see acl-areas.ts. */
+export const isAclArea = (name: string): boolean => name.startsWith("acl");
 
 /** How one step went. */
 export interface Outcome {
@@ -101,7 +101,7 @@ async function main(): Promise<number> {
     flags.through === "client"
       ? startDatacenterProcess(command, flags.runtime as RuntimeName, options)
       : startAgentProcess(command, options);
-  const areas = flags.area?.split(",") ?? areaNames().filter((name) => !LATER_AREAS.includes(name));
+  const areas = flags.area?.split(",") ?? areaNames().filter((name) => !isAclArea(name));
   const accepted = acceptedDifferences();
   const total = { passed: 0, accepted: 0, failed: 0 };
   for (const [title, command] of commands) {

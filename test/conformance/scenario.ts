@@ -28,8 +28,8 @@ export interface Step {
   wait?: number;
   /** Asks again until `status`, or what is at a path in the body, has this value. */
   until?: Record<string, unknown>;
-  /** Keeps what is at a path in the body, or in "header:<name>", under a name. */
-  save?: Record<string, string>;
+  /** Saves values by name: from a path in the body, from "header:<name>", or from a pattern's first group. */
+  save?: Record<string, string | RegExp>;
   /** Not compared when nothing was recorded: it only prepares. */
   setup?: boolean;
 

@@ -9,13 +9,13 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { acceptedDifferences } from "../../conformance/accepted.ts";
 import type { AgentProcess, AgentProcessOptions } from "../../conformance/agent-process.ts";
-import { LATER_AREAS, type Outcome, replayArea } from "../../conformance/replay.ts";
+import { isAclArea, type Outcome, replayArea } from "../../conformance/replay.ts";
 import { areaNames, loadArea } from "../../conformance/scenario.ts";
 import { runHere } from "./command-line.ts";
 import { bundle, LocalWorker, type WorkerCode } from "./local-worker.ts";
 
 /** All but what waits for ACLs. DNS there is DNS over HTTPS, and the command has the Worker's address. */
-export const AREAS: readonly string[] = areaNames().filter((name) => !LATER_AREAS.includes(name));
+export const AREAS: readonly string[] = areaNames().filter((name) => !isAclArea(name));
 
 /** What stands for ports that a Worker lacks: numbers that no answer has, since they are looked for in all of them. */
 const NO_DNS = 64_998;
