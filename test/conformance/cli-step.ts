@@ -57,6 +57,7 @@ function run(words: readonly string[], step: Step, agent: AgentProcess): Promise
 function commandText(text: string, agent: AgentProcess, normaliser: Normaliser): string {
   return normaliser
     .text(text)
+    .replaceAll(/\b(?!0001)\d{4}-\d\d-\d\d \d\d:\d\d:\d\d(?:\.\d+)? [+-]\d{4} [A-Z]+/g, "<time>")
     .replaceAll(agent.dir, "<dir>")
     .replaceAll(agent.base, "<base>")
     .replaceAll(/\b[\da-f]{8}\b/g, "<id>")

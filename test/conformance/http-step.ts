@@ -62,12 +62,14 @@ export async function httpStep(
   }
   for (const [name, from] of Object.entries(step.save ?? {})) vars.set(name, saved(from, received));
   const { status } = received;
+  // IDs are numbered in order of appearance, even in a body that is not compared.
+  const body = comparedBody(step, received, normaliser);
   if (step.statusOnly) return { status };
   return {
     status,
     headers: comparedHeaders(step, received.headers),
     kind: received.kind,
-    body: sorted(comparedBody(step, received, normaliser)),
+    body: sorted(body),
   };
 }
 
