@@ -26,7 +26,7 @@ export const PING = "ping";
 export const PONG = "pong";
 
 /** The path prefix of watches, both as WebSockets and as event streams. */
-export const WATCH_PATH = "/v1/watch/";
+export const WATCH_PATH = "/v1/watch";
 /** Sent by a watch's client to request the next message. */
 export const NEXT = "next";
 

@@ -15,6 +15,7 @@ import * as gateways from "./gateways.ts";
 import * as health from "./health.ts";
 import * as intention from "./intention.ts";
 import * as intentionWrite from "./intention-write.ts";
+import * as journal from "./journal.ts";
 import * as mesh from "./mesh.ts";
 import * as kv from "./kv.ts";
 import * as kvFeed from "./kv-feed.ts";
@@ -53,6 +54,7 @@ const areas: readonly object[] = [
   health,
   intention,
   intentionWrite,
+  journal,
   kv,
   kvFeed,
   mesh,

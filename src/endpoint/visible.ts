@@ -63,5 +63,5 @@ export const seesInstance = (rights: Rights, row: ServiceInstance): boolean =>
   seesNode(rights, row.Node.Node) && seesService(rights, row.Service.Service);
 
 /** True if the asker may read the check's node, and its service if it has one. */
-export const seesCheck = (rights: Rights, row: HealthCheck): boolean =>
+export const seesCheck = (rights: Rights, row: Pick<HealthCheck, "Node" | "ServiceName">): boolean =>
   seesNode(rights, row.Node) && (row.ServiceName === "" || seesService(rights, row.ServiceName));

@@ -29,7 +29,7 @@ import {
 } from "./reply.ts";
 import type { HttpRequest } from "./request.ts";
 import type { Method, RouteRow } from "./route-table.ts";
-import { canonicalTarget, collapsedTarget, redacted, Retargeted } from "./target.ts";
+import { canonicalTarget, collapsedTarget, decodeTail, redacted, Retargeted } from "./target.ts";
 import { WebRequest } from "./web-request.ts";
 
 export class HttpApp {
@@ -274,15 +274,6 @@ const pathOf = (target: string): string => {
   const question = target.indexOf("?");
   return question < 0 ? target : target.slice(0, question);
 };
-
-function decodeTail(raw: string): string {
-  if (!raw.includes("%")) return raw;
-  try {
-    return decodeURIComponent(raw);
-  } catch {
-    throw new OperationalError("invalid-request", `The path has a percent-encoding that is not UTF-8: ${raw}`);
-  }
-}
 
 function byPath(rows: readonly RouteRow[]): Map<string, Map<Method, RouteRow>> {
   const paths = new Map<string, Map<Method, RouteRow>>();

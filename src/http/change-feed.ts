@@ -6,7 +6,7 @@ import { OperationalError } from "../types/error.ts";
 import { stringifyJson } from "../util/json.ts";
 
 /** `compacted` means that the changes since the requested position are no longer available. A `state` follows. */
-export type FeedEvent = "state" | "change" | "progress" | "compacted" | "end";
+export type FeedEvent = "state" | "change" | "progress" | "compacted" | "failed" | "end";
 
 /** One message. */
 export interface FeedMessage {
@@ -15,6 +15,8 @@ export interface FeedMessage {
   readonly id: string;
   /** The whole message as one line of JSON. */
   readonly text: string;
+  /** The fields of `text` after the event and the ID. */
+  readonly body: string;
 }
 
 /** The messages of a watch. Closing the generator ends the watch. */
@@ -32,6 +34,8 @@ export interface Place {
 export interface FeedStep {
   readonly place: Place;
   readonly rows: readonly string[] | null;
+  /** More fields for the messages of a state, as JSON with a leading comma. */
+  readonly fields?: string;
 }
 
 /** The data source of a watch. */
@@ -87,7 +91,7 @@ export async function* changeFeed(followed: Followed, since: Place | null, signa
     const rows = step.rows ?? [];
     const lastContactMs = Math.round(followed.lastContactMs);
     const contact = lastContactMs === 0 ? "" : `,"LastContact":${lastContactMs}`;
-    if (isState) yield* stateParts(place, rows, contact);
+    if (isState) yield* stateParts(place, rows, contact + (step.fields ?? ""));
     else
       yield at(
         rows.length === 0 ? "progress" : "change",
@@ -111,14 +115,16 @@ function* stateParts(place: Place, rows: readonly string[], contact: string): Ge
 const at = (event: FeedEvent, place: Place, rest: string): FeedMessage =>
   message(event, placeText(place), `"Index":${place.index}${rest}`);
 
-const message = (event: FeedEvent, id: string, body: string): FeedMessage => ({
+/** Builds a message. */
+export const message = (event: FeedEvent, id: string, body: string): FeedMessage => ({
   event,
   id,
+  body,
   text: `{"Event":"${event}","ID":"${id}",${body}}`,
 });
 
 /** Formats a position for clients. Returns "" if the history has no ID, to prevent resuming in a different one. */
-const placeText = ({ identity, index, fingerprint }: Place): string =>
+export const placeText = ({ identity, index, fingerprint }: Place): string =>
   identity === "" ? "" : `${index}.${identity}${fingerprint === undefined ? "" : `.${fingerprint}`}`;
 
 /** Parses a position sent by a client. @throws OperationalError */

@@ -64,6 +64,11 @@ export class Context implements Origin {
     this.tail = tail;
   }
 
+  /** The context for one part of this request, with its own parameters. */
+  nested(query: QueryString, tail: string): Context {
+    return new Context(this.agent as Agent, this.request, query, tail);
+  }
+
   /** The requested datacenter, or "" for the local one. `?datacenter=` overrides `?dc=`. */
   get datacenter(): string {
     return this.query.text === "" ? "" : (this.query.get("datacenter") ?? this.query.get("dc") ?? "");

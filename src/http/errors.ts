@@ -24,7 +24,17 @@ export class HttpError extends OperationalError {
 }
 
 /** The HTTP status for an error. */
-const statusOf = (error: OperationalError): number => error.status ?? STATUS[error.code] ?? 500;
+export const statusOf = (error: OperationalError): number => error.status ?? STATUS[error.code] ?? 500;
+
+/** Rewords the refusal of a server that does not know an endpoint. Returns any other error as it is. */
+export function explainOldServer(error: unknown, feature: string): unknown {
+  if (!(error instanceof OperationalError) || error.code !== "unsupported" || error.status !== undefined) return error;
+  return new OperationalError(
+    "unsupported",
+    `The server that answered is too old for ${feature}: upgrade the servers`,
+    { cause: error, status: 501 },
+  );
+}
 
 /** The reply for anything that a handler throws. Unexpected errors get a 500 and are passed to `report`. */
 export function errorReply(error: unknown, report: (error: unknown) => void): Reply {

@@ -21,7 +21,7 @@ const HEADERS: readonly string[] = [
 const feeds = new WeakMap<object, Feed>();
 
 /** One message in wire format. */
-export const eventText = ({ event, id, text }: FeedMessage): string =>
+export const eventText = ({ event, id, text }: Omit<FeedMessage, "body">): string =>
   `event: ${event}\n${id === "" ? "" : `id: ${id}\n`}data: ${text}\n\n`;
 
 /** Streams a feed as a reply. A message is pulled only after the client has read the previous one. */

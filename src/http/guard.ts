@@ -38,7 +38,7 @@ export class Guard {
 
   /** Returns a refusal, or null if the request is allowed. @param path the canonical path. */
   refusal(request: HttpRequest, path: string): Reply | null {
-    if (this.#isBlocked(path)) return forbidden("Endpoint is blocked by agent configuration");
+    if (this.#isBlocked(path)) return forbidden(BLOCKED);
     const { method } = request;
     const unsafe = method !== "GET" && method !== "HEAD" && method !== "OPTIONS";
     if (unsafe && !mayWriteFrom(this.#writers, request.remoteAddress)) return forbidden("Access is restricted");
@@ -64,15 +64,9 @@ export class Guard {
     return null;
   }
 
-  /**
-   * Compares the decoded path, as Consul does, because any character may be percent-encoded. Blocking a read also
-   * blocks its watch.
-   */
+  /** Compares the decoded path, as Consul does, because any character may be percent-encoded. */
   #isBlocked(path: string): boolean {
-    if (this.#blocked.length === 0) return false;
-    const said = decodeURIComponent(path);
-    const read = said.replace(/^\/v1\/watch\//, "/v1/");
-    return this.#blocked.some((prefix) => said.startsWith(prefix) || read.startsWith(prefix));
+    return this.#blocked.length > 0 && isBlocked(this.#blocked, decodeURIComponent(path));
   }
 
   #isOwn(host: string): boolean {
@@ -90,6 +84,15 @@ const isQuietPage = (request: HttpRequest): boolean =>
   request.header("accept-language") !== null &&
   request.header("sec-fetch-mode") === null &&
   (request.header("accept-encoding") ?? "").includes("deflate");
+
+/** Consul's refusal of a blocked path. */
+export const BLOCKED = "Endpoint is blocked by agent configuration";
+
+/** Whether `block_endpoints` covers a decoded path. Blocking a read also blocks its watch. */
+export function isBlocked(blocked: readonly string[], path: string): boolean {
+  const read = path.replace(/^\/v1\/watch\//, "/v1/");
+  return blocked.some((prefix) => path.startsWith(prefix) || read.startsWith(prefix));
+}
 
 const hostOf = (origin: string): string => origin.slice(origin.indexOf("//") + 2);
 

@@ -115,3 +115,13 @@ export class Retargeted implements HttpRequest {
     return this.#request.onGone(gone);
   }
 }
+
+/** Percent-decodes a part of a path. @throws OperationalError */
+export function decodeTail(raw: string): string {
+  if (!raw.includes("%")) return raw;
+  try {
+    return decodeURIComponent(raw);
+  } catch {
+    throw new OperationalError("invalid-request", `The path has a percent-encoding that is not UTF-8: ${raw}`);
+  }
+}

@@ -1,29 +1,30 @@
 // Watches as change streams: /v1/watch/<path> follows the read at /v1/<path>. See docs/watching.md. Consul has no
 // equivalent: its clients repeat a blocking query, receive everything on each change, and must infer deletions.
-import { catalogNodes, catalogServices } from "../endpoint/catalog.ts";
-import { noToken, type QueryEndpoint } from "../endpoint/endpoint.ts";
-import { federationGet, federationIdentify } from "../endpoint/federation.ts";
-import { healthService, healthShape } from "../endpoint/health.ts";
-import { kvSince } from "../endpoint/kv-feed.ts";
-import type { Answer, QueryOptions } from "../rpc/answer.ts";
-import { onAbort } from "../rpc/request.ts";
-import { identityOf, type KVChange } from "../state/kv-since.ts";
-import type { InstanceHealth } from "../state/read.ts";
 import { OperationalError } from "../types/error.ts";
-import type { Node } from "../types/records.ts";
-import { stringifyJson } from "../util/json.ts";
-import { changeFeed, deleteRow, type FeedStep, type Followed, parsePlace, type Place, putRow } from "./change-feed.ts";
+import { changeFeed, type Feed, type Followed, parsePlace } from "./change-feed.ts";
 import type { Context } from "./context.ts";
 import { eventStream } from "./event-stream.ts";
-import { healthArgs } from "./health.ts";
-import { checkKey, entryJson } from "./kv.ts";
-import { narrowingOf } from "./narrowing.ts";
+import { BLOCKED, isBlocked } from "./guard.ts";
+import { mergedFeed, type NamedWatch } from "./merged-feed.ts";
+import { QueryString } from "./query-string.ts";
 import type { Reply } from "./reply.ts";
 import type { RouteRow } from "./route-table.ts";
-import { instancesSeenFrom, nodesSeenFrom } from "./wan-addresses.ts";
+import { decodeTail } from "./target.ts";
+import { FollowedJournal } from "./watch-journal.ts";
+import {
+  checksOf,
+  failingChecksOf,
+  instancesOf,
+  keysOf,
+  nodesOf,
+  nodeSummariesOf,
+  servicesOf,
+  serviceSummariesOf,
+  sessionsOf,
+} from "./watch-sources.ts";
 
-/** How often an idle stream sends a progress message. Up to 1/16 is added as jitter. */
-const PROGRESS_MS = 25_000;
+const WATCH_PATH = "/v1/watch/";
+const WATCHES_MAX = 16;
 const PARAMS: readonly string[] = ["since", "stale", "consistent", "max_stale"];
 const NARROWING: readonly string[] = ["filter", "node-meta"];
 /** Read parameters that do not apply to streams, each with the reason. */
@@ -34,50 +35,145 @@ const REFUSED: readonly (readonly [string, string])[] = [
   ["raw", "a stream always sends whole entries"],
 ];
 
-/** The watch routes. */
-export const watchRoutes: readonly RouteRow[] = [
+interface Watch extends Omit<RouteRow, "method" | "handle"> {
+  /** @throws OperationalError for invalid parameters. */
+  follow(c: Context): Followed;
+}
+
+const WATCHES: readonly Watch[] = [
   {
-    method: "GET",
     path: "/v1/watch/kv/*",
     tail: "key",
     params: ["recurse", ...PARAMS],
     summary: "Streams a key, or the keys below a prefix, followed by every change; not in Consul",
-    handle: watchKeys,
+    follow: keysOf,
   },
   {
-    method: "GET",
     path: "/v1/watch/health/service/*",
     tail: "service",
     params: ["passing", "tag", ...NARROWING, ...PARAMS],
     summary: "Streams the instances of a service with their checks, followed by every change; not in Consul",
-    handle: (c) => streamed(c, instancesOf(c)),
+    follow: instancesOf,
   },
   {
-    method: "GET",
     path: "/v1/watch/catalog/nodes",
     params: [...NARROWING, ...PARAMS],
     summary: "Streams the nodes, followed by every change; not in Consul",
-    handle: (c) => streamed(c, nodesOf(c)),
+    follow: nodesOf,
   },
   {
-    method: "GET",
     path: "/v1/watch/catalog/services",
     params: [...NARROWING, ...PARAMS],
     summary: "Streams the names of services with their tags, followed by every change; not in Consul",
-    handle: (c) => streamed(c, servicesOf(c)),
+    follow: servicesOf,
+  },
+  {
+    path: "/v1/watch/health/state/*",
+    tail: "state",
+    params: [...NARROWING, ...PARAMS],
+    summary: "Streams the checks in a state, followed by every change; not in Consul",
+    follow: checksOf,
+  },
+  {
+    path: "/v1/watch/health/since",
+    params: PARAMS,
+    summary: "Streams since when each failing check has had its status, followed by every change; not in Consul",
+    follow: failingChecksOf,
+  },
+  {
+    path: "/v1/watch/session/list",
+    params: PARAMS,
+    summary: "Streams the sessions, followed by every change; not in Consul",
+    follow: sessionsOf,
+  },
+  {
+    path: "/v1/watch/internal/ui/services",
+    params: ["filter", ...PARAMS],
+    summary: "Streams the services with counts of their checks, followed by every change; not in Consul",
+    follow: serviceSummariesOf,
+  },
+  {
+    path: "/v1/watch/internal/ui/nodes",
+    params: ["filter", ...PARAMS],
+    summary: "Streams the nodes with their services and checks, followed by every change; not in Consul",
+    follow: nodeSummariesOf,
+  },
+  {
+    path: "/v1/watch/changes",
+    params: ["kind", "prefix", "limit", ...PARAMS],
+    summary: "Streams the journal of recent changes, followed by every change; not in Consul",
+    follow: (c) => new FollowedJournal(c),
   },
 ];
 
+/** The watch routes. */
+export const watchRoutes: readonly RouteRow[] = [
+  ...WATCHES.map(({ follow, ...row }): RouteRow => ({
+    ...row,
+    method: "GET",
+    handle: (c) =>
+      streamed(c, (since, signal) => changeFeed(follow(c), since === "" ? null : parsePlace(since), signal)),
+  })),
+  {
+    method: "GET",
+    path: "/v1/watch",
+    params: ["of", ...PARAMS],
+    summary: "Streams several watches in one reply; not in Consul",
+    handle: (c) => streamed(c, (since, signal) => mergedFeed(watchesOf(c), since, signal)),
+  },
+];
+
+const invalid = (why: string): OperationalError =>
+  new OperationalError("invalid-request", `Invalid query parameter: ${why}`);
+
+function checkParams(query: QueryString): void {
+  for (const [name, why] of REFUSED) if (query.has(name)) throw invalid(`${name}: ${why}`);
+}
+
+function watchesOf(c: Context): NamedWatch[] {
+  const names = c.query.all("of");
+  if (names.length === 0 || names.length > WATCHES_MAX || new Set(names).size < names.length)
+    throw invalid(`of: name 1 to ${WATCHES_MAX} different watches, such as ?of=health/state/any&of=kv/config/`);
+  return names.map((name) => namedWatch(c, name));
+}
+
+/** @param name what would follow /v1/watch/ in a request for this watch alone. */
+function namedWatch(c: Context, name: string): NamedWatch {
+  const [encoded = ""] = name.split("?", 1);
+  const own = new QueryString(name.slice(encoded.length + 1));
+  const path = WATCH_PATH + decodeTail(encoded);
+  const watch = WATCHES.find((each) =>
+    each.tail === undefined ? path === each.path : path.startsWith(each.path.slice(0, -1)),
+  );
+  if (watch === undefined) throw invalid(`of: ${JSON.stringify(encoded)} is not a path below ${WATCH_PATH}`);
+  checkParams(own);
+  for (const shared of ["token", "since"])
+    if (own.has(shared)) throw invalid(`of: give ${shared} once, for the whole stream`);
+  const query = new QueryString(`${own.text}&${c.query.text}${path.endsWith("/") ? "&recurse" : ""}`);
+  const followed = watch.follow(c.nested(query, watch.tail === undefined ? "" : path.slice(watch.path.length - 1)));
+  return {
+    name,
+    async *open(since, signal) {
+      if (isBlocked(c.agent.config.httpConfig.blockEndpoints, path))
+        throw new OperationalError("permission-denied", BLOCKED);
+      yield* changeFeed(followed, since, signal);
+    },
+  };
+}
+
 /** Waits for the first message before replying, so that an early failure becomes an ordinary HTTP error. */
-async function streamed(c: Context, followed: Followed): Promise<Reply> {
+async function streamed(c: Context, open: (since: string, signal: AbortSignal) => Feed): Promise<Reply> {
   const { query, request } = c;
-  for (const [name, why] of REFUSED)
-    if (query.has(name)) throw new OperationalError("invalid-request", `Invalid query parameter: ${name}: ${why}`);
+  checkParams(query);
   const since = query.get("since") ?? request.header("last-event-id") ?? "";
   const over = new AbortController();
-  const feed = changeFeed(followed, since === "" ? null : parsePlace(since), over.signal);
+  const feed = open(since, over.signal);
   const forget = request.onGone(() => over.abort());
-  const first = await feed.next();
+  const first = await feed.next().catch((error: unknown) => {
+    forget();
+    over.abort();
+    throw error;
+  });
   const rest = (async function* whole() {
     try {
       if (first.done !== true) yield first.value;
@@ -89,188 +185,3 @@ async function streamed(c: Context, followed: Followed): Promise<Reply> {
   })();
   return eventStream(rest, () => over.abort());
 }
-
-/** Runs queries in the request's consistency mode. With an index, blocks at most until a progress message is due. */
-class Querier {
-  readonly #context: Context;
-  readonly #options: Pick<QueryOptions, "consistency" | "maxStaleMs">;
-  /** The last contact of the most recent answer. */
-  lastContactMs = 0;
-  /** Identifies the rights that the most recent answer was filtered for. */
-  #fingerprint: string | undefined;
-
-  /** @throws OperationalError */
-  constructor(c: Context) {
-    this.#context = c;
-    const { consistency, maxStaleMs } = c.queryOptions();
-    this.#options = maxStaleMs === undefined ? { consistency } : { consistency, maxStaleMs };
-  }
-
-  async ask<A, R>(endpoint: QueryEndpoint<A, R>, args: A, index: number, signal: AbortSignal): Promise<Answer<R>> {
-    const read = {
-      ...this.#options,
-      index,
-      waitMs: PROGRESS_MS,
-      fingerprint: this.#fingerprint,
-      onGone: onAbort(signal),
-    };
-    const answer = await this.#context.ask(endpoint, args, read);
-    this.lastContactMs = answer.lastContactMs;
-    if (endpoint.needs !== noToken) this.#fingerprint = answer.shared.fingerprint;
-    return answer;
-  }
-}
-
-/** Ensures that the store's history has an ID, which distinguishes its positions from those of other histories. */
-async function ensureHistoryId(c: Context): Promise<boolean> {
-  try {
-    await c.command(federationIdentify, null);
-    return true;
-  } catch {
-    // Without a leader the watch still works, but cannot be resumed.
-    return false;
-  }
-}
-
-/** False if the store was replaced or the asker's rights have changed. Changes alone cannot express either. */
-const continues = ({ shared }: Answer<unknown>, place: Place): boolean =>
-  shared.replaced !== true && shared.fingerprint === place.fingerprint;
-
-function watchKeys(c: Context): Promise<Reply> {
-  const recurse = c.query.has("recurse");
-  const key = recurse ? c.tail : c.requireTail("Missing key name");
-  if (!recurse) checkKey(c, key);
-  const querier = new Querier(c);
-  const since = async (place: Place, wait: boolean, signal: AbortSignal): Promise<FeedStep> => {
-    const args = { key, recurse, index: place.index };
-    const answer = await querier.ask(kvSince, args, wait ? place.index : 0, signal);
-    const { Identity, Index, Known, Changes } = answer.shared.read.value;
-    const isKnown = Known && Identity === place.identity && continues(answer, place);
-    return {
-      place: { ...place, index: Math.max(Index, place.index) },
-      rows: isKnown ? Changes.map(changeRow) : null,
-    };
-  };
-  return streamed(c, {
-    get lastContactMs() {
-      return querier.lastContactMs;
-    },
-    async state(signal) {
-      const all = { key, recurse, index: 0 };
-      let { shared } = await querier.ask(kvSince, all, 0, signal);
-      if (shared.read.value.Identity === "" && (await ensureHistoryId(c)))
-        ({ shared } = await querier.ask(kvSince, all, 0, signal));
-      const { Identity, Index, Changes } = shared.read.value;
-      return {
-        place: { identity: Identity, index: Index, fingerprint: shared.fingerprint },
-        rows: Changes.map(changeRow),
-      };
-    },
-    resume: (place, signal) => since(place, false, signal),
-    next: (place, signal) => since(place, true, signal),
-  });
-}
-
-const changeRow = ({ Key, Index, Entry }: KVChange): string =>
-  Entry === null ? deleteRow(Key, Index) : putRow(Key, Index, entryJson(Entry));
-
-/** A list item's unique key and its JSON. */
-type Row = readonly [key: string, text: string];
-type Rows = ReadonlyMap<string, string>;
-
-/** The empty list that the first state is compared with. */
-const NOTHING: Rows = new Map();
-/** Cached diffs, keyed by the new rows and then by the old rows. */
-const differences = new WeakMap<Rows, WeakMap<Rows, readonly string[]>>();
-
-/**
- * The changes from `before` to `after`, which was read at `index`. Cached, because a list may have thousands of
- * watchers and nearly all are at the same position.
- */
-function changesBetween(before: Rows, after: Rows, index: number): readonly string[] {
-  let found = differences.get(after);
-  if (found === undefined) differences.set(after, (found = new WeakMap()));
-  let changes = found.get(before);
-  if (changes === undefined) found.set(before, (changes = compared(before, after, index)));
-  return changes;
-}
-
-function compared(before: Rows, after: Rows, index: number): readonly string[] {
-  const changes: string[] = [];
-  for (const key of before.keys()) if (!after.has(key)) changes.push(deleteRow(key, index));
-  for (const [key, text] of after) if (before.get(key) !== text) changes.push(putRow(key, index, text));
-  return changes;
-}
-
-/**
- * Watches a list by diffing consecutive answers. Old answers are not stored, so a watch can resume from a position only
- * if the list has not changed since.
- */
-function list<A, R>(c: Context, endpoint: QueryEndpoint<A, R>, args: A, rowsOf: (value: R) => Row[]): Followed {
-  const querier = new Querier(c);
-  let sent = NOTHING;
-  const rows = ({ shared }: Answer<R>): Rows => {
-    const { translateWanAddrs } = c.agent.config;
-    const form = translateWanAddrs ? "rows-wan" : "rows";
-    let made = shared.encodings.get(form) as Rows | undefined;
-    if (made === undefined) shared.encodings.set(form, (made = new Map(rowsOf(shared.read.value))));
-    return made;
-  };
-  const identity = async (signal: AbortSignal): Promise<string> => {
-    const { value } = (await querier.ask(federationGet, null, 0, signal)).shared.read;
-    return value === null ? "" : identityOf(value);
-  };
-  const unknown = (place: Place): FeedStep => ({ place, rows: null });
-  return {
-    get lastContactMs() {
-      return querier.lastContactMs;
-    },
-    async state(signal) {
-      let name = await identity(signal);
-      if (name === "" && (await ensureHistoryId(c))) name = await identity(signal);
-      const answer = await querier.ask(endpoint, args, 0, signal);
-      sent = rows(answer);
-      return {
-        place: { identity: name, index: answer.index, fingerprint: answer.shared.fingerprint },
-        rows: changesBetween(NOTHING, sent, answer.index),
-      };
-    },
-    async resume(place, signal) {
-      if ((await identity(signal)) !== place.identity) return unknown(place);
-      // Wait for a lagging server to catch up.
-      const answer = await querier.ask(endpoint, args, Math.max(0, place.index - 1), signal);
-      if (answer.index !== place.index || !continues(answer, place)) return unknown(place);
-      sent = rows(answer);
-      return { place, rows: [] };
-    },
-    async next(place, signal) {
-      const answer = await querier.ask(endpoint, args, place.index, signal);
-      if (!continues(answer, place)) return unknown(place);
-      if (answer.index < place.index && (await identity(signal)) !== place.identity) return unknown(place);
-      if (answer.index <= place.index) return { place, rows: [] };
-      const before = sent;
-      sent = rows(answer);
-      return { place: { ...place, index: answer.index }, rows: changesBetween(before, sent, answer.index) };
-    },
-  };
-}
-
-const instancesOf = (c: Context): Followed =>
-  list(c, healthService, healthArgs(c, false), (instances: readonly InstanceHealth[]) =>
-    (c.agent.config.translateWanAddrs ? instancesSeenFrom(instances, c.agent.datacenter) : instances).map(
-      (instance): Row => [`${instance.Node.Node}/${instance.Service.ID}`, stringifyJson(healthShape(instance), false)],
-    ),
-  );
-
-const nodesOf = (c: Context): Followed =>
-  list(c, catalogNodes, narrowingOf(c), (nodes: readonly Node[]) =>
-    (c.agent.config.translateWanAddrs ? nodesSeenFrom(nodes, c.agent.datacenter) : nodes).map((node): Row => [
-      node.Node,
-      stringifyJson(node, false),
-    ]),
-  );
-
-const servicesOf = (c: Context): Followed =>
-  list(c, catalogServices, narrowingOf(c), (services) =>
-    Array.from(services, ([name, tags]): Row => [name, stringifyJson(tags, false)]),
-  );

@@ -4,7 +4,7 @@ import type { LoadedLog, Platform } from "../platform.ts";
 import { reconcileLog } from "../raft/options.ts";
 import type { Entry, SnapshotPoint } from "../raft/types.ts";
 import type { Change } from "../state/change.ts";
-import type { CommandResult } from "../state/command.ts";
+import type { Command, CommandResult } from "../state/command.ts";
 import { StateStore } from "../state/store.ts";
 import type { PendingWrite } from "./consensus/pending-write.ts";
 import { refused } from "./consensus/proposal-errors.ts";
@@ -44,6 +44,8 @@ export class AppliedStore {
   /** The store's index minus the log's. A store restored from elsewhere can be ahead of this log. */
   #indexOffset = 0;
   #applied = 0;
+  /** Entries up to this log index were written some time before they are applied here. */
+  #lateUntil = 0;
 
   constructor(host: AppliedStoreHost) {
     this.#host = host;
@@ -79,6 +81,8 @@ export class AppliedStore {
     if (reset) await log.reset(base.index, base.term);
     if (point === null) this.#state = store;
     else this.#replace(store, point.index);
+    store.journal.restart(store.lastIndex, this.#host.platform.wall());
+    this.#lateUntil = base.index + entries.length;
     return { loaded: { hardState: stored.hardState, base, entries: [...entries] }, snapshot: point };
   }
 
@@ -115,11 +119,19 @@ export class AppliedStore {
       instruments.commitTime.add(committedMs - pending.startedMs);
       pending.sample?.add(appliedMs - pending.startedMs);
     }
+    if (changes.length > 0) this.#record(index, command, changes);
     host.applied(entry.index);
     if (topics.length > 0) host.changed(changes, topics, index);
     if (result.ok || result.error.code !== "outcome-unknown") pending?.settle(result);
     else pending?.failed(refused(result.error));
     host.commandDone(entry.data.length);
+  }
+
+  /** At level 1 an entry has no time. This server's clock stands in for it, unless the entry is applied late. */
+  #record(index: number, { atMs, by }: Command, changes: readonly Change[]): void {
+    const { journal } = this.#state;
+    if (atMs === undefined && this.#applied <= this.#lateUntil) journal.restart(index, this.#host.platform.wall());
+    else journal.append(index, atMs ?? this.#host.platform.wall(), by, changes);
   }
 
   /** Applies a part of a restore, or one of Raft's own entries. */
@@ -143,6 +155,7 @@ export class AppliedStore {
 
   #replace(store: StateStore, logIndex: number): void {
     this.#state = store;
+    store.journal.restart(store.lastIndex, this.#host.platform.wall());
     this.#restoring.forget();
     this.#applied = logIndex;
     this.#indexOffset = store.lastIndex - logIndex;

@@ -11,6 +11,7 @@ import type { Gate } from "../rpc/gate.ts";
 import type { Peer, PeerDoor } from "../rpc/peer-door.ts";
 import type { CommandRequest, QueryRequest } from "../rpc/request.ts";
 import type { CommandValue } from "../state/command.ts";
+import { JOURNAL_TOPICS } from "../state/journal.ts";
 import type { StateStore } from "../state/store.ts";
 import { Watches } from "../state/watch.ts";
 import { assert } from "../util/assert.ts";
@@ -307,6 +308,7 @@ export class Server implements Authority, BlockingHost {
         this.aclDuties.changed(changes);
         this.federation.changed(changes);
         this.watches.notify(topics, index);
+        if (this.state.journal.lastIndex === index) this.watches.notify(JOURNAL_TOPICS, index);
       },
       applied: (logIndex) => {
         this.group.stateCheck.note(logIndex, this.state.hash());

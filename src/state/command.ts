@@ -261,10 +261,15 @@ export type Action =
 
 export type Command = Action & CommandMetadata;
 
+/** Who asked for a write, with "" for what is unknown. Or why the leader wrote by itself. */
+export type Author = readonly [accessor: string, address: string, agent: string] | string;
+
 /** The metadata that the leader adds to a command. */
 interface CommandMetadata {
-  /** The leader's clock at proposal, in epoch milliseconds. Used to stamp keys. */
+  /** The leader's clock at proposal, in epoch milliseconds. At level 1 only if keys are stamped. */
   atMs?: number;
+  /** For the journal. Level 2. */
+  by?: Author;
   /** The write name of a forwarded write. Each name is applied at most once. */
   once?: WriteName;
 }

@@ -10,6 +10,7 @@ import { applyCommand } from "./apply.ts";
 import type { Change } from "./change.ts";
 import type { Command, CommandResult, CommandValues, TxnOperation, TxnOutcome, WriteName } from "./command.ts";
 import { federationRestored } from "./federation.ts";
+import { Journal } from "./journal.ts";
 import type { Read, ResolvedQuery, Usage } from "./read.ts";
 import { AclReads } from "./reads/acl.ts";
 import { topicsOf } from "./schema.ts";
@@ -41,6 +42,8 @@ export interface Applied<V = CommandValues[Command["type"]]> {
 
 /** The store of one datacenter. */
 export class StateStore extends AclReads {
+  /** Not replicated. The server fills it, because it needs a clock. */
+  readonly journal: Journal = new Journal();
   readonly #writes = new AppliedWrites();
 
   /**

@@ -320,7 +320,7 @@ test("what makes no sense is refused, with what is wrong", async () => {
     assert.match(reply.text, message);
   }
   assert.equal((await agent.fetch("PUT", "/v1/watch/kv/a", "x")).status, 405);
-  assert.equal((await agent.fetch("GET", "/v1/watch/session/list")).status, 404);
+  assert.equal((await agent.fetch("GET", "/v1/watch/status/leader")).status, 404);
 });
 
 test("a reader who goes leaves nothing behind", async () => {

@@ -1,0 +1,62 @@
+// The queries behind a watch, and the checks that their answers belong to one history.
+import { noToken, type QueryEndpoint } from "../endpoint/endpoint.ts";
+import { federationIdentify } from "../endpoint/federation.ts";
+import type { Answer, QueryOptions } from "../rpc/answer.ts";
+import { onAbort } from "../rpc/request.ts";
+import type { Place } from "./change-feed.ts";
+import type { Context } from "./context.ts";
+import { explainOldServer } from "./errors.ts";
+
+/** How often an idle stream sends a progress message. Up to 1/16 is added as jitter. */
+const PROGRESS_MS = 25_000;
+
+/** Runs queries in the request's consistency mode. With an index, blocks at most until a progress message is due. */
+export class Querier {
+  readonly #context: Context;
+  readonly #options: Pick<QueryOptions, "consistency" | "maxStaleMs">;
+  /** The last contact of the most recent answer. */
+  lastContactMs = 0;
+  /** Identifies the rights that the most recent answer was filtered for. */
+  #fingerprint: string | undefined;
+
+  /** @throws OperationalError */
+  constructor(c: Context) {
+    this.#context = c;
+    const { consistency, maxStaleMs } = c.queryOptions();
+    this.#options = maxStaleMs === undefined ? { consistency } : { consistency, maxStaleMs };
+  }
+
+  async ask<A, R>(endpoint: QueryEndpoint<A, R>, args: A, index: number, signal: AbortSignal): Promise<Answer<R>> {
+    const read = {
+      ...this.#options,
+      index,
+      waitMs: PROGRESS_MS,
+      fingerprint: this.#fingerprint,
+      onGone: onAbort(signal),
+    };
+    let answer: Answer<R>;
+    try {
+      answer = await this.#context.ask(endpoint, args, read);
+    } catch (error) {
+      throw explainOldServer(error, "this watch");
+    }
+    this.lastContactMs = answer.lastContactMs;
+    if (endpoint.needs !== noToken) this.#fingerprint = answer.shared.fingerprint;
+    return answer;
+  }
+}
+
+/** Ensures that the store's history has an ID, which distinguishes its positions from those of other histories. */
+export async function ensureHistoryId(c: Context): Promise<boolean> {
+  try {
+    await c.command(federationIdentify, null);
+    return true;
+  } catch {
+    // Without a leader the watch still works, but cannot be resumed.
+    return false;
+  }
+}
+
+/** False if the store was replaced or the asker's rights have changed. Changes alone cannot express either. */
+export const continues = ({ shared }: Answer<unknown>, place: Place): boolean =>
+  shared.replaced !== true && shared.fingerprint === place.fingerprint;

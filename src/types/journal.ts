@@ -1,0 +1,41 @@
+// The journal of changes as the API shows it. See docs/watching.md.
+import type { HealthCheck } from "./records.ts";
+
+/** The kinds of record that the journal covers. */
+export type JournalKind = "kv" | "node" | "service" | "check" | "session" | "config" | "token" | "policy" | "role";
+
+/** Who made a change. Fields that are unknown, or hidden from the asker, are absent. */
+export interface JournalAuthor {
+  /** The accessor ID of the token. */
+  Accessor?: string;
+  /** The token's current description. */
+  Name?: string;
+  /** The address of the HTTP client. */
+  Address?: string;
+  /** The agent at which the request started. */
+  Agent?: string;
+  /** Why the leader made the change by itself. */
+  Reason?: string;
+}
+
+/** One change to one record. */
+export interface JournalRow {
+  Index: number;
+  /** RFC 3339. */
+  Time: string;
+  By?: JournalAuthor;
+  Kind: JournalKind;
+  Key: string;
+  /** Null if the record was created. */
+  Before: Record<string, unknown> | null;
+  /** Null if the record was deleted. */
+  After: Record<string, unknown> | null;
+  /** The write changed more records than the journal keeps of one write. */
+  Incomplete?: true;
+}
+
+/** A check that does not pass. */
+export interface FailingCheck extends Pick<HealthCheck, "Node" | "CheckID" | "ServiceID" | "ServiceName" | "Status"> {
+  /** When it got this status, in RFC 3339. Null if the server did not see that happen. */
+  Since: string | null;
+}
