@@ -246,8 +246,8 @@ export interface HttpProbeRequest extends CheckTls {
   headers: [string, string][];
   body: string;
   followRedirects: boolean;
-  /** The request is for a watch handler, so `enable_agent_tls_for_checks` does not apply. */
-  isWatch?: boolean;
+  /** The request is for a watch handler or a login, so `enable_agent_tls_for_checks` does not apply. */
+  withoutAgentTls?: boolean;
   /** The CA certificates to trust instead of the system's, in PEM. Set it only if the probe has `takesCaCert`. */
   caCert?: string;
   /** Aborts the request, including the reading of the reply. */

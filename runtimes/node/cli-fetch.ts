@@ -5,6 +5,7 @@ import { request as httpsRequest } from "node:https";
 import { Readable } from "node:stream";
 import type { Fetch, TransportOptions } from "../../src/cli/io.ts";
 import { tlsOptions } from "./cli-tls.ts";
+import { withChainCheck } from "./tls/deno-chain.ts";
 
 /** The same limit as in the built-in `fetch`. */
 const REDIRECTS_MAX = 20;
@@ -32,7 +33,7 @@ export function cliFetch(options: TransportOptions): Fetch {
 }
 
 function sender(options: TransportOptions): Fetch {
-  const tls = tlsOptions(options);
+  const tls = withChainCheck(tlsOptions(options));
   return (address, init = {}) =>
     new Promise((resolve, reject) => {
       const url = new URL(address);

@@ -7,9 +7,16 @@ import { isIP } from "node:net";
 import { checkServerIdentity } from "node:tls";
 import type { TransportOptions } from "../../src/cli/io.ts";
 
+/** The same as in the shared pool. */
+const IDLE_MS = 5000;
+
 /** Translates the options for `https.request`. @throws Error if a certificate or key is unusable. */
 export function tlsOptions({ ca, cert, key, serverName, insecure }: TransportOptions): RequestOptions {
-  const options: RequestOptions = { rejectUnauthorized: insecure !== true };
+  // The connections of the shared pool may have been verified in another way.
+  const options: RequestOptions = {
+    agent: new Agent({ keepAlive: true, timeout: IDLE_MS }),
+    rejectUnauthorized: insecure !== true,
+  };
   if (ca !== undefined) options.ca = authoritiesIn(ca);
   if (cert !== undefined && key !== undefined) {
     checkPair(cert, key);
@@ -18,8 +25,8 @@ export function tlsOptions({ ca, cert, key, serverName, insecure }: TransportOpt
   }
   if (serverName === undefined) return options;
   if (isIP(serverName) === 0) return { ...options, servername: serverName };
-  // The handshake cannot carry an IP address. The shared pool is avoided, since its connections skipped this check.
-  return { ...options, agent: new Agent(), checkServerIdentity: (_, peer) => checkServerIdentity(serverName, peer) };
+  // The handshake cannot carry an IP address.
+  return { ...options, checkServerIdentity: (_, peer) => checkServerIdentity(serverName, peer) };
 }
 
 function authoritiesIn(text: string): string[] {

@@ -34,6 +34,8 @@ import { runProgram } from "./checks/run-program.ts";
 import { LogFile } from "./log-file.ts";
 import { httpPeers } from "./peers.ts";
 import type { NodeTls } from "./tls/agent-tls.ts";
+import { withChainCheck } from "./tls/deno-chain.ts";
+import { verifiedFetch } from "./tls/deno-fetch.ts";
 import { openWebSocket } from "./web-socket.ts";
 import { OperationalError } from "../../src/types/error.ts";
 
@@ -122,7 +124,7 @@ export class NodePlatform implements Platform {
   }
 
   fetch(request: Request): Promise<Response> {
-    return fetch(request);
+    return verifiedFetch(request);
   }
 
   /** Reading memory usage needs a descriptor. If none is free, this returns the previous value. */
@@ -149,7 +151,7 @@ function connectTcp(host: string, port: number, timeoutMs: number, tls?: Connect
   const address = host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
   return new Promise((resolve, reject) => {
     const to = { host, port, autoSelectFamily: true, lookup: checkLookup };
-    const socket = tls === undefined ? connect(to) : connectTls({ ...to, ...tls });
+    const socket = tls === undefined ? connect(to) : connectTls({ ...to, ...withChainCheck(tls) });
     const timer = setTimeout(() => {
       socket.destroy();
       reject(dialTimeout(address));

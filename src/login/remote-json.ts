@@ -58,7 +58,7 @@ function send({ platform }: LoginHost, request: JsonRequest, signal: AbortSignal
   if (platform.http === undefined) {
     return platform.fetch(new Request(url, { method, headers, body: body || null, redirect: "manual", signal }));
   }
-  const tls = { tlsServerName: "", tlsSkipVerify: false, ...(caCert !== "" && { caCert }) };
+  const tls = { tlsServerName: "", tlsSkipVerify: false, withoutAgentTls: true, ...(caCert !== "" && { caCert }) };
   return platform.http.request({ url, method, headers, body, followRedirects: false, signal, ...tls });
 }
 

@@ -5,6 +5,7 @@ import { request as httpsRequest, type RequestOptions } from "node:https";
 import { Readable } from "node:stream";
 import { followRedirects, type Redirectable } from "../../../src/agent/local/probe-redirects.ts";
 import type { HttpProbe, HttpProbeRequest } from "../../../src/platform.ts";
+import { withChainCheck } from "../tls/deno-chain.ts";
 import { checkLookup } from "./check-lookup.ts";
 import { type CheckTlsOptions, checkTlsOptions } from "./check-tls.ts";
 import { requestByProxy, requestByTunnel } from "./http-proxy.ts";
@@ -14,7 +15,7 @@ import { type Environment, proxyFor } from "./proxy-environment.ts";
 export const httpProbeBy = (environment: Environment, tlsOptions: CheckTlsOptions = checkTlsOptions): HttpProbe => ({
   takesCaCert: true,
   request: (asked) =>
-    followRedirects(asked, (next) => answered(next, environment, asked.isWatch ? checkTlsOptions : tlsOptions)),
+    followRedirects(asked, (next) => answered(next, environment, asked.withoutAgentTls ? checkTlsOptions : tlsOptions)),
 });
 
 async function answered(
@@ -48,7 +49,7 @@ async function send(
     signal: asked.signal,
   };
   const trusted = asked.caCert === undefined ? {} : { ca: asked.caCert };
-  const tls = isSecure ? { ...tlsOptions(asked, url.hostname), ...trusted } : {};
+  const tls = isSecure ? withChainCheck({ ...tlsOptions(asked, url.hostname), ...trusted }) : {};
   const proxy = proxyFor(url, environment);
   if (proxy === null) return answerTo((isSecure ? httpsRequest : httpRequest)(url, { ...options, ...tls }), asked.body);
   const sent = isSecure ? await requestByTunnel(proxy, url, tls, options) : requestByProxy(proxy, url, options);

@@ -4,6 +4,8 @@ import { type ClientRequest, request as httpRequest, type RequestOptions } from 
 import { request as httpsRequest } from "node:https";
 import type { Duplex } from "node:stream";
 import { connect as connectTls, type ConnectionOptions, type TLSSocket } from "node:tls";
+import { withChainCheck } from "../tls/deno-chain.ts";
+import { checkTlsOptions } from "./check-tls.ts";
 
 /** Creates a request for the proxy to forward. The caller must call `end` on it. */
 export function requestByProxy(proxy: URL, url: URL, options: RequestOptions): ClientRequest {
@@ -46,7 +48,8 @@ function tunnel(proxy: URL, url: URL, tls: ConnectionOptions, options: RequestOp
         return refused(statusCode, statusMessage);
       }
       signal?.addEventListener("abort", () => socket.destroy(), { once: true });
-      const secure = connectTls({ ...tls, socket });
+      // Without `host`, the certificate of an IP address would be compared with the proxy's name or "localhost".
+      const secure = connectTls({ ...tls, host: withoutBrackets(url.hostname), socket });
       secure.once("secureConnect", () => resolve(secure));
       secure.once("error", reject);
       secure.once("close", () => reject(new Error("the connection ended during the TLS handshake")));
@@ -62,9 +65,14 @@ function toProxy(proxy: URL, options: RequestOptions, host: string): ClientReque
   const authorization = `Basic ${Buffer.from(credentials).toString("base64")}`;
   const headers = { ...withHost(options, host), ...(username === "" ? {} : { "Proxy-Authorization": authorization }) };
   const isSecure = protocol === "https:";
-  const to = { host: hostname.replace(/^\[(.*)\]$/, "$1"), port: port || (isSecure ? 443 : 80) };
-  return (isSecure ? httpsRequest : httpRequest)({ ...options, ...to, headers });
+  const to = { host: withoutBrackets(hostname), port: port || (isSecure ? 443 : 80) };
+  if (!isSecure) return httpRequest({ ...options, ...to, headers });
+  // The default server name comes from the Host header, which names the target instead of the proxy.
+  const tls: ConnectionOptions = checkTlsOptions({ tlsServerName: "", tlsSkipVerify: false }, hostname);
+  return httpsRequest({ ...options, ...withChainCheck(tls), ...to, headers });
 }
+
+const withoutBrackets = (hostname: string): string => hostname.replace(/^\[(.*)\]$/, "$1");
 
 /** Adds the origin server's Host header, unless one is already set. */
 function withHost({ headers = {} }: RequestOptions, host: string): Record<string, string | string[]> {

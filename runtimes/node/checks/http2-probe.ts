@@ -3,6 +3,7 @@ import { type ClientHttp2Session, connect } from "node:http2";
 import type { ConnectionOptions } from "node:tls";
 import type { Http2Place, Http2Probe } from "../../../src/platform.ts";
 import { concat } from "../../../src/util/bytes.ts";
+import { withChainCheck } from "../tls/deno-chain.ts";
 import { checkLookup } from "./check-lookup.ts";
 import { type CheckTlsOptions, checkTlsOptions } from "./check-tls.ts";
 
@@ -47,7 +48,7 @@ async function withSession<T>(
   const url = new URL(`${tls === null ? "http" : "https"}://${address}`);
   const session = connect(url, {
     lookup: checkLookup,
-    ...(tls === null ? {} : withoutEmptyName(tlsOptions(tls, url.hostname))),
+    ...(tls === null ? {} : withoutEmptyName(withChainCheck(tlsOptions(tls, url.hostname)))),
   });
   try {
     return await new Promise<T>((resolve, reject) => {

@@ -14,6 +14,7 @@ import { type Handle, type HttpListener, type HttpListenerOptions, listenHttpWit
 import type { TlsAcceptor } from "../listener.ts";
 import { tlsAcceptor } from "./acceptor.ts";
 import { Certificates, type TlsState } from "./certificates.ts";
+import { verifiedFetch } from "./deno-fetch.ts";
 import { http2Server } from "./http2.ts";
 import { credentialOf, verifiedCertificate } from "./identity.ts";
 import { Outgoing } from "./outgoing.ts";
@@ -46,7 +47,7 @@ export class NodeTls extends Certificates implements AgentTls {
 
   fetchGateway(request: Request, datacenter: string): Promise<Response> {
     const isOurs = this.peers !== null && request.url.startsWith("https:");
-    return isOurs ? this.#outgoing().fetchGateway(request, datacenter) : fetch(request);
+    return isOurs ? this.#outgoing().fetchGateway(request, datacenter) : verifiedFetch(request);
   }
 
   /** Secures one server, gossip or gateway port. Undefined if only clients use TLS. */

@@ -1,8 +1,7 @@
 // Calls to other agents and to gateways over TLS. A peer's certificate is checked before any data is sent to it.
-import { X509Certificate } from "node:crypto";
 import { type IncomingMessage, request as httpRequest } from "node:http";
 import { isIP, type Socket } from "node:net";
-import { createSecureContext, getCACertificates, type SecureContext, type TLSSocket } from "node:tls";
+import { createSecureContext, type SecureContext, type TLSSocket } from "node:tls";
 import type { Peers } from "../../../src/platform.ts";
 import {
   ENROLL_PATH,
@@ -16,7 +15,7 @@ import { type Dial, dial, type DialOptions, HandshakeError, splitAddress } from 
 import { GossipPeers } from "../gossip-peers.ts";
 import { connectionPool, dialledPeers, readBody } from "../peers.ts";
 import type { TlsState } from "./certificates.ts";
-import { isChainSigned, NOT_SIGNED } from "./deno-chain.ts";
+import { isChainSigned, NOT_SIGNED, systemRoots } from "./deno-chain.ts";
 import { credentialOf } from "./identity.ts";
 
 /**
@@ -143,10 +142,6 @@ export class Outgoing {
     throw new OperationalError("unreachable", `${address}: ${refusal}`);
   }
 }
-
-let parsedSystemRoots: X509Certificate[] | undefined;
-const systemRoots = (): X509Certificate[] =>
-  (parsedSystemRoots ??= getCACertificates().map((pem) => new X509Certificate(pem)));
 
 /** Server name indication, which cannot carry an IP address (RFC 6066, section 3). */
 const indication = (name: string): { servername?: string } => (isIP(name) === 0 ? { servername: name } : {});

@@ -81,7 +81,7 @@ async function sendTo(
     followRedirects: true,
     tlsServerName: "",
     tlsSkipVerify,
-    isWatch: true,
+    withoutAgentTls: true,
   };
   const answer = await exchange(asked, { timeoutMs, bodyBytesMax: OUTPUT_BYTES }, means, signal);
   const captured = text(answer.body);

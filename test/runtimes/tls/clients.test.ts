@@ -204,7 +204,7 @@ test("DNS over TLS answers length-prefixed messages, and no plain ones", async (
 
 test("enable_agent_tls_for_checks gives checks the agent's certificate and roots", async () => {
   const port = await serve(holder({ ...server.files, verify_incoming: true }));
-  const run = async (settings: object, tlsServerName = "", at = port, isWatch = false): Promise<boolean[]> => {
+  const run = async (settings: object, tlsServerName = "", at = port, withoutAgentTls = false): Promise<boolean[]> => {
     const stores = { log: new MemoryLogStore(), blobs: new MemoryBlobs() };
     const { http, http2, tcp } = new NodePlatform({
       ...stores,
@@ -215,7 +215,7 @@ test("enable_agent_tls_for_checks gives checks the agent's certificate and roots
     const [tls, signal] = [{ tlsServerName, tlsSkipVerify: false }, new AbortController().signal];
     const request = { url: `https://127.0.0.1:${at}/`, method: "GET", headers: [], body: "", followRedirects: false };
     const outcomes = await Promise.allSettled([
-      http.request({ ...request, ...tls, signal, isWatch }),
+      http.request({ ...request, ...tls, signal, withoutAgentTls }),
       http2.ping({ address: `127.0.0.1:${at}`, tls, signal }),
       tcp.connect("127.0.0.1", at, 20_000, tls),
     ]);

@@ -1,0 +1,63 @@
+// The `fetch` for calls to gateways and witnesses. Deno's own has the flaw that `deno-chain.ts` describes, and does not
+// reveal the certificate. HTTPS requests on Deno therefore use `node:https`.
+import { readFileSync } from "node:fs";
+import type { IncomingMessage } from "node:http";
+import { Agent, request as httpsRequest } from "node:https";
+import { createSecureContext, getCACertificates } from "node:tls";
+import { checkTlsOptions } from "../checks/check-tls.ts";
+import { requestByTunnel } from "../checks/http-proxy.ts";
+import { type Environment, proxyFor } from "../checks/proxy-environment.ts";
+import { readBody } from "../peers.ts";
+import { IS_DENO, withChainCheck } from "./deno-chain.ts";
+
+type Fetch = (request: Request) => Promise<Response>;
+
+/** Shorter than the idle timeout of common servers, so that a call does not meet a closing connection. */
+const IDLE_MS = 4000;
+
+let onDeno: Fetch | undefined;
+
+/** The runtime's `fetch`, or `httpsFetch` with the default authorities where that one is unsafe. */
+export function verifiedFetch(request: Request): Promise<Response> {
+  if (!IS_DENO || !request.url.startsWith("https:")) return fetch(request);
+  return (onDeno ??= httpsFetch(denoAuthorities(), process.env))(request);
+}
+
+/** Deno's `fetch` also trusts the file in `DENO_CERT`, which `node:tls` ignores. */
+function denoAuthorities(): string[] {
+  const file = process.env["DENO_CERT"];
+  return [...getCACertificates(), ...(file ? [readFileSync(file, "utf8")] : [])];
+}
+
+/** A `fetch` for `https:` that trusts these authorities. It buffers both bodies and follows no redirects. */
+export function httpsFetch(authorities: string[], environment: Environment): Fetch {
+  const { ca, ...check } = withChainCheck({ ca: authorities });
+  const trust = { ...check, secureContext: createSecureContext({ ca }) };
+  const agent = new Agent({ keepAlive: true, timeout: IDLE_MS });
+  return async (request) => {
+    const url = new URL(request.url);
+    const body = new Uint8Array(await request.arrayBuffer());
+    const { method, signal } = request;
+    const options = {
+      method,
+      signal,
+      headers: { ...Object.fromEntries(request.headers), "content-length": body.length },
+    };
+    const tls = { ...trust, ...checkTlsOptions({ tlsServerName: "", tlsSkipVerify: false }, url.hostname) };
+    const proxy = proxyFor(url, environment);
+    const sent =
+      proxy === null
+        ? httpsRequest(url, { ...options, ...tls, agent })
+        : await requestByTunnel(proxy, url, tls, options);
+    const reply = await new Promise<IncomingMessage>((resolve, reject) => {
+      // On a reused connection, Deno aborts the request without emitting an error.
+      signal.addEventListener("abort", () => reject(signal.reason as Error), { once: true });
+      sent.once("response", resolve).on("error", reject).end(body);
+    });
+    const bytes = (await readBody(reply)) as Uint8Array<ArrayBuffer>;
+    // This use also keeps the request from being garbage-collected, which would disconnect its signal.
+    request.signal.throwIfAborted();
+    const headers = Object.entries(reply.headers).map(([name, value]): [string, string] => [name, String(value)]);
+    return new Response(bytes.length === 0 ? null : bytes, { status: reply.statusCode as number, headers });
+  };
+}
