@@ -126,7 +126,14 @@ export class Agent implements Topology {
     this.#expiry = new ExpiryMonitor(platform, timers, logger);
     this.metrics.gauges(this.#expiry.gauges);
     const syncing = { timers, random, route, tokens, clusterSize: () => this.lan.pool.members.length };
-    this.local = new LocalAgent({ ...syncing, config, platform, logs, failed: (error) => this.#failed(error) });
+    this.local = new LocalAgent({
+      ...syncing,
+      gate: this.gate,
+      config,
+      platform,
+      logs,
+      failed: (error) => this.#failed(error),
+    });
     this.#coordinate = new CoordinateSync({ ...syncing, logger, nodeName, timings, coordinate: () => this.coordinate });
     this.#watches = new ConfiguredWatches({ platform, timers, logger, source: { route, tokens, waitMs } });
   }

@@ -1,5 +1,7 @@
 // Runs the agent's checks: performs the effects of check/scheduler.ts and writes the results to the local state.
 // External probes are in check-probe.ts. Alias checks are handled here, since they read the local state or the catalog.
+import { ALL_RIGHTS, type Rights } from "../../acl/rights.ts";
+import { checkOwner } from "../../endpoint/catalog-needs.ts";
 import { type AliasedCheck, type AliasTarget, concernsAlias } from "../../check/alias.ts";
 import type { CheckerReceipt, CheckerReport } from "../../check/checker-orders.ts";
 import { type CheckEffect, type CheckInput, CheckScheduler, type CheckTimes } from "../../check/scheduler.ts";
@@ -45,6 +47,8 @@ export interface CheckRunnerOptions {
   updateIntervalMs: number;
   /** Absent if there is no catalog. Aliases of other nodes are then critical, with the reason as output. */
   aliases?: AliasQuery;
+  /** The rights of an alias check's token, or null if they are unknown. Absent if there is no access control. */
+  aliasRights?: (id: string) => Rights | null | Promise<Rights | null>;
   /** Called when a TTL check is renewed, so that its state can be persisted for `ttlMs`. */
   renewed?: (id: string, status: CheckStatus, output: string, ttlMs: number) => void;
   /** Called if the scheduler throws, which indicates a bug. */
@@ -54,6 +58,9 @@ export interface CheckRunnerOptions {
 /** Backoff for failed queries of an alias's node. Doubles each time, up to a minute. */
 const aliasRetryMs = 1000;
 const aliasRetryMaxMs = 60_000;
+
+/** Replaces the text of a check that an alias may not read. */
+const HIDDEN = { Name: "(hidden)", Output: "the token of this alias check may not read it" };
 
 /** Runs the checks of one agent. */
 export class CheckRunner {
@@ -239,9 +246,23 @@ export class CheckRunner {
   }
 
   #evaluateAlias(id: string, target: AliasTarget): void {
+    const { aliasRights = () => ALL_RIGHTS } = this.#options;
+    const rights = aliasRights(id);
+    if (!(rights instanceof Promise)) return this.#showAlias(id, target, rights);
+    // The status must not wait for a server.
+    this.#showAlias(id, target, null);
+    void rights.then((loaded) => {
+      if (this.#localAliases.get(id) === target) this.#showAlias(id, target, loaded);
+    });
+  }
+
+  /** As in Consul, a local alias needs no permission to follow a status. It needs one to quote a check. */
+  #showAlias(id: string, target: AliasTarget, rights: Rights | null): void {
     const { local } = this.#options;
     const records = target.serviceId === "" ? [] : local.checksOf(target.serviceId);
-    const checks = [...records, ...local.checksOf("")].map(({ check }) => check);
+    const checks = [...records, ...local.checksOf("")].map(({ check }) =>
+      rights?.meets({ ...checkOwner(check), access: "read" }) === true ? check : { ...check, ...HIDDEN },
+    );
     this.#host.dispatch({ type: "alias-target", id, checks, serviceExists: local.services.has(target.serviceId) });
   }
 

@@ -5,6 +5,7 @@ import type { AgentConfig } from "../../config/agent-config.ts";
 import type { CheckDefinition, ServiceDefinition } from "../../config/definitions/service-definition.ts";
 import type { Timers } from "../../host/timers.ts";
 import type { Platform } from "../../platform.ts";
+import type { Gate } from "../../rpc/gate.ts";
 import type { Route } from "../../rpc/route.ts";
 import { OperationalError } from "../../types/error.ts";
 import { quote } from "../../util/quote.ts";
@@ -16,7 +17,7 @@ import type { AgentTokens, TokenKind } from "../tokens.ts";
 import { AntiEntropy } from "./anti-entropy.ts";
 import type { NodeIdentity } from "./catalog-diff.ts";
 import { CheckRunner } from "./check-runner.ts";
-import { aliasQuery, catalogClient } from "./local-catalog.ts";
+import { aliasQuery, aliasRights, catalogClient } from "./local-catalog.ts";
 import { LocalState } from "./local-state.ts";
 import { type Subject, undoable } from "./local-undo.ts";
 import { LocalPersistence } from "./persistence.ts";
@@ -38,6 +39,7 @@ export interface LocalAgentOptions {
   timers: Timers;
   random: Random;
   route: Route;
+  gate: Gate;
   tokens: AgentTokens;
   logs: Logs;
   /** Returns the current number of members in the datacenter. */
@@ -75,7 +77,7 @@ export class LocalAgent {
 
   /** Restores persisted state, registers the configured services and checks, and starts checking and syncing. */
   async start(): Promise<void> {
-    const { platform, timers, random, route, tokens, logs, clusterSize, failed } = this.#options;
+    const { platform, timers, random, route, gate, tokens, logs, clusterSize, failed } = this.#options;
     if (this.#persistence === null) this.#configure(this.#config);
     else await this.#persistence.restore(this.state, () => this.#configure(this.#config));
     const persistence = this.#persistence;
@@ -87,6 +89,7 @@ export class LocalAgent {
       logger: logs.logger("agent"),
       updateIntervalMs: this.#config.checkUpdateIntervalMs,
       aliases: aliasQuery(route, tokens, this.state),
+      aliasRights: (id) => aliasRights(gate, tokens, this.state, id),
       ...(persistence === null
         ? {}
         : { renewed: (id, status, output, ttlMs) => persistence.renewed(id, status, output, ttlMs) }),

@@ -1,6 +1,8 @@
 // Catalog access for anti-entropy and alias checks. Their requests go through `Route` like any others.
+import type { Rights } from "../../acl/rights.ts";
 import { catalogDeregister, catalogNodeServices, catalogRegister } from "../../endpoint/catalog.ts";
 import { healthNode } from "../../endpoint/health.ts";
+import type { Gate } from "../../rpc/gate.ts";
 import { askedBy, newRequest, onAbort, type Origin, READ_NOW } from "../../rpc/request.ts";
 import type { Route } from "../../rpc/route.ts";
 import type { AgentTokens } from "../tokens.ts";
@@ -36,12 +38,27 @@ export function catalogClient(route: Route, tokens: AgentTokens): CatalogClient 
   };
 }
 
+function aliasToken(tokens: AgentTokens, local: LocalState, alias: string): string {
+  const record = local.checks.get(alias);
+  return record === undefined ? "" : tokenFor(record, tokens);
+}
+
+/** The rights of an alias check's token. Null if it is invalid, or was replaced while it was loading. */
+export function aliasRights(
+  gate: Gate,
+  tokens: AgentTokens,
+  local: LocalState,
+  alias: string,
+): Rights | null | Promise<Rights | null> {
+  const token = aliasToken(tokens, local, alias);
+  const rights = gate.identify(token);
+  if (!(rights instanceof Promise)) return rights;
+  return rights.then((loaded) => (aliasToken(tokens, local, alias) === token ? loaded : null));
+}
+
 /** The catalog for alias checks. */
 export function aliasQuery(route: Route, tokens: AgentTokens, local: LocalState): AliasQuery {
-  const originOf = (alias: string): Origin => {
-    const record = local.checks.get(alias);
-    return askedBy(record === undefined ? "" : tokenFor(record, tokens));
-  };
+  const originOf = (alias: string): Origin => askedBy(aliasToken(tokens, local, alias));
   return {
     async nodeChecks(node, index, signal, alias) {
       const read = { ...READ_NOW, index, waitMs: ALIAS_WAIT_MS, onGone: onAbort(signal) };

@@ -72,6 +72,31 @@ test("an alias check reads with its own token, not with the agent's", () =>
     assert.match((await manage(agent, "GET", "agent/checks")).text, /private/);
   }));
 
+test("an alias of a local service follows its status, but quotes only what its token may read", () =>
+  withServer(async (agent) => {
+    const token = await newToken(agent, writes("web"));
+    await agent.fetch(
+      "PUT",
+      "/v1/agent/service/register",
+      { Name: "web", Check: { AliasService: "db" } },
+      as(token.secret),
+    );
+    const seenAfter = async (path: string, body?: object): Promise<string> => {
+      await manage(agent, "PUT", path, body);
+      await agent.advance(1000);
+      return (await agent.fetch("GET", "/v1/agent/health/service/id/web", undefined, as(token.secret))).text;
+    };
+    await seenAfter("agent/service/register", { Name: "db", Check: { Name: "private name", TTL: "1m" } });
+    const hidden = await seenAfter("agent/check/warn/service:db?note=private");
+    assert.match(hidden, /"warning"/);
+    assert.doesNotMatch(hidden, /private/);
+    await token.setRules(writes("web", "db"));
+    assert.match(await seenAfter("agent/check/fail/service:db?note=private"), /failing: private/);
+    await seenAfter("agent/check/pass/service:db");
+    const ofNode = await seenAfter("agent/maintenance?enable=true&reason=private");
+    assert.match(ofNode, /may not read it/);
+  }));
+
 test("a registration needs write access to everything that it replaces or stands for", () =>
   withServer(async (agent) => {
     await manage(agent, "PUT", "agent/service/register", { Name: "db", Check: { CheckID: "db-up", TTL: "1m" } });
