@@ -313,9 +313,10 @@ export class Agent implements Topology {
     this.#watches.set(config.watches);
   }
 
-  /** Transfers leadership if this server leads, so that stopping it causes no election. */
+  /** Prepares a server to stop: transfers leadership, finishes forwarded writes and refuses further requests. */
   async handOver(): Promise<void> {
     await this.#serverRole?.handOver();
+    await this.#network.drain.start();
   }
 
   /** Leaves the datacenter: transfers leadership and waits until the pools have been told. */

@@ -2,6 +2,7 @@
 import type { AgentConfig } from "../config/config-types.ts";
 import type { Timers } from "../host/timers.ts";
 import type { Platform } from "../platform.ts";
+import { CallDrain } from "../rpc/call-drain.ts";
 import { type CallServer, serveCalls } from "../rpc/call-server.ts";
 import { GatewayDoor } from "../rpc/gateway-door.ts";
 import { LEGACY_CALLS } from "../rpc/legacy-calls.ts";
@@ -38,6 +39,7 @@ export class PeerNetwork {
   /** Takes the calls that arrive on the server port. */
   readonly door: PeerDoor;
   readonly gateway: GatewayDoor;
+  readonly drain: CallDrain;
   readonly #behindGateway: PeerDoor;
   readonly #outcomes: RequestOutcomes;
   #config: AgentConfig;
@@ -66,6 +68,7 @@ export class PeerNetwork {
     });
     this.client = new PeerClient(identity, peers, new RequestIds((length) => platform.random(length)));
     this.#outcomes = new RequestOutcomes(() => platform.now());
+    this.drain = new CallDrain(timers);
     const bug = (error: unknown): void => logger.error("a call of another agent failed: this is a bug", { error });
     const refused = (from: string, why: string): void => refusals.note(from, why);
     this.door = new PeerDoor(identity, bug, refused);
@@ -81,7 +84,15 @@ export class PeerNetwork {
   /** Starts answering the requests that other agents forward to this server. */
   serveRequests(agent: Agent): void {
     const { route, server, gate, serverRole, datacenter } = agent;
-    const host: CallServer = { route, server, gate, agent, endpoints: callableEndpoints, outcomes: this.#outcomes };
+    const host: CallServer = {
+      route,
+      server,
+      gate,
+      agent,
+      endpoints: callableEndpoints,
+      outcomes: this.#outcomes,
+      drain: this.drain,
+    };
     serveCalls(this.door, host);
     serveCalls(this.#behindGateway, { ...host, admits: (request) => isAllowedAtGateway(request, datacenter) });
     serverRole.backups.serve(this.door);

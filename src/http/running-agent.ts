@@ -29,7 +29,10 @@ export interface RunningAgent {
   wake(): void;
   /** Applies the reloadable settings. @throws OperationalError for an invalid definition. */
   reload(config: AgentConfig): void;
-  /** Transfers leadership if this server has it. Call it before `stop` when shutting down without leaving. */
+  /**
+   * Transfers leadership, finishes the writes that other agents have forwarded, and refuses their further requests.
+   * Call it before `stop` when shutting down without leaving.
+   */
   handOver(): Promise<void>;
   /** Leaves the datacenter gracefully. Call `stop` afterwards. */
   leave(): Promise<void>;

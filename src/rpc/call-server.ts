@@ -15,6 +15,7 @@ import {
   type WireReply,
   type WireRequest,
 } from "./call.ts";
+import type { CallDrain } from "./call-drain.ts";
 import { notLeader } from "./errors.ts";
 import type { Gate } from "./gate.ts";
 import { LEGACY_CALLS, LEGACY_LEADER_PATH, malformedCall } from "./legacy-calls.ts";
@@ -47,6 +48,7 @@ export interface CallServer {
   /** The endpoints that other agents may call, by name. */
   readonly endpoints: ReadonlyMap<string, AnyEndpoint>;
   readonly outcomes: RequestOutcomes;
+  readonly drain: CallDrain;
   /** Restricts the requests further. */
   admits?(request: AnyRequest): boolean;
 }
@@ -65,7 +67,7 @@ export function serveCalls(door: PeerDoor, host: CallServer): void {
 
 /** Runs the writes of `write-batcher.ts` in order, on the leader. One that fails does not affect the others. */
 function answerBatch(door: PeerDoor, host: CallServer, { id, args: items }: WireRequest): Promise<Uint8Array> {
-  const { server, gate, outcomes } = host;
+  const { server, gate, outcomes, drain } = host;
   if (!isRequestId(id) || !Array.isArray(items)) throw malformedCall();
   if (!server.leading) throw notLeader();
   const run = async (item: unknown): Promise<BatchOutcome> => {
@@ -84,7 +86,7 @@ function answerBatch(door: PeerDoor, host: CallServer, { id, args: items }: Wire
       return door.errorReply(error);
     }
   };
-  return outcomes.once(id, async () => encode(await Promise.all(items.map(run))));
+  return outcomes.once(id, async () => encode(await drain.run(() => Promise.all(items.map(run)))));
 }
 
 const legacyReply = ({ value }: WireReply): Uint8Array => (value === null ? new Uint8Array(0) : encode(value));
@@ -94,7 +96,7 @@ async function answerCall(
   call: WireRequest,
   write: (reply: WireReply) => Uint8Array,
 ): Promise<Uint8Array> {
-  const { route, server, outcomes } = host;
+  const { route, server, outcomes, drain } = host;
   const { name, id } = call;
   if (call.leaderOnly === true && !server.leading) throw notLeader();
   const answerer: Answerer = call.leaderOnly === true ? server : route;
@@ -102,16 +104,18 @@ async function answerCall(
   const { endpoint } = request;
   if (endpoint.kind === "action") {
     const act = (): unknown => route.act(request as ActionRequest<unknown, unknown>);
-    const value = await (isRequestId(id) ? outcomes.once(id, act) : act());
+    if (!isRequestId(id)) drain.admit();
+    const value = await (isRequestId(id) ? outcomes.once(id, () => drain.run(act)) : act());
     return write({ value: endpoint.wire === undefined ? (value ?? null) : endpoint.wire.pack(value, host.agent) });
   }
   const { pack } = valueForm(name);
   if (endpoint.kind === "command") {
-    const run = (): unknown => answerer.command(request as CommandRequest<unknown, unknown>);
+    const run = (): unknown => drain.run(() => answerer.command(request as CommandRequest<unknown, unknown>));
     if (call.local === true) return write({ value: pack(await run()) });
     if (!isRequestId(id)) throw new OperationalError("invalid-request", `${name} was called without an id`);
     return write({ value: pack(await outcomes.once(id, run)) });
   }
+  drain.admit();
   const { shared, index, knownLeader, lastContactMs } = await answerer.query(request as QueryRequest<unknown, unknown>);
   const reply: WireReply = { value: pack(shared.read.value), index, knownLeader, lastContactMs };
   if (shared.replaced === true) reply.replaced = true;

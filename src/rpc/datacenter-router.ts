@@ -131,7 +131,8 @@ export class DatacenterRouter implements Topology {
         this.#options.asked(datacenter, true);
         throw error;
       }
-      servers.failed(peer, message);
+      if (code === "unreachable") servers.refused(peer, message);
+      else servers.failed(peer, message);
       if (code === "shutting-down" && isWrite) throw this.#unknown(datacenter, servers, peer, message);
       return;
     }

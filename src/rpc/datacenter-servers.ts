@@ -53,6 +53,8 @@ interface Entry {
   /** When it was found unresponsive, and why. */
   silentSinceMs: number | null;
   why: string;
+  /** It was demoted for a refusal, so it may still answer the calls in flight. */
+  hasRefused: boolean;
   askedMs: number;
   answeredMs: number;
   ping: Promise<boolean> | null;
@@ -125,6 +127,15 @@ export class DatacenterServers {
     this.#changed.tell();
   }
 
+  /** Demotes a server that takes no new calls, without abandoning those in flight. */
+  refused(peer: Peer, why: string): void {
+    const entry = this.#entry(peer);
+    if (entry === null) return;
+    this.#silent(entry, why);
+    entry.hasRefused = true;
+    this.#changed.tell();
+  }
+
   /** Records a reply from the server. */
   answered(peer: Peer): void {
     const entry = this.#entry(peer);
@@ -151,7 +162,7 @@ export class DatacenterServers {
   lost(peer: Peer, askedMs: number): string | null {
     const entry = this.#entry(peer);
     if (entry === null) return "it has left or changed its address";
-    return entry.silentSinceMs === null || entry.silentSinceMs < askedMs ? null : entry.why;
+    return entry.hasRefused || entry.silentSinceMs === null || entry.silentSinceMs < askedMs ? null : entry.why;
   }
 
   /** Calls `listener` whenever a server's state may have changed. Returns a function that unsubscribes. */
@@ -229,6 +240,7 @@ export class DatacenterServers {
   #silent(entry: Entry, why: string): void {
     const { now } = this.#options;
     entry.silentSinceMs = now();
+    entry.hasRefused = false;
     // The error message already shows the name and address before the reason.
     entry.why = why.replace(`${entry.known.peer.address}: `, "");
   }
@@ -255,6 +267,7 @@ function fresh(known: KnownServer): Entry {
     isNear: true,
     silentSinceMs: null,
     why: "",
+    hasRefused: false,
     askedMs: Number.NEGATIVE_INFINITY,
     answeredMs: Number.NEGATIVE_INFINITY,
     ping: null,

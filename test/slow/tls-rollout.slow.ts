@@ -62,10 +62,11 @@ test("a running datacenter turns TLS on and changes its authority", { timeout: 6
   };
   const restart = async (agent: ConfiguredAgent): Promise<void> => {
     await writers.get(agent)!.stop();
-    // With or without TLS, a server that exits breaks off a write that it is forwarding for a client agent.
-    await writers.get(client)!.stop();
+    // A server of 0.1.0 breaks off the writes that it is forwarding for a client agent.
+    const dropsWrites = agent !== client && agent.tool !== toolFile();
+    if (dropsWrites) await writers.get(client)!.stop();
     await agent.signal("SIGTERM");
-    if (agent !== client) writers.get(client)!.start();
+    if (dropsWrites) writers.get(client)!.start();
     agent.tool = toolFile();
     agent.start();
     await agent.answers("/v1/catalog/nodes?consistent");
