@@ -113,7 +113,9 @@ export function changesSince(tables: Tables, args: ChangesArgs, lastIndex: numbe
 export function rangeAfter(tables: Tables, args: RangeArgs, lastIndex: number): Feed {
   const { prefix, after } = args;
   const head = header(tables, prefix);
-  const from = after === "" ? prefix : after + "\u0000";
+  // The reader is authorized for the prefix only, and chooses the cursor freely.
+  const next = after === "" ? prefix : after + "\u0000";
+  const from = next > prefix ? next : prefix;
   const to = prefixEnd(prefix);
   const keys: string[] = [];
   const limit = args.versionsMax + 1;
