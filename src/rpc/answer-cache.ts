@@ -8,6 +8,8 @@ import { KeptAnswer, type Question } from "./kept-answer.ts";
 const UNUSED_MS = 72 * 3_600_000;
 /** The capacity, in small answers (see `answerWeight`). Each entry may cost a blocking query. */
 const WEIGHT_MAX = 2048;
+/** Longer questions are not cached, because an asker without rights could fill the memory with them. */
+const KEY_CHARS_MAX = 16_000;
 
 /** Dependencies of `AnswerCache`. */
 export interface AnswerCacheOptions {
@@ -50,6 +52,7 @@ export class AnswerCache {
     // A blocking query bypasses the cache if the cache cannot watch for changes.
     if (this.#isStopped || (options.index > 0 && question.isSimple !== true && !canFollow)) return question.ask(plain);
     const key = `${question.datacenter}\n${question.key}`;
+    if (key.length > KEY_CHARS_MAX) return question.ask(plain);
     const place = this.#places.get(key) ?? this.#placeFor(key, question, canFollow);
     this.#places.delete(key);
     this.#places.set(key, place);

@@ -11,6 +11,8 @@ import { type ResolvedToken, type RightsClock, TokenRights } from "./token-right
 
 const TOKENS_MAX = 8192;
 const UNRESOLVED_MAX = 1024;
+/** Longer secrets are refused without a call, so that cached refusals stay small. */
+const SECRET_CHARS_MAX = 8192;
 /** How long a refusal or a fallback is cached. It is short because the token may be about to be created. */
 const UNRESOLVED_TTL_MS = 1000;
 /** How long `extend-cache` waits for a refresh before it uses the cached rights. DNS clients give up after 5 s. */
@@ -83,6 +85,7 @@ export class RemoteRights {
 
   /** Refreshes a stale entry. Null if there is nothing to wait for. @param ttlMinMs overrides a shorter time to live. */
   load(secret: string, ttlMinMs: number): Promise<void> | null {
+    if (secret.length > SECRET_CHARS_MAX) return null;
     const { timers, acl } = this.#host;
     const entry = this.#entry(secret);
     if (entry !== undefined && timers.now < Math.max(entry.staleAtMs, entry.fetchedAtMs + ttlMinMs)) return null;
@@ -92,6 +95,7 @@ export class RemoteRights {
 
   /** The outcome of the last `load`. @throws OperationalError */
   rightsOf(secret: string): TokenRights {
+    if (secret.length > SECRET_CHARS_MAX) throw aclNotFound();
     const outcome = this.#entry(secret)?.outcome;
     // The route retries after this error, and loads the token again.
     if (outcome === undefined) throw new OperationalError("no-leader", "The ACL token is not resolved yet: try again");

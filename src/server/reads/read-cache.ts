@@ -8,6 +8,9 @@ import type { StateStore } from "../../state/store.ts";
 import type { Watches, WatchHandle } from "../../state/watch.ts";
 import { TwoGenerationCache } from "../../util/two-generation-cache.ts";
 
+/** A key counts too, because an asker without rights can make it as long as a request. */
+const KEY_CHARS_AN_ANSWER = 1024;
+
 class CachedRead<R> implements SharedRead<R> {
   readonly read: Read<R>;
   readonly encodings = new Map<string, unknown>();
@@ -15,9 +18,9 @@ class CachedRead<R> implements SharedRead<R> {
   fresh = true;
   handle: WatchHandle | null = null;
 
-  constructor(read: Read<R>) {
+  constructor(read: Read<R>, key: string) {
     this.read = read;
-    this.weight = answerWeight(read.value);
+    this.weight = answerWeight(read.value) + Math.floor(key.length / KEY_CHARS_AN_ANSWER);
   }
 
   /** Marks the answer as out of date. */
@@ -49,7 +52,7 @@ export class ReadCache {
     if (key === null) return unshared(endpoint.run(state, args));
     const found = this.#kept.get(key) as CachedRead<R> | undefined;
     if (found?.fresh) return found;
-    const kept = new CachedRead(endpoint.run(state, args));
+    const kept = new CachedRead(endpoint.run(state, args), key);
     kept.handle = this.#watches.onTouch(kept.read.topics, () => kept.drop());
     this.#kept.set(key, kept);
     return kept;

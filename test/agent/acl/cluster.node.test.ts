@@ -208,3 +208,15 @@ test("ACLs are turned on in a running datacenter, off, and on again", async () =
   assert.deepEqual([await read(secret), await read("")], [200, 403]);
   await cluster.stop();
 });
+
+test("a client agent caches neither an overlong token nor an overlong question", async (t) => {
+  const { cluster, server, client, self } = await serverAndClient();
+  const long = "x".repeat(20_000);
+  const { mock } = t.mock.method(server.running!.agent.route, "act");
+  assert.deepEqual([await self(long), mock.callCount()], [403, 0]);
+  const { blocked } = server.server;
+  for (const _ of [1, 2]) assert.equal(await statusOf(api(client), `health/service/${long}?cached`, ""), 200);
+  await manage(api(client), "PUT", "kv/a", "2");
+  assert.equal(server.server.blocked, blocked);
+  await cluster.stop();
+});
