@@ -194,7 +194,7 @@ export const catalogNode: QueryEndpoint<string, Node | null> = {
   needs: anyToken,
   visible: (node, rights) => (node !== null && seesNode(rights, node.Node) ? node : null),
   run: (state, node) => state.node(node),
-  key: (node) => `catalog.node-record:${node}`,
+  key: (node) => keyOf("catalog.node-record", node),
 };
 
 /** The first node with this address, or null. Used for reverse lookups. */
@@ -207,7 +207,7 @@ export const catalogNodeByAddress: QueryEndpoint<string, Node | null> = {
     return state.nodes().value.find((node) => node.Address === first.Address && seesNode(rights, node.Node)) ?? null;
   },
   run: (state, address) => state.nodeByAddress(address),
-  key: (address) => `catalog.node-by-address:${address}`,
+  key: (address) => keyOf("catalog.node-by-address", address),
 };
 
 /** The first service instance whose service address matches, or null. */
@@ -221,7 +221,7 @@ export const catalogServiceByAddress: QueryEndpoint<string, NodeService | null> 
     return all.find((row) => row.Service.Address === first.Address && seesInstance(rights, row))?.Service ?? null;
   },
   run: (state, address) => state.serviceByAddress(address),
-  key: (address) => `catalog.service-by-address:${address}`,
+  key: (address) => keyOf("catalog.service-by-address", address),
 };
 
 export interface NodeServicesArgs {
@@ -249,7 +249,7 @@ export const catalogNodeServices: QueryEndpoint<NodeServicesArgs, NodeServices |
     const Services = read.value.Services.filter((service) => matches(nodeServiceShape(service)));
     return { ...read, value: { Node: read.value.Node, Services } };
   },
-  key: ({ node, filter, byId }) => keyOf("catalog.node", node, filter, byId),
+  key: ({ node, filter, byId }) => keyOf("catalog.node", node, filter, Boolean(byId)),
 };
 
 const prefixed = (name: string, narrowing: string | null): string | null =>

@@ -93,6 +93,8 @@ export function judgedConfigEntry(given: ConfigEntryInput): ConfigEntryInput {
     throw new OperationalError("permission-denied", "Permission denied: only writable by controller");
   const entry = structuredCopy(given) as EntryFields;
   try {
+    // A forwarding agent may not have checked the types of the fields.
+    readConfigEntry(given);
     completeEntry(kind, entry);
     checkEntry(kind, entry);
   } catch (error) {

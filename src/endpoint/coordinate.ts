@@ -2,8 +2,8 @@
 import { toRead } from "../acl/rights.ts";
 import { OperationalError } from "../types/error.ts";
 import type { NodeCoordinate } from "../types/records.ts";
-import { nodeNeeds } from "./catalog-needs.ts";
-import { anyToken, type CommandEndpoint, everything, type Prepared, type QueryEndpoint } from "./endpoint.ts";
+import { nodeNeeds, nodeSpellings } from "./catalog-needs.ts";
+import { anyToken, type CommandEndpoint, everything, keyOf, type Prepared, type QueryEndpoint } from "./endpoint.ts";
 import { visibleByNode } from "./visible.ts";
 
 const DIMENSIONS = 8;
@@ -18,21 +18,21 @@ export const coordinateNodes: QueryEndpoint<string, readonly NodeCoordinate[]> =
     const read = state.coordinates();
     return segment === "" ? read : { ...read, value: read.value.filter(({ Segment }) => Segment === segment) };
   },
-  key: (segment) => `coordinate.nodes:${segment}`,
+  key: (segment) => keyOf("coordinate.nodes", segment),
 };
 
 /** One node's coordinates. */
 export const coordinateNode: QueryEndpoint<string, readonly NodeCoordinate[]> = {
   kind: "query",
   name: "coordinate.node",
-  needs: (node) => [toRead("node", node)],
+  needs: (node, state) => nodeSpellings(state, node).map((name) => toRead("node", name)),
   visible: everything,
   run(state, node) {
     const read = state.coordinates(node);
     // Consul repeats the name as it was asked for.
     return { ...read, value: read.value.map((row) => ({ ...row, Node: node })) };
   },
-  key: (node) => `coordinate.node:${node}`,
+  key: (node) => keyOf("coordinate.node", node),
 };
 
 export const coordinateUpdate: CommandEndpoint<NodeCoordinate[], true> = {

@@ -6,7 +6,7 @@ import { OperationalError } from "../types/error.ts";
 import type { PreparedQuery } from "../types/records.ts";
 import { isUuid } from "../util/bytes.ts";
 import { parseDuration } from "../util/duration.ts";
-import { anyToken, type CommandEndpoint, type Prepared, type QueryEndpoint } from "./endpoint.ts";
+import { anyToken, type CommandEndpoint, keyOf, type Prepared, type QueryEndpoint } from "./endpoint.ts";
 import type { FailoverResult } from "./failover.ts";
 import { byDistance, hasMeta } from "./narrowing.ts";
 import { hasName, isListed, queryNeeds, redacted, storedNeeds, withoutSecrets } from "./query-needs.ts";
@@ -118,7 +118,7 @@ export const queryGet: QueryEndpoint<string, readonly PreparedQuery[]> = {
     if (read.value === null) throw new OperationalError("not-found", "Query not found");
     return { ...read, value: [read.value] };
   },
-  key: (id) => `query.get:${id}`,
+  key: (id) => keyOf("query.get", id),
 };
 
 /** Resolves an ID or name to a query and renders its template. @throws OperationalError `not-found`. */
@@ -134,7 +134,7 @@ export const queryExplain: QueryEndpoint<string, PreparedQuery> = {
     const { query, template } = read.value;
     return { ...read, value: template ? renderTemplate(query, idOrName) : query };
   },
-  key: (idOrName) => `query.explain:${idOrName}`,
+  key: (idOrName) => keyOf("query.explain", idOrName),
 };
 
 export interface QueryExecution {

@@ -5,7 +5,7 @@ import { OperationalError } from "../types/error.ts";
 import type { Session } from "../types/records.ts";
 import { parseDuration } from "../util/duration.ts";
 import { nodeSpellings } from "./catalog-needs.ts";
-import { anyToken, type CommandEndpoint, type Prepared, type QueryEndpoint } from "./endpoint.ts";
+import { anyToken, type CommandEndpoint, keyOf, type Prepared, type QueryEndpoint } from "./endpoint.ts";
 import { isPassing } from "./health.ts";
 import { keep } from "./visible.ts";
 
@@ -106,7 +106,7 @@ export const sessionInfo: QueryEndpoint<string, readonly Session[]> = {
     const { value, index, topics } = state.session(id);
     return { value: value === null ? [] : [value], index, topics };
   },
-  key: (id) => `session.info:${id}`,
+  key: (id) => keyOf("session.info", id),
 };
 
 export const sessionsOfNode: QueryEndpoint<string, readonly Session[]> = {
@@ -115,7 +115,7 @@ export const sessionsOfNode: QueryEndpoint<string, readonly Session[]> = {
   needs: anyToken,
   visible: visibleSessions,
   run: (state, node) => state.nodeSessions(node),
-  key: (node) => `session.node:${node}`,
+  key: (node) => keyOf("session.node", node),
 };
 
 export const sessionList: QueryEndpoint<null, readonly Session[]> = {

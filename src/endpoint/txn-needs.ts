@@ -3,6 +3,7 @@
 import { type Need, type Rights, toRead, toWrite } from "../acl/rights.ts";
 import type { TxnOperation, TxnOutcome, TxnResult } from "../state/command.ts";
 import type { StateStore } from "../state/store.ts";
+import { OperationalError } from "../types/error.ts";
 import { checkNeeds, checkOwner, nodeNeeds, nodeSpellings, serviceNeeds } from "./catalog-needs.ts";
 import type { Guarded } from "./endpoint.ts";
 import { seesKey, seesNode, seesService } from "./visible.ts";
@@ -59,6 +60,17 @@ function visibleResults(outcome: TxnOutcome, rights: Rights): TxnOutcome {
   return Results.length === outcome.Results.length ? outcome : { ...outcome, Results };
 }
 
+const OPERATIONS_MAX = 128;
+
+/** Reads need no permission, and each can copy the whole store. @throws OperationalError `payload-too-large` */
+export function checkTxnLength({ length }: readonly unknown[]): void {
+  if (length > OPERATIONS_MAX)
+    throw new OperationalError(
+      "payload-too-large",
+      `Transaction contains too many operations (${length} > ${OPERATIONS_MAX})`,
+    );
+}
+
 function guard(
   needsOfGet: (operation: TxnOperation, state: StateStore) => Need[],
   visible: TxnGuard["visible"],
@@ -68,7 +80,10 @@ function guard(
       operation.verb === "get" ? needsOfGet(operation, state) : operationNeeds(operation, all, state),
     );
   return {
-    needs: (operations, state) => needsOfEach(operations, state).flat(),
+    needs(operations, state) {
+      checkTxnLength(operations);
+      return needsOfEach(operations, state).flat();
+    },
     visible,
     denied: (rights, operations, state) => ({
       Results: null,

@@ -1,5 +1,6 @@
 // /v1/txn: https://developer.hashicorp.com/consul/api-docs/txn.
 import { kvKeyProblem } from "../endpoint/kv.ts";
+import { checkTxnLength } from "../endpoint/txn-needs.ts";
 import { txnApply, txnFaults, txnIsRead, txnRead, txnResultShape } from "../endpoint/txn.ts";
 import type { TxnCatalogVerb, TxnError, TxnKVVerb, TxnOperation, TxnOutcome } from "../state/command.ts";
 import { OperationalError } from "../types/error.ts";
@@ -30,7 +31,6 @@ export const txnRoutes: readonly RouteRow[] = [
   },
 ];
 
-const OPERATIONS_MAX = 128;
 /** Leaves room for base64, which adds a third, and for field names. */
 const BODY_FACTOR = 2;
 
@@ -48,11 +48,7 @@ async function run(c: Context): Promise<Reply> {
   const { kvMaxValueBytes, txnMaxRequestBytes } = c.agent.config;
   const max = Math.max(kvMaxValueBytes, txnMaxRequestBytes);
   const decoded = await c.json(body, "Failed to parse body", max * BODY_FACTOR);
-  if (decoded.length > OPERATIONS_MAX)
-    throw new OperationalError(
-      "payload-too-large",
-      `Transaction contains too many operations (${decoded.length} > ${OPERATIONS_MAX})`,
-    );
+  checkTxnLength(decoded);
   const operations = decoded.map((operation) => operationOf(operation, kvMaxValueBytes));
   const refused = catalogFaults(decoded);
   if (refused.length > 0) {

@@ -1,0 +1,61 @@
+// Any agent can call an endpoint with arguments, call ids and write names that no HTTP route would produce.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { kvList } from "../../src/endpoint/kv.ts";
+import { ReadCache } from "../../src/server/reads/read-cache.ts";
+import type { Feed } from "../../src/state/kv-feed.ts";
+import { StateStore } from "../../src/state/store.ts";
+import { Watches } from "../../src/state/watch.ts";
+import { FilledDatacenter, NODE, ROOT } from "./filled-datacenter.ts";
+
+test("forged calls: a cursor cannot leave the prefix that was authorized", () =>
+  FilledDatacenter.use(async (dc) => {
+    const token = await dc.token("key_prefix:z/:read");
+    await dc.must("PUT kv/z/own", "1");
+    for (const name of ["kv.range", "kv.changes"])
+      for (const after of ["!", ["!"], 0]) {
+        const args = { prefix: "z/", after, index: 1, versionsMax: 9, bytesMax: 999 };
+        const { Versions } = (await dc.call({ name, args, token })) as Feed;
+        assert.deepEqual(
+          Versions.map(({ Key }) => Key),
+          ["z/own"],
+        );
+      }
+  }));
+
+test("forged calls: an argument of the wrong type does not poison the answers of others", () =>
+  FilledDatacenter.use(async (dc) => {
+    for (const [name, args] of [
+      ["coordinate.nodes", ""],
+      ["catalog.node-by-address", NODE.Address],
+      ["catalog.service-by-address", "10.0.0.9"],
+    ]) {
+      await dc.call({ name, args: [args] }).catch(() => {});
+      assert.match(JSON.stringify(await dc.call({ name, args, token: ROOT })), /hush/, name);
+    }
+  }));
+
+test("forged calls: a transaction has the same limit as over HTTP", () =>
+  FilledDatacenter.use(async (dc) => {
+    const args = Array.from({ length: 129 }, () => ({ kind: "kv", verb: "get-tree", key: "" }));
+    for (const name of ["txn.read", "txn.apply"]) await assert.rejects(dc.call({ name, args }), /too many operations/);
+  }));
+
+test("forged calls: a malformed config entry is not stored", () =>
+  FilledDatacenter.use(async (dc) => {
+    const token = await dc.token("service:own:write");
+    const entry = { Kind: "service-defaults", Name: "own", ExternalSNI: [{}] };
+    await assert.rejects(dc.call({ name: "config-entry.set", args: { entry, cas: null }, token }), /ExternalSNI/);
+  }));
+
+test("forged calls: another spelling of a node does not reveal its coordinates", () =>
+  FilledDatacenter.use(async (dc) => {
+    const token = await dc.token("node_prefix::read node:hush:deny");
+    assert.equal((await dc.ask(token, "GET coordinate/node/HUSH")).status, 403);
+  }));
+
+test("forged calls: long names count against the capacity of the read cache", () => {
+  const [cache, state] = [new ReadCache(new Watches(), 100), new StateStore()];
+  const [first] = ["a", "b", "c"].map((letter) => cache.run(state, kvList, letter.repeat(100_000)));
+  assert.equal(first?.fresh, false);
+});
