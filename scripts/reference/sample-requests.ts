@@ -96,6 +96,7 @@ const VARIANTS: Record<string, Variant[]> = {
   "GET /v1/kv/*": RECURSE,
   "DELETE /v1/kv/*": RECURSE,
   "/v1/watch/kv/*": RECURSE,
+  "/v1/watch": [{ label: "that of each watch, such as", suffix: "?of=kv/web" }],
   "/v1/catalog/register": [{ body: { Node: "n2", Address: "10.0.0.2", Service: { Service: "web" } } }],
   "/v1/catalog/deregister": [
     { label: "node", body: { Node: "n1" } },
