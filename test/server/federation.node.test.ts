@@ -5,6 +5,7 @@ import { test } from "node:test";
 import type { AgentConfig } from "../../src/config/agent-config.ts";
 import { primaryStepDown } from "../../src/endpoint/federation.ts";
 import { askedBy, newRequest } from "../../src/rpc/request.ts";
+import { concat } from "../../src/util/bytes.ts";
 import type { TestBody, TestReply } from "../support/agent.ts";
 import { Cluster, type Node } from "./cluster.ts";
 
@@ -385,5 +386,19 @@ test("a move by force: the old primary that comes back gives way, and says what 
     const logs = cluster.serversOf("dc1").flatMap(({ logs: lines }) => lines);
     assert.ok(logs.some(({ message }) => message.includes("no longer the primary")));
     assert.match(JSON.stringify(logs.filter(({ message }) => message.includes("to match the primary"))), /late/);
+  });
+});
+
+test("a secondary: after a restore it drops at once what the primary has deleted since the snapshot", async () => {
+  await withPrimary({ seed: 2, datacenters: ["dc1", "dc2"] }, async (cluster) => {
+    const node = leader(cluster, "dc2");
+    await ask(cluster, node, "PUT", "/v1/config", defaults("a"));
+    await untilEntries(cluster, "dc2", "a http");
+    const snapshot = concat(await cluster.run(Array.fromAsync(node.server.backup().chunks())));
+    await ask(cluster, node, "DELETE", "/v1/config/service-defaults/a");
+    await untilEntries(cluster, "dc2", "");
+    await cluster.advance(1000);
+    await cluster.run(node.running!.agent.serverRole.restore(snapshot));
+    await cluster.until(() => entries(cluster, "dc2") === "", "the entry is gone again", 2000);
   });
 });

@@ -311,6 +311,7 @@ export class ServerRole {
     // The snapshot may come from another cluster, so this cluster registers its members again.
     this.#reconciler.reconcileAll();
     writeFirstAutopilot(this.server, this.#options.config, this.#logger);
+    this.server.federation.restored();
     this.#options.leaderFound();
   }
 
