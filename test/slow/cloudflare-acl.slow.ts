@@ -4,6 +4,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, test, type TestContext } from "node:test";
+import { releasedWorker } from "../release/released-worker.ts";
 import { ACL_ON, AclWorker, readKeys, SECRET } from "../runtimes/cloudflare/acl-worker.ts";
 import { Leaf, until } from "../runtimes/cloudflare/leaf-process.ts";
 import { bundle, HARNESS, sleptThrough } from "../runtimes/cloudflare/local-worker.ts";
@@ -103,6 +104,14 @@ describe("ACLs on Cloudflare", { concurrency: 3, timeout: 220_000 }, () => {
       for (const path of [...reads, "/dns-query?name=consul.service.consul", "/rpc/1/leaf"])
         assert.equal(await acl.status(SECRET, path), 503, path);
     });
+
+  test("objects of 0.1.0 serve nothing to a Worker with ACLs", async (t) => {
+    const others = { code: releasedWorker(), classes: ["DatacenterObject", "ReplicaObject"], bindings: { CONFIG: "" } };
+    const acl = await start(t, { REPLICA_REGIONS: "enam" }, { others });
+    const reads = ["", "?stale", "?index=1"].map((query) => `/v1/catalog/nodes${query}`);
+    for (const path of [...reads, "/v1/watch/catalog/nodes", "/dns-query?name=consul.service.consul"])
+      assert.equal(await acl.status("", path), 404, path);
+  });
 
   test("a leaf joins with the gateway secret, which gives its clients no rights", async (t) => {
     const token = "the-gateway-secret";
