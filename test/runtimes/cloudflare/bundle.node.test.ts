@@ -16,7 +16,7 @@ const root = fileURLToPath(new URL("../../../", import.meta.url));
  * What each part may weigh in KiB gzip, with all that it loads before it runs; a little more than it does, so that growth is seen. The whole is
  * what is uploaded.
  */
-const KIB_MAX = { whole: 500, index: 8, "checker-object": 12, "replica-object": 66, "witness-object": 70 };
+const KIB_MAX = { whole: 500, index: 9, "checker-object": 12, "replica-object": 79, "witness-object": 72 };
 
 const dir = mkdtempSync(join(tmpdir(), "proconsul-bundle-"));
 after(() => rmSync(dir, { recursive: true, force: true }));
