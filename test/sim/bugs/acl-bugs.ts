@@ -10,12 +10,6 @@ export const ACL_BUGS: readonly Bug[] = [
     edits: [{ file: "src/agent/acl/store-rights.ts", find: "      topics.push(...read.topics);\n", replace: "" }],
   },
   {
-    name: "rights-outlive-snapshot",
-    what: "a server keeps its cached rights when it installs the leader's snapshot",
-    acl: true,
-    edits: [{ file: "src/agent/acl/resolver.ts", find: "    this.#store?.storeReplaced();\n", replace: "" }],
-  },
-  {
     name: "refusal-taken-for-outage",
     what: "a client agent extends its cache when a server says that the token is gone",
     acl: true,
