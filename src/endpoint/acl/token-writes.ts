@@ -85,7 +85,7 @@ export const aclTokenUpdate: CommandEndpoint<TokenDraft, AclToken> = aclCommand(
     const before = liveToken(context, { ...draft, id: draft.AccessorID });
     if (before === null) throw invalidAcl(`Cannot find token ${quote(draft.AccessorID)}`);
     const { AccessorID, SecretID, Local, AuthMethod, ExpirationTime, CreateTime } = before;
-    if (draft.SecretID !== "" && context.state.aclTokenBySecret(draft.SecretID).value !== before)
+    if (draft.SecretID !== "" && context.state.aclTokenBySecret(draft.SecretID).value?.AccessorID !== AccessorID)
       throw invalidAcl("Changing a token's SecretID is not permitted");
     if (draft.Local !== Local) throw invalidAcl(`Cannot toggle local mode of ${AccessorID}`);
     if (draft.AuthMethod !== "" && draft.AuthMethod !== AuthMethod)
@@ -141,7 +141,7 @@ export const aclTokenDelete: CommandEndpoint<ByAccessor, true> = aclCommand({
     if (id === ANONYMOUS_ACCESSOR_ID) throw invalidAcl("Delete operation not permitted on the anonymous token");
     const token = state.aclToken(id).value;
     if (!isInReach(token, args)) throw new OperationalError("not-found", nothingToDelete("token").message);
-    if (token === state.aclTokenBySecret(asker).value)
+    if (token.AccessorID === state.aclTokenBySecret(asker).value?.AccessorID)
       throw invalidAcl("Deletion of the request's authorization token is not permitted");
     return { type: "acl.token-delete", id };
   },

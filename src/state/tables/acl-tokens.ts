@@ -7,9 +7,11 @@ import { utf8 } from "../../util/bytes.ts";
 import { flag, type Form, integer, number, optional, record, text } from "../../util/shape-check.ts";
 import { GRANT_FIELDS, linksForm } from "../acl/grant-form.ts";
 import type { Unindexed } from "../command.ts";
-import { fold } from "../key.ts";
-import { RowTable } from "../row-table.ts";
-import { type TableDescriptor, withIndexes } from "../table-descriptor.ts";
+import { fold, join, prefixEnd, under } from "../key.ts";
+import { collect, createOrderedMap, type OrderedMap } from "../ordered-map.ts";
+import { StoredMap } from "../stored-map.ts";
+import type { StateStorage } from "../stored-tables.ts";
+import { type Table, type TableDescriptor, type TableSnapshot, withIndexes } from "../table-descriptor.ts";
 
 /** The whole table. */
 export const ACL_TOKENS_TOPIC = "acl-tokens";
@@ -35,29 +37,65 @@ export const aclTokenForm: Form<Unindexed<AclToken>> = record<Unindexed<AclToken
   Hash: text,
 });
 
-class TokenTable extends RowTable<AclToken> {
-  readonly #bySecret = this.index((token) => [secretDigest(token.SecretID)]);
-  readonly #byMethod = this.index(({ AuthMethod }) => (AuthMethod === undefined ? [] : [fold(AuthMethod)]));
-  readonly #byExpiry = this.index(({ ExpirationTime }) =>
-    ExpirationTime === undefined ? [] : [String(ExpirationTime).padStart(16, "0")],
-  );
+const ROWS = "aclTokens";
+const INDEX = "aclTokens-index";
+const BY_EXPIRY = "expiry:";
+const bySecret = (secret: string): string => `secret:${secretDigest(secret)}`;
+const byMethod = (name: string): string => `method:${fold(name)}`;
+
+const termsOf = ({ SecretID, AuthMethod, ExpirationTime }: AclToken): string[] => [
+  bySecret(SecretID),
+  ...(AuthMethod === undefined ? [] : [byMethod(AuthMethod)]),
+  ...(ExpirationTime === undefined ? [] : [BY_EXPIRY + String(ExpirationTime).padStart(16, "0")]),
+];
+
+/** On storage, tokens are read row by row, because every wake-up needs one. Two reads may return different objects. */
+class TokenTable implements Table<AclToken> {
+  readonly records: OrderedMap<AclToken>;
+  /** Row keys, by term and row key. */
+  readonly #index: OrderedMap<string>;
+
+  constructor(storage: StateStorage | null) {
+    this.records = storage === null ? createOrderedMap() : new StoredMap(storage, ROWS);
+    this.#index = storage === null ? createOrderedMap() : new StoredMap(storage, INDEX);
+  }
+
+  write(key: string, before: AclToken | null, after: AclToken | null): void {
+    if (after === null) this.records.delete(key);
+    else this.records.set(key, after);
+    if (before !== null) for (const term of termsOf(before)) this.#index.delete(join(term, key));
+    if (after !== null) for (const term of termsOf(after)) this.#index.set(join(term, key), key);
+  }
+
+  snapshot(): TableSnapshot<AclToken> {
+    return this.records.snapshot();
+  }
+
+  all(): AclToken[] {
+    return collect(this.records, "");
+  }
 
   get(accessorId: string): AclToken | null {
     return this.records.get(fold(accessorId)) ?? null;
   }
 
   withSecret(secret: string): AclToken | null {
-    return this.#bySecret.list(secretDigest(secret))[0] ?? null;
+    return this.#find(under(bySecret(secret)), 1)[0] ?? null;
   }
 
   ofMethod(name: string): AclToken[] {
-    return this.#byMethod.list(fold(name));
+    return this.#find(under(byMethod(name)), Infinity);
   }
 
   /** The tokens that expire first, earliest first. */
   expiring(limit: number): AclToken[] {
+    return this.#find(BY_EXPIRY, limit);
+  }
+
+  #find(prefix: string, limit: number): AclToken[] {
     const tokens: AclToken[] = [];
-    this.#byExpiry.visit((token) => tokens.push(token) < limit);
+    for (const [, key] of this.#index.scan(prefix, prefixEnd(prefix)))
+      if (tokens.push(this.records.get(key)!) >= limit) break;
     return tokens;
   }
 }
@@ -69,7 +107,8 @@ export const aclTokens: TableDescriptor<AclToken, TokenTable> = {
   label: "ACLToken",
   form: withIndexes(aclTokenForm),
   key: (row) => fold(row.AccessorID),
-  create: () => new TokenTable(),
+  create: (_floor, storage) => new TokenTable(storage),
+  ownStorage: [ROWS, INDEX],
   topics: ({ key, before, after }) => [
     ACL_TOKENS_TOPIC,
     aclTokenTopic(key),

@@ -13,6 +13,9 @@ import type { StateStorage } from "../../../src/state/stored-tables.ts";
 import { canonical, kv, random } from "../../state/fixtures.ts";
 import { CHECKS, Generator, NODES, PREFIXES, SERVICES, SESSIONS } from "../../state/generator.ts";
 import { FakeStorage } from "./fake-storage.ts";
+import { managementToken } from "../../../src/endpoint/acl/token-writes.ts";
+import { TABLE_BY_NAME } from "../../../src/state/schema.ts";
+import { Tables } from "../../../src/state/tables.ts";
 
 function fake(): FakeStorage {
   const storage = new FakeStorage();
@@ -195,4 +198,21 @@ test("a record larger than a row may be is whole by every way to it, and leaves 
   next.set("b", large, 1);
   next.clear();
   assert.equal(storage.sql.exec("SELECT * FROM state").toArray().length, 0);
+});
+
+test("a wake-up finds a token and the next expiry without reading all tokens", (t) => {
+  const storage = over(fake());
+  const before = Object.assign(new Tables(storage), { level: 2 });
+  for (let n = 0; n < 500; n++) {
+    const fields = { AccessorID: `a${n}`, SecretID: `s${n}`, Description: "", CreateTime: 0, ExpirationTime: 900 - n };
+    before.writeRow(TABLE_BY_NAME.get("aclTokens")!, `a${n}`, null, managementToken(fields));
+  }
+  let rows = 0;
+  const counting: StateStorage = { ...storage, decode: (bytes) => (rows++, decode(bytes)) };
+  const { aclTokens } = Object.assign(new Tables(counting), { level: 2 });
+  assert.equal(aclTokens.withSecret("s7")?.AccessorID, "a7");
+  assert.equal(aclTokens.withSecret("unknown"), null);
+  assert.equal(aclTokens.expiring(1)[0]?.AccessorID, "a499");
+  t.diagnostic(`${rows} rows`);
+  assert.ok(rows < 50);
 });
