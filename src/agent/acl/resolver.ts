@@ -27,6 +27,7 @@ import { AclWarnings } from "./warnings.ts";
 const ROOT_NAMES: readonly string[] = ["allow", "deny", "manage"];
 /** With `role_ttl = 0`, every cached answer would otherwise cost a call. */
 const CACHED_TTL_MIN_MS = 1000;
+const OPERATOR_RULE = 'operator = "write"';
 
 /** What the resolver needs from its agent. */
 export interface ResolverAgent extends RightsClock {
@@ -55,6 +56,8 @@ export class TokenResolver implements RightsResolver {
   #recovery: TokenRights | null = null;
   /** Everybody's rights while the store has no tokens. */
   #uninitialized: TokenRights | null = null;
+  /** The rights of `initial_management` meanwhile. It must be able to remove a server that holds the level back. */
+  #operator: TokenRights | null = null;
 
   constructor(agent: ResolverAgent, fetch: FetchToken) {
     const { config, platform, timers, metrics, tokens, logs } = agent;
@@ -93,7 +96,8 @@ export class TokenResolver implements RightsResolver {
       sourceChanged: () => {
         this.#remote.clear();
         this.#uninitialized?.end();
-        this.#uninitialized = null;
+        this.#operator?.end();
+        this.#uninitialized = this.#operator = null;
         changed();
       },
     });
@@ -137,7 +141,14 @@ export class TokenResolver implements RightsResolver {
     if (store.isInitialized) throw aclNotFound();
     if (this.#server?.leader) this.warnings.uninitialized(this.#server.state.level);
     const agent = this.#agent;
-    return (this.#uninitialized ??= new TokenRights(agent, defaultRules(agent.config.acl), ANONYMOUS_ACCESSOR_ID));
+    const { acl } = agent.config;
+    if (isSameSecret(secret, acl.tokens.initialManagement))
+      return (this.#operator ??= new TokenRights(
+        agent,
+        this.#rules.compile([OPERATOR_RULE], acl),
+        "initial-management",
+      ));
+    return (this.#uninitialized ??= new TokenRights(agent, defaultRules(acl), ANONYMOUS_ACCESSOR_ID));
   }
 
   /**
@@ -149,7 +160,7 @@ export class TokenResolver implements RightsResolver {
     const rights = this.rightsOf(asker);
     if (rights.token !== null) return rights.token;
     if (rights === this.#recovery) throw aclNotFound();
-    if (rights !== this.#uninitialized) {
+    if (rights !== this.#uninitialized && rights !== this.#operator) {
       if (rights.accessorId === INACTIVE_ACCESSOR) return null;
       throw new OperationalError("datacenter-unreachable", "The primary datacenter cannot be asked for the ACL token");
     }

@@ -198,6 +198,8 @@ test("ACLs are turned on in a running datacenter, off, and on again", async () =
   assert.equal(await statusOf(api(follower), "kv/a", ROOT), 403);
   assert.equal((await api(follower).fetch("PUT", "/v1/kv/a", "2")).status, 403);
   assert.ok(hasLogged(follower, "held at level 1"));
+  assert.equal(await statusOf(api(follower), "operator/raft/configuration", ROOT), 200);
+  assert.equal(await statusOf(api(follower), "operator/raft/configuration", ""), 403);
 
   await turn(true, cluster.servers);
   const { secret } = await newToken(api(client), readKeys("a"));
