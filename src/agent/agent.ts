@@ -11,6 +11,7 @@ import type { Topology } from "../rpc/authority.ts";
 import type { DatacenterRouter } from "../rpc/datacenter-router.ts";
 import { Gate } from "../rpc/gate.ts";
 import type { GatewayDoor } from "../rpc/gateway-door.ts";
+import type { PeerClient } from "../rpc/peer-door.ts";
 import { READ_NOW } from "../rpc/request.ts";
 import { Route } from "../rpc/route.ts";
 import { type Member, poolNodes } from "../server/leader/reconcile.ts";
@@ -116,7 +117,7 @@ export class Agent implements Topology {
     this.#role = this.wan === null ? this.#makeClientRole() : this.#makeServerRole(this.wan.router, bootstrap);
     if (config.server) this.resolver?.useServer(this.server, () => this.local.serverUp());
     this.route = this.#makeRoute();
-    if (config.server) this.#network.serveRequests(this);
+    this.#network.serveRequests(this);
     const { route, encryption } = this;
     const pools = { lan: this.lan.pool, wan: this.wan?.pool ?? null };
     this.keyring = new Keyring({ config, platform, timers, random, route, encryption, ...pools });
@@ -250,6 +251,10 @@ export class Agent implements Topology {
 
   get encryption(): Encryption {
     return this.#network.encryption;
+  }
+
+  get memberClient(): PeerClient {
+    return this.#network.memberClient;
   }
 
   get gateway(): GatewayDoor {

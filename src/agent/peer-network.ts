@@ -3,14 +3,16 @@ import type { AgentConfig } from "../config/config-types.ts";
 import type { Timers } from "../host/timers.ts";
 import type { Platform } from "../platform.ts";
 import { CallDrain } from "../rpc/call-drain.ts";
-import { type CallServer, serveCalls } from "../rpc/call-server.ts";
+import { type CallServer, serveAction, serveCalls } from "../rpc/call-server.ts";
 import { GatewayDoor } from "../rpc/gateway-door.ts";
 import { LEGACY_CALLS } from "../rpc/legacy-calls.ts";
 import { PeerClient, PeerDoor } from "../rpc/peer-door.ts";
 import { RequestIds, RequestOutcomes } from "../rpc/request-ids.ts";
+import { memberMaintenance } from "./actions/maintenance.ts";
 import { callableEndpoints, isAllowedAtGateway } from "./actions/registry.ts";
 import type { Agent } from "./agent.ts";
 import { Encryption } from "./keys/encryption.ts";
+import { memberHandler, memberPeers } from "./pool/member-calls.ts";
 import { BACKUP_PART_PATH } from "./serving/backups.ts";
 import { serverAddress } from "./serving/server-role.ts";
 import type { Logger } from "./telemetry/logs.ts";
@@ -36,11 +38,14 @@ const GATEWAY_PATHS = [
 export class PeerNetwork {
   readonly encryption: Encryption;
   readonly client: PeerClient;
+  /** Calls members of the LAN pool at their gossip addresses. */
+  readonly memberClient: PeerClient;
   /** Takes the calls that arrive on the server port. */
   readonly door: PeerDoor;
   readonly gateway: GatewayDoor;
   readonly drain: CallDrain;
   readonly #behindGateway: PeerDoor;
+  readonly #memberDoor: PeerDoor;
   readonly #outcomes: RequestOutcomes;
   #config: AgentConfig;
 
@@ -51,7 +56,9 @@ export class PeerNetwork {
       platform,
       logger,
       handle: (path, bytes, from, isSealed) =>
-        answerGossip(path, bytes, from, isSealed) ?? this.door.handle(path, bytes, from),
+        answerMember(path, bytes, from) ??
+        answerGossip(path, bytes, from, isSealed) ??
+        this.door.handle(path, bytes, from),
     });
     const { peers: others, refusals } = this.encryption;
     const identity = {
@@ -73,6 +80,13 @@ export class PeerNetwork {
     const refused = (from: string, why: string): void => refusals.note(from, why);
     this.door = new PeerDoor(identity, bug, refused);
     this.#behindGateway = new PeerDoor(identity, bug, refused);
+    this.#memberDoor = new PeerDoor(identity, bug, refused);
+    const answerMember = memberHandler(this.#memberDoor, config.datacenter);
+    this.memberClient = new PeerClient(
+      identity,
+      memberPeers(this.encryption, config.datacenter),
+      this.client.requestIds,
+    );
     this.gateway = new GatewayDoor({
       door: this.#behindGateway,
       token: config.gatewayToken,
@@ -81,8 +95,10 @@ export class PeerNetwork {
     });
   }
 
-  /** Starts answering the requests that other agents forward to this server. */
+  /** Starts answering the requests that other agents forward to this one. */
   serveRequests(agent: Agent): void {
+    serveAction(this.#memberDoor, memberMaintenance, { route: agent.route, outcomes: this.#outcomes });
+    if (!agent.config.server) return;
     const { route, server, gate, serverRole, datacenter } = agent;
     const host: CallServer = {
       route,

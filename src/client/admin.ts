@@ -4,6 +4,8 @@ export type * from "./acl-types.ts";
 export type { AgentAdminArea } from "./agent-admin.ts";
 export type { CaArea } from "./ca.ts";
 export type { CaConfiguration, CaRoot, CaRoots, LeafCertificate } from "../types/ca.ts";
+export type { ChangesArea, JournalOptions, WatchMessage } from "./changes.ts";
+export type * from "../types/journal.ts";
 export type { Client } from "./client.ts";
 export { createClient } from "./client.ts";
 export type { CasOptions, ConfigArea } from "./config.ts";

@@ -1,7 +1,6 @@
 // Agent administration: https://developer.hashicorp.com/consul/api-docs/agent
 import { parseJson } from "./json.ts";
-import type { Read, ReadOptions, RequestOptions, Transport } from "./transport.ts";
-import { segment } from "./transport.ts";
+import { ClientError, type Read, type ReadOptions, type RequestOptions, segment, type Transport } from "./transport.ts";
 import type { AgentMember, AgentServiceHealth, UserMap } from "./types.ts";
 
 /** The agent methods that only operators need. */
@@ -15,6 +14,12 @@ export interface AgentAdminArea {
   metrics(options?: ReadOptions): Promise<Read<UserMap<unknown>>>;
   members(options?: ReadOptions & { wan?: boolean; segment?: string }): Promise<Read<AgentMember[]>>;
   maintenance(enable: boolean, reason?: string, options?: RequestOptions): Promise<void>;
+  /** Sets the maintenance mode of any node with an agent, or of one of its service instances. Not in Consul. */
+  maintenanceAt(
+    node: string,
+    enable: boolean,
+    options?: RequestOptions & { serviceId?: string; reason?: string },
+  ): Promise<void>;
   join(address: string, options?: RequestOptions & { wan?: boolean }): Promise<void>;
   leave(options?: RequestOptions): Promise<void>;
   forceLeave(node: string, options?: RequestOptions & { prune?: boolean; wan?: boolean }): Promise<void>;
@@ -47,6 +52,20 @@ export function agentAdminArea(transport: Transport): AgentAdminArea {
     metrics: (options) => transport.read("agent/metrics", options),
     members: (options) => transport.read("agent/members", options, { wan: options?.wan, segment: options?.segment }),
     maintenance: (enable, reason, options) => put("maintenance", options, { enable: String(enable), reason }),
+    async maintenanceAt(node, enable, { serviceId, reason, ...options } = {}) {
+      // Older agents and Consul ignore `node` and would change their own mode. Only newer agents refuse an empty one.
+      const probe = await transport.send({
+        method: "PUT",
+        path: "agent/maintenance",
+        query: { node: true },
+        options,
+        outcomes: [400],
+      });
+      if (!(await probe.text()).startsWith("Missing node name"))
+        throw new ClientError(501, "Maintenance at another node needs an agent of Proconsul 0.2.0 or later");
+      const path = serviceId === undefined ? "maintenance" : `service/maintenance/${segment(serviceId)}`;
+      await put(path, options, { node: node || true, enable: String(enable), reason });
+    },
     join: (address, { wan, ...options } = {}) => put(`join/${segment(address)}`, options, { wan: wan && "1" }),
     leave: (options) => put("leave", options),
     forceLeave: (node, { prune, wan, ...options } = {}) =>

@@ -3,6 +3,7 @@ import { aclArea, type AclArea } from "./acl.ts";
 import { agentAdminArea, type AgentAdminArea } from "./agent-admin.ts";
 import type { AgentArea } from "./agent.ts";
 import { caArea, type CaArea } from "./ca.ts";
+import { changesArea, type ChangesArea } from "./changes.ts";
 import { configArea, type ConfigArea } from "./config.ts";
 import { coordinateArea, type CoordinateArea } from "./coordinate.ts";
 import { type Client as EdgeClient, type ClientOptions, createClient as createEdgeClient } from "./edge.ts";
@@ -18,6 +19,7 @@ export interface Client extends EdgeClient {
   readonly query: QueryArea & QueryAdminArea;
   readonly acl: AclArea;
   readonly ca: CaArea;
+  readonly changes: ChangesArea;
   readonly event: EventArea;
   readonly config: ConfigArea;
   readonly operator: OperatorArea;
@@ -35,6 +37,7 @@ export function createClient(options: ClientOptions = {}): Client {
     query: { ...client.query, ...queryAdminArea(transport) },
     acl: aclArea(transport),
     ca: caArea(transport),
+    changes: changesArea(transport),
     event: eventArea(transport),
     config: configArea(transport),
     operator: operatorArea(transport),

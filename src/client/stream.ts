@@ -3,10 +3,8 @@
 import type { Uint64 } from "../types/records.ts";
 import { backoffMs, systemClock, TimeoutError, within } from "./clock.ts";
 import { parseJson, stringifyJson } from "./json.ts";
-import type { Read } from "./transport.ts";
-import { readMeta } from "./transport.ts";
-import type { WatchOptions, WatchSource, WatchTarget } from "./watch.ts";
-import { longPolls } from "./watch.ts";
+import { type Read, readMeta } from "./transport.ts";
+import { longPolls, type WatchOptions, type WatchSource, type WatchTarget } from "./watch.ts";
 
 /** The server sends a message about every 25 s. A stream that is silent for this long is dropped. */
 const SILENT_MS = 60_000;
@@ -90,7 +88,7 @@ export const streamsOrPolls: WatchSource = async function* streamed<T>(target: W
 };
 
 /** Parses the stream into messages. A keep-alive comment yields an empty message. */
-async function* messagesOf(
+export async function* messagesOf(
   read: () => Promise<ReadableStreamReadResult<Uint8Array>>,
 ): AsyncGenerator<Partial<Message>, void, undefined> {
   const decoder = new TextDecoder();

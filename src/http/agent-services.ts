@@ -1,4 +1,5 @@
 // /v1/agent/service…: https://developer.hashicorp.com/consul/api-docs/agent/service. The agent's own services.
+import { nodeMaintenance } from "../agent/actions/maintenance.ts";
 import {
   localHealthById,
   localHealthByName,
@@ -12,12 +13,14 @@ import { healthStatusCode, worstHealth } from "../agent/local/local-view.ts";
 import { decodeServiceDefinition } from "../config/definitions/service-definition.ts";
 import { nodeServiceFields } from "../filter/fields.ts";
 import { READ_NOW } from "../rpc/request.ts";
+import { OperationalError } from "../types/error.ts";
 import { raw } from "../util/decode.ts";
 import { stringifyJson } from "../util/json.ts";
 import type { Context } from "./context.ts";
+import { explainOldServer } from "./errors.ts";
 import { filteredMap } from "./filtered-map.ts";
 import { requireEnable } from "./query-values.ts";
-import { headerValue, jsonReply, reply, type Reply } from "./reply.ts";
+import { emptyReply, headerValue, jsonReply, reply, type Reply } from "./reply.ts";
 import type { RouteRow } from "./route-table.ts";
 import { localWaitOf } from "./wait-and-consistency.ts";
 
@@ -56,9 +59,9 @@ export const agentServiceRoutes: readonly RouteRow[] = [
     method: "PUT",
     path: "/v1/agent/service/maintenance/*",
     tail: "service",
-    params: ["enable", "reason"],
+    params: ["enable", "reason", "node"],
     summary: "Enables or disables maintenance mode for a service",
-    handle: maintenance,
+    handle: (c) => setMaintenance(c, c.requireTail("Missing service ID")),
   },
   {
     method: "GET",
@@ -86,9 +89,21 @@ async function register(c: Context): Promise<Reply> {
   return c.replyOf(localServiceRegister, { definition, replaceChecks: replace });
 }
 
-function maintenance(c: Context): Reply | Promise<Reply> {
-  const id = c.requireTail("Missing service ID");
-  return c.replyOf(localMaintenance, { id, enable: requireEnable(c), reason: c.query.get("reason") ?? "" });
+/** Sets the maintenance mode of a service, or of the node if `id` is empty. `?node=` names another agent. */
+export async function setMaintenance(c: Context, id: string): Promise<Reply> {
+  const node = c.query.get("node");
+  // The admin client recognizes support for `node` by this error.
+  if (node === "") throw new OperationalError("invalid-request", "Missing node name");
+  const args = { id, enable: requireEnable(c), reason: c.query.get("reason") ?? "" };
+  const { nodeName, datacenter } = c.agent.config;
+  if (node === null || (node === nodeName && (c.datacenter || datacenter) === datacenter))
+    return c.replyOf(localMaintenance, args);
+  try {
+    await c.act(nodeMaintenance, { ...args, node });
+  } catch (error) {
+    throw explainOldServer(error, "maintenance at another node");
+  }
+  return emptyReply();
 }
 
 /** Reads a service. If `?hash=` matches its content hash, waits for a change (Consul's hash-based blocking). */

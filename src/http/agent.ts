@@ -12,7 +12,6 @@ import {
   agentSelf,
   agentSetToken,
 } from "../agent/actions/self.ts";
-import { localMaintenance } from "../agent/actions/services.ts";
 import { formatJson, formatText } from "../agent/telemetry/logs.ts";
 import { parseLogLevel } from "../config/log-level.ts";
 import { aclsDisabled } from "../endpoint/acl/view.ts";
@@ -21,9 +20,9 @@ import { OperationalError } from "../types/error.ts";
 import { utf8 } from "../util/bytes.ts";
 import { object, string } from "../util/decode.ts";
 import { CONSUL_VERSION, VERSION } from "../version.ts";
+import { setMaintenance } from "./agent-services.ts";
 import type { Context } from "./context.ts";
 import { filteredRows } from "./filtered-map.ts";
-import { requireEnable } from "./query-values.ts";
 import { reply, type Reply } from "./reply.ts";
 import type { RouteRow } from "./route-table.ts";
 
@@ -73,10 +72,9 @@ export const agentRoutes: readonly RouteRow[] = [
   {
     method: "PUT",
     path: "/v1/agent/maintenance",
-    params: ["enable", "reason"],
+    params: ["enable", "reason", "node"],
     summary: "Enables or disables maintenance mode for the node",
-    handle: (c) =>
-      c.replyOf(localMaintenance, { id: "", enable: requireEnable(c), reason: c.query.get("reason") ?? "" }),
+    handle: (c) => setMaintenance(c, ""),
   },
   {
     method: "PUT",

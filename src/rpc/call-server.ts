@@ -4,6 +4,7 @@ import { decode, encode } from "../codec/value.ts";
 import { valueForm } from "../endpoint/registry.ts";
 import { OperationalError } from "../types/error.ts";
 import { fromNewerVersion, LEVELS } from "../version.ts";
+import type { ActionEndpoint } from "./action.ts";
 import type { Answer } from "./answer.ts";
 import type { Authority } from "./authority.ts";
 import {
@@ -25,7 +26,9 @@ import {
   type ActionRequest,
   type AnyEndpoint,
   type AnyRequest,
+  askedBy,
   type CommandRequest,
+  newRequest,
   type QueryRequest,
   READ_NOW,
   READ_STALE,
@@ -63,6 +66,21 @@ export function serveCalls(door: PeerDoor, host: CallServer): void {
   door.serve(LEGACY_LEADER_PATH, (_from, body) => answerCall(host, { ...readCall(body), leaderOnly: true }, encode));
   for (const { path, name, leaderOnly, read } of LEGACY_CALLS)
     door.serve(path, (_from, body) => answerCall(host, { name, leaderOnly, ...read(body) }, legacyReply));
+}
+
+/** Serves one action that writes and has no result. It needs no server. */
+export function serveAction(
+  door: PeerDoor,
+  action: ActionEndpoint<unknown, void>,
+  { route, outcomes }: Pick<CallServer, "route" | "outcomes">,
+): void {
+  door.serve(FORWARD_PATH, async (_from, body) => {
+    const { name, id, args, token = "" } = readCall(body);
+    if (name !== action.name) throw unknownEndpoint(name);
+    if (!isRequestId(id)) throw malformedCall();
+    await outcomes.once(id, () => route.act(newRequest(action, args, askedBy(token))));
+    return encode({ value: null });
+  });
 }
 
 /** Runs the writes of `write-batcher.ts` in order, on the leader. One that fails does not affect the others. */

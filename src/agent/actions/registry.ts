@@ -5,6 +5,7 @@ import { caConfigGet, caConfigSet, caEnsure, caIntroduce, caSign } from "./ca.ts
 import { datacenterList } from "./datacenters.ts";
 import { eventFire } from "./events.ts";
 import { keyringInAllPools, keyringInLanPool } from "./keyring.ts";
+import { nodeMaintenance } from "./maintenance.ts";
 import { meshSettings } from "./mesh-settings.ts";
 import { queryFailover } from "./query-failover.ts";
 import { rightsCheck, rightsExplain, tokenResolve, tokenRules } from "./rights.ts";
@@ -21,6 +22,7 @@ const FORWARDED_ACTIONS: readonly AnyEndpoint[] = [
   keyringInAllPools,
   keyringInLanPool,
   meshSettings,
+  nodeMaintenance,
   queryFailover,
   rightsCheck,
   rightsExplain,

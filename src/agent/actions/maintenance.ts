@@ -1,0 +1,98 @@
+// Maintenance mode at another agent. A server passes the request on with the asker's token, and both of them decide:
+// the agent because it cannot tell who calls it, and the server because the agent may have ACLs off.
+import { type Need, toWrite } from "../../acl/rights.ts";
+import { callAction } from "../../rpc/call.ts";
+import { malformedCall } from "../../rpc/legacy-calls.ts";
+import type { Peer } from "../../rpc/peer-door.ts";
+import { askedBy, newRequest } from "../../rpc/request.ts";
+import { fold } from "../../state/key.ts";
+import { OperationalError } from "../../types/error.ts";
+import type { Agent } from "../agent.ts";
+import { type AgentAction, LOCAL_WRITE } from "./action.ts";
+import { localMaintenance } from "./services.ts";
+
+interface Maintenance {
+  readonly node: string;
+  /** The service ID, or "" for the node itself. */
+  readonly id: string;
+  readonly enable: boolean;
+  readonly reason: string;
+}
+
+/** The only endpoint that members of the LAN pool can call on each other. */
+export const memberMaintenance: AgentAction<Maintenance, void> = {
+  ...LOCAL_WRITE,
+  name: "member.maintenance",
+  timeoutMs: 10_000,
+  needs: (args, agent) => localMaintenance.needs(checked(args), agent),
+  run: (agent, args, request) => localMaintenance.run(agent, checked(args), request),
+};
+
+/** Enables or disables maintenance mode at the agent of a node. */
+export const nodeMaintenance: AgentAction<Maintenance, void> = {
+  kind: "action",
+  name: "node.maintenance",
+  at: "server",
+  isWrite: true,
+  needs: (args, agent) => [needOf(checked(args), agent)],
+  async run(agent, args, { asker }) {
+    const { node } = checked(args);
+    const request = newRequest(memberMaintenance, args, askedBy(asker));
+    if (fold(node) === fold(agent.config.nodeName)) return agent.route.act(request);
+    const peer = peerOf(agent, node);
+    const { internalRpc, verifyGossip } = agent.config.tls;
+    const usesTls = internalRpc.verifyOutgoing || internalRpc.verifyIncoming;
+    if (asker !== "" && usesTls && !verifyGossip && !agent.encryption.enabled)
+      throw notPassedOn(node, "the token could travel unencrypted without `encrypt` or `verify_gossip`", 501);
+    try {
+      await callAction({ client: agent.memberClient, peer, leaderOnly: false, holdMs: 0 }, request);
+    } catch (error) {
+      throw error instanceof OperationalError ? explained(node, error) : error;
+    }
+  },
+};
+
+function checked(args: Maintenance): Maintenance {
+  const isText = [args?.node, args?.id, args?.reason].every((field) => typeof field === "string");
+  if (!isText || typeof args.enable !== "boolean") throw malformedCall();
+  return args;
+}
+
+function needOf({ node, id }: Maintenance, { server, lan }: Agent): Need {
+  // Rules distinguish case and the pool's lookup does not, so the member's own spelling counts.
+  if (id === "") return toWrite("node", lan.pool.members.find(({ name }) => fold(name) === fold(node))?.name ?? node);
+  const service = server.state.nodeServices(node).value?.Services.find(({ ID }) => ID === id);
+  // An instance that is not in the catalog yet could belong to any service.
+  return service === undefined ? { ...toWrite("service"), scope: "prefix" } : toWrite("service", service.Service);
+}
+
+function peerOf({ lan, datacenter }: Agent, node: string): Peer {
+  const member = lan.pool.members.find(({ name }) => fold(name) === fold(node));
+  if (member === undefined)
+    throw new OperationalError(
+      "not-found",
+      `No agent is named ${JSON.stringify(node)} in datacenter ${datacenter}. Only nodes with an agent have a maintenance mode`,
+    );
+  if (member.status !== "alive") throw notPassedOn(node, `its status is ${member.status}`, 502);
+  if (member.address === "") throw notPassedOn(node, "it is attached by a WebSocket and accepts no calls", 501);
+  return { id: member.tags.id ?? "", address: member.address };
+}
+
+/** Transport errors get another code. Otherwise a forwarding agent would take this server for the one that failed. */
+function explained(node: string, error: OperationalError): OperationalError {
+  if (error.code === "unsupported") return notPassedOn(node, error.message, 501);
+  if (error.code === "unreachable") return notPassedOn(node, error.message, 502);
+  if (error.code !== "timeout" && error.code !== "outcome-unknown") return error;
+  return new OperationalError(
+    "refused",
+    `Agent ${JSON.stringify(node)} did not reply, but may have made the change. It is safe to try again: ${error.message}`,
+    { status: 504 },
+  );
+}
+
+const notPassedOn = (node: string, why: string, status: number): OperationalError =>
+  new OperationalError(
+    "refused",
+    `Cannot pass the request to agent ${JSON.stringify(node)}: ${why}. Run "proconsul maint" on that node`,
+    { status },
+  );

@@ -1,0 +1,37 @@
+// Calls to any member of the LAN pool. A client agent has no server port, so the call travels inside a query on the
+// pool's path, like a keyring operation. The gossip key and `verify_gossip` protect it.
+import type { Peers } from "../../platform.ts";
+import { FORWARD_PATH } from "../../rpc/call.ts";
+import type { PeerDoor } from "../../rpc/peer-door.ts";
+import { OperationalError } from "../../types/error.ts";
+import { concat } from "../../util/bytes.ts";
+import type { Encryption } from "../keys/encryption.ts";
+import { openAnswer, openQuery, queryHead, sealAnswer } from "./gossip-envelope.ts";
+import { LAN_PATH } from "./lan-pool.ts";
+
+/** Starts a call and its reply. No encoded value starts with this byte, so version 0.1.0 refuses the query. */
+const MARK = 0xc1;
+const marked = (bytes: Uint8Array): Uint8Array => concat([Uint8Array.of(MARK), bytes]);
+
+/** A transport for forwarded requests whose addresses are gossip addresses. */
+export const memberPeers = (encryption: Encryption, datacenter: string): Peers => ({
+  async call(address, _path, body, timeoutMs) {
+    const query = concat([queryHead({ kind: "lan", datacenter }), marked(body)]);
+    const reply = openAnswer(await encryption.sealed.call(address, LAN_PATH, query, timeoutMs));
+    if (reply?.[0] !== MARK) throw new OperationalError("unsupported", "it runs a version before 0.2.0");
+    return reply.subarray(1);
+  },
+});
+
+/** Returns a handler that passes such calls to `door`, and returns null for all others. */
+export function memberHandler(
+  door: PeerDoor,
+  datacenter: string,
+): (path: string, bytes: Uint8Array, from: string) => Promise<Uint8Array> | null {
+  const scope = { kind: "lan", datacenter } as const;
+  return (path, bytes, from) => {
+    const query = path === LAN_PATH ? openQuery(bytes, scope) : null;
+    if (query?.[0] !== MARK || typeof query === "string") return null;
+    return door.handle(FORWARD_PATH, query.subarray(1), from).then((reply) => sealAnswer(marked(reply)));
+  };
+}

@@ -1,0 +1,86 @@
+// The journal of changes, and several watches in one stream (docs/watching.md). Consul has neither.
+import type { FailingCheck, JournalKind, JournalRow } from "../types/journal.ts";
+import { messagesOf } from "./stream.ts";
+import { ClientError, type Query, type ReadOptions, type Transport } from "./transport.ts";
+
+/** One message of a watch. */
+export interface WatchMessage<T = unknown> {
+  Event: "state" | "change" | "progress" | "compacted" | "failed";
+  /** If it is not empty, pass it as `since` to resume after this message. */
+  ID: string;
+  /** The watch that sent it, in a stream of several. */
+  Of?: string;
+  Index?: number;
+  Part?: number;
+  More?: boolean;
+  Changes?: { Op: "put" | "delete"; Key: string; Index: number; Value?: T }[];
+  /** In the journal's state: it has every matching row after this point. */
+  Begins?: { Index: number; Time: string };
+  Filtered?: boolean;
+  Status?: number;
+  Reason?: string;
+}
+
+/** Selects rows of the journal. */
+export interface JournalOptions extends ReadOptions {
+  kinds?: readonly JournalKind[];
+  prefix?: string;
+  /** How many past rows to read. The default is 1,000. */
+  limit?: number;
+}
+
+/** The streams end quietly when their signal aborts. If one breaks it throws, and can be resumed with `since`. */
+export interface ChangesArea {
+  /** The most recent rows of the journal, oldest first. */
+  recent(options?: JournalOptions): Promise<JournalRow[]>;
+  /** The checks that do not pass, and since when. */
+  failing(options?: ReadOptions): Promise<FailingCheck[]>;
+  /** Streams the most recent rows of the journal, and then each new one. */
+  follow(options?: JournalOptions & { since?: string }): AsyncGenerator<WatchMessage<JournalRow>, void>;
+  /** Streams several watches, such as `health/state/any` and `kv/config/`, over one connection. */
+  watch(of: readonly string[], options?: ReadOptions & { since?: string }): AsyncGenerator<WatchMessage, void>;
+}
+
+/** Creates the methods for the journal and for merged watches. */
+export function changesArea(transport: Transport): ChangesArea {
+  const follow: ChangesArea["follow"] = ({ kinds, prefix, limit, since, ...options } = {}) =>
+    stream(transport, "watch/changes", { kind: kinds, prefix, limit, since }, options);
+  return {
+    follow,
+    recent: (options) => stateOf(follow(options), options),
+    failing: (options = {}) => stateOf(stream<FailingCheck>(transport, "watch/health/since", {}, options), options),
+    watch: (of, { since, ...options } = {}) => stream(transport, "watch", { of, since }, options),
+  };
+}
+
+async function* stream<T>(
+  transport: Transport,
+  path: string,
+  query: Query,
+  options: ReadOptions,
+): AsyncGenerator<WatchMessage<T>, void> {
+  let reader: ReadableStreamDefaultReader<Uint8Array> | undefined;
+  try {
+    reader = (await transport.send({ method: "GET", path, query, options })).body!.getReader();
+    for await (const message of messagesOf(() => reader!.read())) {
+      if (message.Event === "end") throw new ClientError(0, "", `the stream has ended: ${message.Reason}`);
+      if (message.Event !== undefined) yield message as WatchMessage<T>;
+    }
+    throw new ClientError(0, "", "the stream has ended");
+  } catch (error) {
+    if (!options.signal?.aborted) throw error;
+  } finally {
+    // An error means that the connection is already closed.
+    reader?.cancel().catch(() => {});
+  }
+}
+
+async function stateOf<T>(messages: AsyncIterable<WatchMessage<T>>, options: ReadOptions = {}): Promise<T[]> {
+  const rows: T[] = [];
+  for await (const { Changes = [], More } of messages) {
+    for (const { Value } of Changes) rows.push(Value as T);
+    if (!More) break;
+  }
+  options.signal?.throwIfAborted();
+  return rows;
+}
