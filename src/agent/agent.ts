@@ -142,6 +142,7 @@ export class Agent implements Topology {
   #makeRoute(): Route {
     const { config, platform, timers, gate } = this;
     return new Route({
+      nodeName: this.config.nodeName,
       server: this.#serverRole?.server ?? null,
       upstream: this.#role.upstream,
       topology: this,

@@ -16,7 +16,7 @@ import {
   type SharedRead,
   unshared,
 } from "../rpc/answer.ts";
-import { newRequest, type Origin } from "../rpc/request.ts";
+import { newRequest, type Origin, type Source } from "../rpc/request.ts";
 import { OperationalError } from "../types/error.ts";
 import { andThen } from "../util/and-then.ts";
 import { text } from "../util/bytes.ts";
@@ -72,6 +72,10 @@ export class Context implements Origin {
   /** The requested datacenter, or "" for the local one. `?datacenter=` overrides `?dc=`. */
   get datacenter(): string {
     return this.query.text === "" ? "" : (this.query.get("datacenter") ?? this.query.get("dc") ?? "");
+  }
+
+  get source(): Source {
+    return this.request;
   }
 
   get pretty(): boolean {
@@ -202,7 +206,7 @@ export class Context implements Origin {
 
   /** The origin of a request by the same asker to another datacenter. */
   originIn(datacenter: string): Origin {
-    return { asker: this.asker, datacenter };
+    return { asker: this.asker, datacenter, source: this.request };
   }
 
   /** True if the request has `?cached` and `http_config.use_cache` is on. */

@@ -91,9 +91,9 @@ function answerBatch(door: PeerDoor, host: CallServer, { id, args: items }: Wire
   const run = async (item: unknown): Promise<BatchOutcome> => {
     try {
       const fields = item instanceof Uint8Array ? decode(item) : null;
-      const [name, args, token, write] = Array.isArray(fields) ? (fields as unknown[]) : [];
+      const [name, args, token, write, address, agent] = Array.isArray(fields) ? (fields as unknown[]) : [];
       if (typeof name !== "string" || typeof token !== "string" || !isWriteName(write)) throw malformedCall();
-      const request = requestOf(host, { name, args, token, write });
+      const request = requestOf(host, { name, args, token, write, address, agent });
       if (request.endpoint.kind !== "command" || request.endpoint.isBatchable !== true) return null;
       // Fetching a token from another datacenter would delay the whole batch.
       const loading = gate.load(request);
@@ -156,10 +156,15 @@ function requestOf({ endpoints, admits }: CallServer, call: WireRequest): AnyReq
     read = { consistency: options.consistency, index: options.index, waitMs: options.waitMs };
     if (typeof options.fingerprint === "string") read = { ...read, fingerprint: options.fingerprint };
   }
-  const request = { endpoint, args, asker: token, datacenter, hops, read, write };
+  const source = { remoteAddress: shortText(call.address), agentName: shortText(call.agent) };
+  const request = { endpoint, args, asker: token, datacenter, source, hops, read, write };
   if (admits?.(request) === false) throw new OperationalError("refused", `${name} cannot be called through a gateway`);
   return request;
 }
+
+const SOURCE_CHARS_MAX = 128;
+const shortText = (value: unknown): string =>
+  typeof value === "string" && value.length <= SOURCE_CHARS_MAX ? value : "";
 
 /** Checks everything but the arguments, which the endpoint checks. @throws OperationalError `invalid-request`. */
 function readCall(body: Uint8Array): WireRequest {

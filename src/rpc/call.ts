@@ -49,6 +49,9 @@ export interface WireRequest {
   /** Identifies this call, so that a duplicate gets the same reply. */
   id?: RequestId;
   write?: WriteName;
+  /** The source of a write. */
+  address?: unknown;
+  agent?: unknown;
   /** The read options of a query. */
   options?: Pick<QueryOptions, "consistency" | "index" | "waitMs" | "fingerprint">;
 }
@@ -93,6 +96,10 @@ export async function callCommand<A, R>(target: CallTarget, request: CommandRequ
   else {
     call.id = target.client.requestIds.next();
     call.write = request.write;
+    if (request.source !== undefined) {
+      call.address = request.source.remoteAddress;
+      call.agent = request.source.agentName ?? "";
+    }
   }
   const bytes = await send(target, call, COMMAND_TIMEOUT_MS);
   return readable(() => valueForm(call.name).unpack((decode(bytes) as WireReply).value) as R);
@@ -105,8 +112,8 @@ export const BATCH = "batch";
 export type BatchOutcome = { readonly value: unknown } | Uint8Array | null;
 
 /** Encodes a write for a batch. */
-export const batchItem = ({ endpoint, args, asker, write }: AnyRequest): Uint8Array =>
-  encode([endpoint.name, args, asker, write]);
+export const batchItem = ({ endpoint, args, asker, write, source }: AnyRequest): Uint8Array =>
+  encode([endpoint.name, args, asker, write, source?.remoteAddress ?? null, source?.agentName ?? null]);
 
 /** Has the leader run several writes. Returns null if it knows no batches. @throws as `PeerClient.call`. */
 export async function callBatch(target: CallTarget, items: readonly Uint8Array[]): Promise<BatchOutcome[] | null> {

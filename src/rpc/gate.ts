@@ -121,17 +121,17 @@ export class Gate {
   run<A, R, S>(
     request: GuardedRequest<A, R, S>,
     subject: S,
-    execute: () => R | Promise<R>,
+    execute: (rights: Rights) => R | Promise<R>,
     mayWait = false,
   ): R | Promise<R> {
     const rights = this.#rightsOf(request);
-    if (rights === ALL_RIGHTS) return execute();
+    if (rights === ALL_RIGHTS) return execute(rights);
     const denial = decide(request, rights, subject);
     if (denial !== null) return denial.result;
     const { endpoint, args, asker } = request;
     const filter = (value: R): R =>
       endpoint.visible === undefined ? value : endpoint.visible(value, rights, args, subject);
-    const result = execute();
+    const result = execute(rights);
     if (!(result instanceof Promise)) return filter(result);
     if (!mayWait) return result.then(filter);
     const waited = new Promise<R>((resolve, reject) => {

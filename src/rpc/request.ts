@@ -11,6 +11,16 @@ export interface Origin {
   readonly asker: Asker;
   /** Empty for the agent's own datacenter. */
   readonly datacenter: string;
+  /** Absent for the agent's own work. */
+  readonly source?: Source | undefined;
+}
+
+/** Where a request started, for the journal. Other agents report it, so nothing may be decided by it. */
+export interface Source {
+  /** The address of the HTTP client, or "". */
+  readonly remoteAddress: string;
+  /** Absent if the request started at this agent. */
+  readonly agentName?: string;
 }
 
 /** A request for an endpoint of type `E`. */
@@ -51,10 +61,10 @@ export const askedBy = (asker: Asker): Origin => ({ asker, datacenter: "" });
 export function newRequest<E, A>(
   endpoint: E,
   args: A,
-  { asker, datacenter }: Origin,
+  { asker, datacenter, source }: Origin,
   read: QueryOptions = READ_NOW,
 ): RpcRequest<E, A> {
-  return { endpoint, args, asker, datacenter, hops: 0, read, write: null };
+  return { endpoint, args, asker, datacenter, source, hops: 0, read, write: null };
 }
 
 /** The `onGone` of a request that an abort signal ends. */

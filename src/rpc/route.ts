@@ -13,7 +13,7 @@ import type { DatacenterRouter } from "./datacenter-router.ts";
 import type { Gate } from "./gate.ts";
 import { isSilence, type Question } from "./kept-answer.ts";
 import type { Peer, PeerClient } from "./peer-door.ts";
-import type { ActionRequest, AnyRequest, CommandRequest, Origin, QueryRequest } from "./request.ts";
+import type { ActionRequest, AnyRequest, CommandRequest, Origin, QueryRequest, Source } from "./request.ts";
 import { retry } from "./retry.ts";
 import { type UpstreamHost, UpstreamLink, whileUpstream } from "./upstream-link.ts";
 import { WriteBatcher } from "./write-batcher.ts";
@@ -21,6 +21,7 @@ import { WriteBatcher } from "./write-batcher.ts";
 /** The dependencies of a route. */
 export interface RouteOptions extends UpstreamHost {
   readonly topology: Topology;
+  readonly nodeName: string;
   /** Null on a client agent, which reaches other datacenters through its server. */
   readonly router: DatacenterRouter | null;
   readonly client: PeerClient;
@@ -218,13 +219,19 @@ export class Route {
         isWrite: true,
         here: (leader) => leader.command(write === request.write ? request : { ...request, write }),
         call: (target, sent) => {
-          const named = { ...sent, write: (write ??= requestIds.nameWrite()) };
+          const named = { ...sent, source: this.#sourceFor(target, sent), write: (write ??= requestIds.nameWrite()) };
           return target.leaderOnly ? this.#batcher.send(target, named) : callCommand(target, named);
         },
       });
     } finally {
       if (request.write === null && write !== null) requestIds.writeEnded(write);
     }
+  }
+
+  /** A follower sends no source while its leader would not log it. */
+  #sourceFor({ leaderOnly }: CallTarget, { source }: Origin): Source | undefined {
+    if (leaderOnly && this.#server?.logsAuthors === false) return undefined;
+    return { remoteAddress: source?.remoteAddress ?? "", agentName: source?.agentName ?? this.#options.nodeName };
   }
 
   /** Sends a write to the primary datacenter, and holds it while the primary moves. */

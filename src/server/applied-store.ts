@@ -12,6 +12,9 @@ import type { ServerInstruments } from "./server-metrics.ts";
 import { type LoggedCommand, type RestorePart, RestoreReader } from "./snapshots/restore-through-log.ts";
 import { startingState, StoredState } from "./stored-state.ts";
 
+/** Longer than an ordinary election, which should not cost a server its journal. */
+const AWAY_MS = 15_000;
+
 /** A write of this server that waits for its entry to be applied. */
 export type OwnWrite = PendingWrite<LoggedCommand, CommandResult>;
 
@@ -46,6 +49,8 @@ export class AppliedStore {
   #applied = 0;
   /** Entries up to this log index were written some time before they are applied here. */
   #lateUntil = 0;
+  /** When this server last heard from a leader or applied a write of its own. */
+  #inTouchMs = -Infinity;
 
   constructor(host: AppliedStoreHost) {
     this.#host = host;
@@ -86,6 +91,13 @@ export class AppliedStore {
     return { loaded: { hardState: stored.hardState, base, entries: [...entries] }, snapshot: point };
   }
 
+  /** Notes which entries were committed while this server was away. */
+  leaderCommitted(logIndex: number): void {
+    const nowMs = this.#host.platform.now();
+    if (nowMs - this.#inTouchMs > AWAY_MS) this.#lateUntil = Math.max(this.#lateUntil, logIndex);
+    this.#inTouchMs = nowMs;
+  }
+
   /** Applies a committed entry. */
   apply(entry: Entry, pending: OwnWrite | null): void {
     if (this.#stored === null) this.#applyEntry(entry, pending);
@@ -116,6 +128,7 @@ export class AppliedStore {
     const appliedMs = platform.now();
     instruments.applied(command.type, appliedMs - committedMs);
     if (pending !== null) {
+      this.#inTouchMs = appliedMs;
       instruments.commitTime.add(committedMs - pending.startedMs);
       pending.sample?.add(appliedMs - pending.startedMs);
     }

@@ -17,6 +17,7 @@ export interface ServerOptions {
   platform: Platform;
   timers: Timers;
   id: string;
+  nodeName: string;
   /** The `host:port` where it accepts calls. */
   ownAddress: string;
   datacenter: string;

@@ -11,7 +11,7 @@ import type { Gate } from "../rpc/gate.ts";
 import type { Peer, PeerDoor } from "../rpc/peer-door.ts";
 import type { CommandRequest, QueryRequest } from "../rpc/request.ts";
 import type { CommandValue } from "../state/command.ts";
-import { JOURNAL_TOPICS } from "../state/journal.ts";
+import { AUTHOR_LEVEL, JOURNAL_TOPICS } from "../state/journal.ts";
 import type { StateStore } from "../state/store.ts";
 import { Watches } from "../state/watch.ts";
 import { assert } from "../util/assert.ts";
@@ -136,6 +136,10 @@ export class Server implements Authority, BlockingHost {
     return this.#consensus !== null && this.#running.raft.configuration.servers.length === 1;
   }
 
+  get logsAuthors(): boolean {
+    return this.state.level >= AUTHOR_LEVEL;
+  }
+
   /** True if a request that runs here now is linearizable. */
   get sure(): boolean {
     return this.leading && (this.alone || this.readable);
@@ -189,13 +193,14 @@ export class Server implements Authority, BlockingHost {
     const { gate, writes } = this;
     if (request.read.consistency === "stale") return gate.run(request, this.state, () => writes.answer(request));
     this.#instruments.requests.add(1);
-    const run = (): R | Promise<R> => gate.run(request, this.state, () => writes.run(request));
+    const run = (): R | Promise<R> =>
+      gate.run(request, this.state, ({ accessorId }) => writes.run(request, accessorId));
     return this.sure ? run() : this.reads.confirmed(run);
   }
 
   /** Proposes one of the server's own commands. @throws OperationalError if it is refused or lost. */
-  async write(command: LoggedCommand): Promise<CommandValue> {
-    return valueOf(await this.writes.propose(command));
+  async write(command: LoggedCommand, reason?: string): Promise<CommandValue> {
+    return valueOf(await this.writes.propose(command, reason));
   }
 
   /** The store as a snapshot file. `chunks` yields the same bytes each time. */
@@ -384,6 +389,7 @@ export class Server implements Authority, BlockingHost {
       electionTimeoutMs: timings.electionTimeoutMs,
       consensus: () => this.#consensus,
       address: (id) => this.#addressOf(id),
+      committed: (logIndex) => this.#store.leaderCommitted(logIndex),
       guard: (from) => this.group.recovery.guard(from),
     });
   }
@@ -411,7 +417,7 @@ export class Server implements Authority, BlockingHost {
       timers,
       now: () => platform.now(),
       state: () => this.state,
-      expireSession: async (id) => this.writes.propose({ type: "session.destroy", id }),
+      expireSession: async (id) => this.writes.propose({ type: "session.destroy", id }, "session expired"),
       reapTombstones: (index, limit) => this.write({ type: "tombstone.reap", index, limit }),
     });
   }

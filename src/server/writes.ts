@@ -7,7 +7,8 @@ import type { ConfigurationChange } from "../raft/types.ts";
 import { notLeader } from "../rpc/errors.ts";
 import type { CommandRequest } from "../rpc/request.ts";
 import { checkCommand } from "../state/command-form.ts";
-import type { CommandResult } from "../state/command.ts";
+import type { Author, Command, CommandResult } from "../state/command.ts";
+import { AUTHOR_LEVEL } from "../state/journal.ts";
 import { andThen } from "../util/and-then.ts";
 import { uuid } from "../util/bytes.ts";
 import type { Sample } from "../util/instrument.ts";
@@ -22,7 +23,7 @@ import type { ServerOptions } from "./server-options.ts";
 import type { LoggedCommand } from "./snapshots/restore-through-log.ts";
 
 /** The server that writes. */
-export interface WritesHost extends Pick<ServerOptions, "platform" | "datacenter" | "sessionTtlMinMs"> {
+export interface WritesHost extends Pick<ServerOptions, "platform" | "nodeName" | "datacenter" | "sessionTtlMinMs"> {
   readonly store: AppliedStore;
   readonly group: RaftMembers;
   readonly federation: Federation;
@@ -45,19 +46,26 @@ export class Writes {
   }
 
   /** Runs a command on the leader. */
-  run<A, R>(request: Pick<CommandRequest<A, R>, "endpoint" | "args" | "write" | "asker">): R | Promise<R> {
-    const { endpoint, args, write } = request;
-    const { platform, instruments, federation } = this.#host;
+  run<A, R>(
+    request: Pick<CommandRequest<A, R>, "endpoint" | "args" | "write" | "asker" | "source">,
+    accessor = "",
+  ): R | Promise<R> {
+    const { endpoint, args, asker, write, source } = request;
+    const { platform, instruments, federation, store, nodeName } = this.#host;
     const sample = instruments.commands.get(endpoint.name) ?? null;
     const startedMs = platform.now();
     if (endpoint.isForPrimary === true) federation.admit(args as ForPrimary);
-    const prepared = endpoint.prepare(this.#context, args, request);
+    const by: Author | undefined =
+      store.state.level < AUTHOR_LEVEL
+        ? undefined
+        : [accessor, source?.remoteAddress ?? "", source?.agentName ?? nodeName];
+    const prepared = endpoint.prepare(this.#context, args, { asker, write, by });
     if ("answer" in prepared) {
       sample?.add(platform.now() - startedMs);
       return prepared.answer;
     }
     const command = write === null ? prepared.command : { ...prepared.command, once: write };
-    return andThen(this.propose(command, startedMs, sample), prepared.reply);
+    return andThen(this.propose(command, by, startedMs, sample), prepared.reply);
   }
 
   /** Runs a command on any server. @throws OperationalError `not-leader` unless its endpoint allows that. */
@@ -73,20 +81,29 @@ export class Writes {
   /** @param sample records the time from `startedMs` until the command is applied. */
   propose(
     command: LoggedCommand,
+    by?: Author,
     startedMs: number = this.#host.platform.now(),
     sample: Sample | null = null,
   ): CommandResult | Promise<CommandResult> {
-    const { store, platform, instruments, consensus } = this.#host;
+    const { store, instruments, consensus } = this.#host;
     const { state } = store;
     // Parts of the command may have come from another agent or datacenter.
     if (command.type !== "server.restore") checkCommand(command, state.level);
-    // If several datacenters write the same keys, the time decides between concurrent writes.
-    const logged =
-      state.stamping && command.type !== "server.restore" ? { ...command, atMs: platform.wall() } : command;
+    const logged = command.type === "server.restore" ? command : this.#stamped(command, by);
     const pending: OwnWrite = new PendingWrite(encode(logged), logged, startedMs, sample);
     instruments.proposals.add(1);
     consensus().propose(pending);
     return pending.outcome();
+  }
+
+  #stamped(command: Command, by: Author | undefined): Command {
+    const {
+      store: { state },
+      platform,
+    } = this.#host;
+    if (state.level >= AUTHOR_LEVEL) return Object.assign({}, command, { atMs: platform.wall(), by });
+    // If several datacenters write the same keys, the time decides between concurrent writes.
+    return state.stamping ? { ...command, atMs: platform.wall() } : command;
   }
 
   /** Proposes a change to the servers of the group. */

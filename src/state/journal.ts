@@ -8,6 +8,9 @@ import { keptChange, type KeptChange } from "./journal-records.ts";
 /** The topics of a read of the journal. */
 export const JOURNAL_TOPICS: readonly string[] = ["journal"];
 
+/** From this level on, log entries have a time and an author. */
+export const AUTHOR_LEVEL = 2;
+
 const ROWS_MAX = 10_000;
 const BYTES_MAX = 16 * 1024 * 1024;
 /** Limits for one write, so that deleting a large folder does not push out everything else. */

@@ -139,6 +139,7 @@ export class ServerRole {
       platform,
       timers,
       id: config.nodeId,
+      nodeName: config.nodeName,
       ownAddress: serverAddress(config),
       datacenter: config.datacenter,
       primaryDatacenter: config.primaryDatacenter,

@@ -53,10 +53,10 @@ export function aclCommand<A, R>({ type, build, result, ...declared }: AclWrite<
     acl: {},
     needs: () => [toWrite("acl")],
     ...declared,
-    prepare(context, args, { asker, write } = { asker: "", write: null }) {
+    prepare(context, args, { asker, write, by } = { asker: "", write: null }) {
       const propose = async (): Promise<CommandResult> => {
         const command = await build(context, args, asker);
-        return context.acl.propose(write === null ? command : { ...command, once: write });
+        return context.acl.propose(write === null ? command : { ...command, once: write }, by);
       };
       const earlier = write === null ? undefined : context.state.resultOf(write);
       return { answer: andThen(earlier ?? propose(), (applied) => reply(context.state, applied)) };

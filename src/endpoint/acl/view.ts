@@ -2,7 +2,7 @@
 import type { MethodDefinition } from "../../acl/auth-method.ts";
 import type { LoginIdentity } from "../../acl/binding.ts";
 import type { Asker } from "../../acl/rights.ts";
-import type { Command, CommandResult } from "../../state/command.ts";
+import type { Author, Command, CommandResult } from "../../state/command.ts";
 import type { StateStore } from "../../state/store.ts";
 import { OperationalError } from "../../types/error.ts";
 
@@ -24,7 +24,7 @@ export interface AclView {
   };
   /** Returns the number in the bootstrap reset file, or 0 without a file. Deletes the file if it holds `expected`. */
   takeResetIndex(expected: number): Promise<number>;
-  propose(command: Command): CommandResult | Promise<CommandResult>;
+  propose(command: Command, by?: Author): CommandResult | Promise<CommandResult>;
 }
 
 /** The error of every ACL request while ACLs are off. */

@@ -21,7 +21,7 @@ interface AclDutiesHost extends Pick<ServerOptions, "acl" | "platform" | "timers
   readonly server: {
     readonly state: StateStore;
     readonly federation: { readonly isPrimary: boolean };
-    write(command: Command): Promise<unknown>;
+    write(command: Command, reason?: string): Promise<unknown>;
   };
 }
 
@@ -108,7 +108,7 @@ export class AclDuties {
     try {
       // The caller may be in the middle of applying an entry.
       await Promise.resolve();
-      await server.write(command);
+      await server.write(command, command.type === "acl.token-reap" ? "token expired" : "ACLs set up");
     } catch (error) {
       if (this.#isActive) {
         log("error", "failed to write ACL records, will try again", { command: command.type, error });

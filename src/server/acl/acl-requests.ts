@@ -6,7 +6,7 @@ import type { Answer } from "../../rpc/answer.ts";
 import type { Authority } from "../../rpc/authority.ts";
 import { noLeader, notLeader } from "../../rpc/errors.ts";
 import type { CommandRequest, QueryRequest } from "../../rpc/request.ts";
-import type { Command, CommandResult } from "../../state/command.ts";
+import type { Author, Command, CommandResult } from "../../state/command.ts";
 import type { StateStore } from "../../state/store.ts";
 import { OperationalError } from "../../types/error.ts";
 import { text } from "../../util/bytes.ts";
@@ -61,8 +61,8 @@ export class AclRequests implements AclView {
     return Promise.resolve(this.#host.remote().command({ ...request, endpoint: { ...endpoint, isForPrimary: true } }));
   }
 
-  propose(command: Command): CommandResult | Promise<CommandResult> {
-    return this.#host.server.writes.propose(command);
+  propose(command: Command, by?: Author): CommandResult | Promise<CommandResult> {
+    return this.#host.server.writes.propose(command, by);
   }
 
   async takeResetIndex(expected: number): Promise<number> {

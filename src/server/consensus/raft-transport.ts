@@ -8,10 +8,10 @@ import { MESSAGE_PATH, MessageSender } from "../../rpc/message-sender.ts";
 import type { Peer, PeerClient, PeerDoor } from "../../rpc/peer-door.ts";
 import type { StateStore } from "../../state/store.ts";
 import { OperationalError } from "../../types/error.ts";
-import type { Consensus } from "./consensus.ts";
 import { deleteSnapshot, pruneSnapshots, SnapshotDecoder } from "../snapshots/snapshot-store.ts";
 import { SNAPSHOT_PATH, SnapshotReceiver, SnapshotSender } from "../snapshots/snapshot-transfer.ts";
 import { WitnessLink } from "../witness/witness-link.ts";
+import type { Consensus } from "./consensus.ts";
 
 export interface RaftTransportOptions {
   readonly platform: Pick<Platform, "blobs" | "now">;
@@ -23,6 +23,8 @@ export interface RaftTransportOptions {
   address(id: string): string | null;
   /** @throws OperationalError if calls from this server must be refused. */
   guard(from: Peer): void;
+  /** A leader has reported its commit index. */
+  committed(logIndex: number): void;
   log(level: "info" | "warn" | "error", message: string, fields: Record<string, unknown>): void;
 }
 
@@ -192,6 +194,7 @@ export class RaftTransport {
   #received(from: string, messages: readonly Message[]): readonly Message[] | Promise<readonly Message[]> {
     const consensus = this.#options.consensus();
     if (consensus === null) throw new OperationalError("unreachable", "this server has not started yet");
+    for (const message of messages) if (message.type === "append-entries") this.#options.committed(message.commit);
     return consensus.received(from, messages);
   }
 

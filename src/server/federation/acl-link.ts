@@ -19,7 +19,8 @@ export function aclLinkOptions(
   return {
     name: { kind: "acl", source, prefix: "", toPrefix: "", mode: "" },
     kind: new AclKind(server, source, withTokens),
-    write: async ({ changes }) => void (await server.write({ type: "acl.replicate", epoch, changes })),
+    write: async ({ changes }) =>
+      void (await server.write({ type: "acl.replicate", epoch, changes }, "replicated from the primary")),
   };
 }
 

@@ -57,7 +57,7 @@ export interface FederationHost extends LinkHost {
     readonly state: StateStore;
     readonly leading: boolean;
     /** Writes an internal command. @throws OperationalError if it is refused or lost. */
-    write(command: Command): Promise<CommandValue>;
+    write(command: Command, reason?: string): Promise<CommandValue>;
   };
 }
 
@@ -396,7 +396,7 @@ export class Federation implements FederationView {
         isNamed = true;
       },
       write: async (batch) => {
-        const result = await server.write(batch);
+        const result = await server.write(batch, `replicated from ${source}`);
         if (result === false) throw new OperationalError("conflict", "the link's position changed during the write");
         const { Conflicts: conflicts, ConflictKeys: keys } = result as KVReplicated;
         if (conflicts > 0)
@@ -421,7 +421,10 @@ export class Federation implements FederationView {
   /** Writes entries from the primary, unless the primary has moved. */
   async #write({ commands, replaced }: EntriesBatch, known: Primary, primary: Primary | null): Promise<void> {
     const { server, log } = this.#host;
-    const done = await server.write({ type: "replicate", epoch: known.Epoch, commands, primary });
+    const done = await server.write(
+      { type: "replicate", epoch: known.Epoch, commands, primary },
+      `replicated from ${known.Datacenter}`,
+    );
     if (done !== true) throw new OperationalError("conflict", "the primary was moved during the write");
     for (const entry of replaced)
       log("info", "replaced or deleted a configuration entry to match the primary", {

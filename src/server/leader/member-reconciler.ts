@@ -82,11 +82,11 @@ export class MemberReconciler {
   async #write(member: Member, command: Command): Promise<void> {
     this.#writing.set(member.name, member);
     try {
-      await this.#server.write(command);
+      await this.#server.write(command, `node ${member.status}`);
       // That write moved an older node with the same name out of the way. Now the member can be registered.
       if (command.type !== "catalog.register" || command.node.ID === member.id) return;
       const next = reconcileMember(member, this.#server.state);
-      if (next !== null && this.#server.leading) await this.#server.write(next);
+      if (next !== null && this.#server.leading) await this.#server.write(next, `node ${member.status}`);
     } catch (error) {
       // If leadership was lost, the next leader reconciles the member.
       if (this.#server.leading) this.#options.failed(member, error);
