@@ -73,6 +73,12 @@ for (const [title, own, other] of [
     await tryActions(client, "dc1", leader);
     await tryActions(client, "dc2", far);
     await tryActions(far, "dc1", leader);
+    const current = own === toolFile() ? leader : client;
+    const old = current === leader ? client : leader;
+    const maintenance = await current.send("PUT", `/v1/agent/maintenance?enable=true&node=${old.name}`);
+    assert.match(`${maintenance.status} ${maintenance.text}`, /^501 .*(before 0.2.0|upgrade the servers)/);
+    const journal = await current.send("GET", `/v1/watch/changes?dc=${old === leader ? "dc1" : "dc2"}`);
+    assert.match(`${journal.status} ${journal.text}`, /^501 .*upgrade the servers/);
     const installed = await client.send("POST", "/v1/operator/keyring", JSON.stringify({ Key: keyOf(2) }));
     assert.deepEqual(installed, { status: 200, text: "" });
     const pools = JSON.parse((await far.send("GET", "/v1/operator/keyring")).text) as {

@@ -164,7 +164,7 @@ test("what cannot be watched is refused as it is without a Worker", async (t) =>
   const refused = await worker.fetch("/v1/watch/kv/a?since=nonsense");
   assert.equal(refused.status, 400);
   assert.match(await refused.text(), /Invalid Last-Event-ID/);
-  assert.equal((await worker.fetch("/v1/watch/session/list")).status, 404);
+  assert.equal((await worker.fetch("/v1/watch/status/leader")).status, 404);
   const wait = await worker.fetch("/v1/kv/a?index=1&wait=nonsense");
   assert.deepEqual([wait.status, await wait.text()], [400, "Invalid wait time"]);
 });
