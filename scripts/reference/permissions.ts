@@ -61,7 +61,7 @@ async function observe(server: TestAgent, { method }: RouteRow, { target, body }
     // Writes stop at their first real check, so every route sees the same data.
     if (method !== "GET" && request.endpoint.needs !== noToken)
       throw new OperationalError("permission-denied", "Permission denied");
-    const value = await execute();
+    const value = await execute(ALL_RIGHTS);
     request.endpoint.visible?.(value, seen.rights, request.args, subject);
     return value;
   });
