@@ -60,13 +60,15 @@ const INTENTION = { SourceName: "a", DestinationName: "hush", Action: "deny" };
 
 /** What follows the path, where "hush" or a stored ID is not enough. */
 const ENDINGS: Record<string, string[]> = {
-  "agent/maintenance": ["?enable=true"],
-  "agent/service/maintenance/*": ["hush?enable=true"],
+  "agent/maintenance": ["?enable=true", "?enable=true&node=hush"],
+  "agent/service/maintenance/*": ["hush?enable=true", "hush?enable=true&node=hush"],
   "agent/token/*": ["default"],
   "agent/join/*": ["127.0.0.1"],
   "GET kv/*": ["hush", "hush?raw", "?recurse", "?keys", "?keys&separator=/"],
   "DELETE kv/*": ["hush", "?recurse"],
   "watch/kv/*": ["hush", "?recurse"],
+  "watch/health/state/*": ["any"],
+  watch: ["?of=kv/", "?of=changes"],
   "health/state/*": ["any"],
   "GET query/*": ["{id}", "hush/explain", "hush/execute"],
   "GET config/*": ["service-defaults", "service-intentions", "service-defaults/hush"],
@@ -216,6 +218,7 @@ async function callFaults(dc: FilledDatacenter, token: string, known: Map<string
 test("no rights: every route, stream and endpoint refuses or filters, and nothing changes", () =>
   FilledDatacenter.use(async (dc) => {
     const token = await dc.token("");
+    await dc.must("PUT catalog/register", { ...NODE, Check: { Name: "hush-failing", Status: "critical" } });
     // The first request creates these, whoever sends it.
     await dc.call({ name: "federation.identify", args: null });
     await dc.ask(ROOT, "GET connect/ca/roots");

@@ -101,7 +101,7 @@ test("the journal holds no secret, and shows each token only what it may read no
     await put(agent, "b", "hunter2".repeat(1000));
     await register(agent, "old", { Definition: { Header: { Authorization: ["hunter2"] } } });
     await register(agent, "new");
-    await manage(agent, "POST", "query", { Token: "hunter2", Service: { Service: "new" } });
+    await manage(agent, "POST", "query", { Name: "q", Token: "hunter2", Service: { Service: "new" } });
     await manage(agent, "PUT", "session/create", {});
     await manage(agent, "PUT", "config", { Kind: "service-defaults", Name: "old" });
     await manage(agent, "PUT", "acl/role", { Name: "r" });
