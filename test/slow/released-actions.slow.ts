@@ -90,5 +90,9 @@ for (const [title, own, other] of [
     );
     const [follower] = await start("follower", other, `-server -retry-join=${leader.serfAddress}`);
     await tryActions(follower, "dc1", leader);
+    if (current === client) {
+      assert.equal((await follower.send("PUT", "/v1/agent/maintenance?enable=true&node=client")).status, 200);
+      await until(leader, "/v1/health/node/client", /_node_maintenance/);
+    }
     for (const { name, log } of agents) assert.doesNotMatch(log, /this is a bug/, name);
   });
