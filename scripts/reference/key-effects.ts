@@ -129,11 +129,13 @@ export const keyEffects: Record<string, Record<string, string>> = {
     "limits.kv_max_value_size": "The largest value, in bytes.",
     "limits.txn_max_req_len":
       "Limits transactions. A body may be twice this size or twice `kv_max_value_size`, whichever is more.",
-    "limits.rpc_rate": "The requests per second that a client agent may forward. -1 means no limit.",
+    "limits.rpc_rate":
+      "The HTTP requests per second that a client agent accepts, except `/v1/agent` and `/v1/status`. -1 means no limit.",
     "limits.rpc_max_burst": "The burst allowed above `rpc_rate`.",
     "limits.request_limits.mode":
       "What happens above the next two rates: `disabled`, `permissive` (allow) or `enforcing` (refuse).",
-    "limits.request_limits.{read,write}_rate": "The requests of this kind per second at a server. -1 means no limit.",
+    "limits.request_limits.{read,write}_rate":
+      "The HTTP requests of this kind per second that a server accepts. DNS and forwarded requests do not count. -1 means no limit.",
     "limits.{rpc,https}_handshake_timeout": "The time allowed for a TLS handshake.",
   },
   "Logs and metrics": {
@@ -164,10 +166,12 @@ export const keyEffects: Record<string, Record<string, string>> = {
       "The cipher suites allowed up to TLS 1.2, separated by commas.",
     "tls.{defaults,internal_rpc,https}.tls_ecdh_curves": "The curves allowed for key exchange.",
     "tls.{defaults,internal_rpc,https}.verify_incoming": "Requires a trusted certificate from callers.",
-    "tls.{defaults,internal_rpc,https}.verify_outgoing": "Never calls a server or gateway without TLS.",
-    "tls.{defaults,internal_rpc,https}.verify_server_hostname":
+    "tls.{defaults,internal_rpc}.verify_outgoing": "Never calls a server or gateway without TLS.",
+    "tls.https.verify_outgoing": "No effect on calls to other agents. Set it in `tls.defaults` or `tls.internal_rpc`.",
+    "tls.{defaults,internal_rpc}.verify_server_hostname":
       "Requires servers to have a certificate for `server.<datacenter>.<domain>`.",
-    "tls.{defaults,internal_rpc,https}.use_auto_cert": "Applies only to gRPC, which is not supported.",
+    "tls.https.verify_server_hostname": "Refused. Set it in `tls.defaults` or `tls.internal_rpc`.",
+    "tls.{defaults,internal_rpc,https}.use_auto_cert": "Refused. It applies only to gRPC, which is not supported.",
     "tls.internal_rpc.verify_gossip": "Requires TLS and a certificate for gossip, in both directions.",
     tls_prefer_server_cipher_suites: "Obsolete. It has no effect.",
   },
@@ -207,7 +211,9 @@ export const keyEffects: Record<string, Record<string, string>> = {
     "acl.enabled": "Enforces ACLs.",
     "acl.default_policy": "The result if no rule matches: `allow` or `deny`.",
     "acl.down_policy": "The result if a token cannot be resolved: `extend-cache`, `async-cache`, `deny` or `allow`.",
-    "acl.{token,policy,role}_ttl": "How long an agent caches this kind of record.",
+    "acl.token_ttl": "How long an agent [caches a token's rules](../operating/acl.md#client-agents-and-down_policy).",
+    "acl.policy_ttl": "Shortens `token_ttl` to this time for tokens with policies.",
+    "acl.role_ttl": "Shortens `token_ttl` to this time for tokens with roles. Default: 0, which servers ignore.",
     "acl.enable_key_list_policy": "Requires `list` access to list keys.",
     "acl.enable_token_persistence": "Saves agent tokens that were set over the API.",
     "acl.enable_token_replication": "Copies global tokens to this secondary datacenter, and allows local tokens.",
