@@ -9,7 +9,7 @@ import type { Platform } from "../../src/platform.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import { readableError } from "./file-error.ts";
 
-/** Reads the token anew each time, so that an expired one can be replaced. @throws OperationalError if there is none. */
+/** Rereads the token each time, so that an expired one can be replaced. @throws OperationalError if there is none. */
 export function readIntroToken({ enrolment: { introToken, introTokenFile: path } }: AgentConfig): string {
   let token = process.env["CONSUL_INTRO_TOKEN"] || introToken;
   try {

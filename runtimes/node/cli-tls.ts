@@ -7,7 +7,7 @@ import { isIP } from "node:net";
 import { checkServerIdentity } from "node:tls";
 import type { TransportOptions } from "../../src/cli/io.ts";
 
-/** The same as in the shared pool. */
+/** Matches the idle timeout of the shared connection pool. */
 const IDLE_MS = 5000;
 
 /** Translates the options for `https.request`. @throws Error if a certificate or key is unusable. */

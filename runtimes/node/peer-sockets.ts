@@ -235,7 +235,7 @@ function guarded(handle: PeerHandle, socket: Socket, security: CallSecurity): Pe
     const why = security.refusal(socket, path);
     if (why === null) return handle(path, body, from);
     security.refused(socket, why);
-    // If the whole stream is no longer allowed, make the caller reconnect once it has this reply.
+    // If the connection itself is now refused too, close it after this reply so that the caller reconnects.
     if (security.refusal(socket, STREAM_PATH) !== null) setTimeout(() => socket.destroy(), LAST_REPLIES_MS).unref();
     return Promise.resolve(encodeError(new OperationalError("unreachable", why)));
   };

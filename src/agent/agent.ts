@@ -427,7 +427,7 @@ export class Agent implements Topology {
   }
 
   #failed(error: unknown): void {
-    this.log.error("server stopped: it cannot go on safely", { error });
+    this.log.error("server stopped: it cannot continue safely", { error });
     this.#stopped(1);
   }
 }

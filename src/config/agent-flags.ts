@@ -30,7 +30,7 @@ const table: readonly AgentFlag[] = [
   {
     name: "client",
     key: "client_addr",
-    usage: "Address to listen on for clients: HTTP, HTTPS, DNS and gRPC.",
+    usage: "Address to listen on for clients: HTTP, HTTPS and DNS.",
   },
   {
     name: "check_output_max_size",
@@ -49,7 +49,7 @@ const table: readonly AgentFlag[] = [
     name: "config-file",
     key: null,
     type: "strings",
-    usage: "Configuration file in HCL or JSON, as its extension says. May be given repeatedly.",
+    usage: "Configuration file in HCL or JSON, depending on its extension. May be given repeatedly.",
   },
   {
     name: "config-format",
@@ -68,7 +68,7 @@ const table: readonly AgentFlag[] = [
   {
     name: "disable-host-node-id",
     key: "disable_host_node_id",
-    usage: "Generates the node id at random rather than from the host.",
+    usage: "No effect: a generated node ID is always random.",
   },
   { name: "disable-keyring-file", key: "disable_keyring_file", usage: "Does not keep the gossip keys on disk." },
   { name: "dns-port", key: "ports.dns", usage: "Port for DNS." },
@@ -85,9 +85,9 @@ const table: readonly AgentFlag[] = [
     key: "http_config.allow_write_http_from",
     usage: "Network (CIDR) from which the HTTP interface may be written to. May be given repeatedly.",
   },
-  { name: "encrypt", key: "encrypt", usage: "Key that gossip is encrypted with, in base64." },
-  { name: "grpc-port", key: "ports.grpc", usage: "Port for gRPC." },
-  { name: "grpc-tls-port", key: "ports.grpc_tls", usage: "Port for gRPC over TLS." },
+  { name: "encrypt", key: "encrypt", usage: "Key that encrypts all traffic between agents, in base64." },
+  { name: "grpc-port", key: "ports.grpc", usage: "No effect: there is no gRPC listener." },
+  { name: "grpc-tls-port", key: "ports.grpc_tls", usage: "No effect: there is no gRPC listener." },
   { name: "http-port", key: "ports.http", usage: "Port for HTTP." },
   { name: "https-port", key: "ports.https", usage: "Port for HTTPS." },
   { name: "log-level", key: "log_level", usage: "Minimum log level: trace, debug, info, warn, err." },
@@ -121,7 +121,7 @@ const table: readonly AgentFlag[] = [
   {
     name: "primary-gateway",
     key: "primary_gateways",
-    usage: "Mesh gateway of the primary datacenter to join through. May be given repeatedly.",
+    usage: "No effect: mesh gateways are not supported.",
   },
   { name: "rejoin", key: "rejoin_after_leave", usage: "Joins again even if the agent left on purpose before." },
   { name: "auto-reload-config", key: "auto_reload_config", usage: "Reloads configuration files when they change." },
@@ -155,7 +155,7 @@ const table: readonly AgentFlag[] = [
   { name: "serf-wan-bind", key: "serf_wan", usage: "Address to listen on for gossip between datacenters." },
   { name: "serf-wan-port", key: "ports.serf_wan", usage: "Port for gossip between datacenters." },
   { name: "server", key: "server", usage: "Runs a server rather than a client." },
-  { name: "syslog", key: "enable_syslog", usage: "Writes log lines to syslog as well." },
+  { name: "syslog", key: "enable_syslog", usage: "No effect: syslog is not supported." },
   { name: "ui", key: "ui_config.enabled", usage: "Serves the web page." },
   { name: "ui-content-path", key: "ui_config.content_path", usage: "Path that the web page is served under: /ui/." },
   { name: "ui-dir", key: "ui_config.dir", usage: "Directory with a web page to serve in place of the built-in one." },

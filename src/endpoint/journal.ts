@@ -11,7 +11,7 @@ import { entryNeeds } from "./config-entry/needs.ts";
 import { anyToken, keyOf, type QueryEndpoint } from "./endpoint.ts";
 import { keep, redactEach, seesCheck, seesKey, seesNode, seesService, withFields } from "./visible.ts";
 
-/** A row, and its position among the rows of its write. */
+/** A row, and its position within the write that produced it. */
 export type PlacedRow = JournalRow & { readonly Position: number };
 
 /** The rows with an index above `from` and up to `until`, oldest first. */
@@ -102,7 +102,7 @@ const SEES: Record<JournalKind, (rights: Rights, record: never) => boolean> = {
   role: seesAcls,
 };
 
-/** Each side is decided by itself, because a change can give a record another name. */
+/** `Before` and `After` are authorized separately, because a change can rename a record. */
 function visibleRow(row: PlacedRow, rights: Rights, state: StateStore): PlacedRow | null {
   const shown = (record: JournalRow["After"]): JournalRow["After"] =>
     record !== null && SEES[row.Kind](rights, record as never) ? record : null;

@@ -5,7 +5,7 @@ import { stringifyJson } from "../util/json.ts";
 import { type Feed, type FeedMessage, message, parsePlace, type Place, placeText } from "./change-feed.ts";
 import { statusOf } from "./errors.ts";
 
-/** Stands in an ID for a watch that has no position yet. */
+/** The placeholder in an ID for a watch that has no position yet. */
 const NO_PLACE = "-";
 
 /** One watch of a merged stream. */
@@ -15,7 +15,7 @@ export interface NamedWatch {
 }
 
 /**
- * Yields the messages of all watches as they come. A watch that is refused sends `failed`, and the others go on.
+ * Yields the messages of all watches as they come. A watch that is refused sends `failed`, and the rest continue.
  * @param signal must be aborted when the feed has ended.
  * @throws OperationalError for an invalid ID, or for a temporary failure before the first message.
  */

@@ -9,7 +9,7 @@ import { malformedCall } from "./legacy-calls.ts";
 import type { AnyRequest, QueryRequest, RpcRequest } from "./request.ts";
 
 /**
- * What rights are loaded for.
+ * The purpose of loading rights.
  * - `linearizable`: a read that waits for the store to be current anyway.
  * - `cached`: something that must not cost a call each time, even with a time to live of 0.
  */
@@ -162,7 +162,7 @@ export class Gate {
   }
 
   /**
-   * Follows an authorized request that lasts, such as a stream. Returns a function that cancels this.
+   * Keeps authorizing a long-lived request, such as a stream. Returns a function that cancels this.
    * @param refused called once if the asker loses a permission that the request needs.
    */
   follow<A, R, S>(request: GuardedRequest<A, R, S>, subject: S, refused: (error: unknown) => void): () => void {

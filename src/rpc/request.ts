@@ -6,7 +6,7 @@ import type { WriteName } from "../state/command.ts";
 import type { ActionEndpoint } from "./action.ts";
 import type { QueryOptions } from "./answer.ts";
 
-/** Who asks, and which datacenter is asked. */
+/** The asker and the target datacenter of a request. */
 export interface Origin {
   readonly asker: Asker;
   /** Empty for the agent's own datacenter. */

@@ -261,7 +261,7 @@ export type Action =
 
 export type Command = Action & CommandMetadata;
 
-/** Who asked for a write, with "" for what is unknown. Or why the leader wrote by itself. */
+/** Who requested a write (unknown fields are ""), or the reason for an automatic write by the leader. */
 export type Author = readonly [accessor: string, address: string, agent: string] | string;
 
 /** The metadata that the leader adds to a command. */

@@ -27,7 +27,7 @@ export interface Moment {
 
 /** One row of the journal. */
 export interface JournalEntry extends Moment {
-  /** Its position among the rows of its write. */
+  /** Orders the rows that come from the same write. */
   readonly position: number;
   readonly by: Author | undefined;
   readonly change: KeptChange;
@@ -66,7 +66,7 @@ export class Journal {
     this.#startMs = atMs;
   }
 
-  /** Records the changes of one write. A time before that of the previous write is raised to it. */
+  /** Records the changes of one write. The time is clamped so that it never goes backwards. */
   append(index: number, wallMs: number, by: Author | undefined, changes: readonly Change[]): void {
     const atMs = (this.#lastMs = Math.max(this.#lastMs, wallMs));
     // Entries that are applied again after a restart are older than the server's start.

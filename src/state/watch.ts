@@ -36,7 +36,7 @@ class Waiter implements WatchHandle {
   readonly stays: boolean;
   readonly afterIndex: number;
   links: Link[] = [];
-  /** The last notify that reached it. */
+  /** The last notification round that included this waiter. */
   round = 0;
   over = false;
   constructor(watches: Watches, call: () => void, stays: boolean, afterIndex: number) {

@@ -14,7 +14,7 @@ export interface JournalAuthor {
   Address?: string;
   /** The agent at which the request started. */
   Agent?: string;
-  /** Why the leader made the change by itself. */
+  /** The reason, if the leader made the change automatically. */
   Reason?: string;
 }
 
@@ -30,7 +30,7 @@ export interface JournalRow {
   Before: Record<string, unknown> | null;
   /** Null if the record was deleted. */
   After: Record<string, unknown> | null;
-  /** The write changed more records than the journal keeps of one write. */
+  /** The write changed more records than the journal keeps per write. */
   Incomplete?: true;
 }
 

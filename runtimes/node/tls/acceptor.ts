@@ -14,7 +14,7 @@ export interface AcceptorOptions {
   readonly block: TlsBlock;
   /** The time from accepting a connection to the end of its handshake. 0 means no limit. */
   readonly handshakeMs: number;
-  /** What a connection without TLS is told before it is closed. Null if such connections are served. */
+  /** The reply sent before closing a connection without TLS. Null if such connections are served. */
   readonly plainReply: string | null;
   serverOptions(state: TlsState): TlsOptions;
   /** Inspects a finished handshake. Returns a reason to close the connection, or null. */

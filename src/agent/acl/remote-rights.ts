@@ -56,7 +56,7 @@ class Entry implements Cached {
 }
 
 interface Fetch extends Cached {
-  /** Resolves when requests can go on. Never rejects. */
+  /** Resolves when requests can continue. Never rejects. */
   readonly ready: Promise<void>;
 }
 

@@ -85,7 +85,7 @@ export class StoreRights {
   }
 
   /**
-   * Waits until the store has every token that the leader has acknowledged. Without a leader the store decides as it is.
+   * Waits until the store has every token that the leader has acknowledged. Does not wait if there is no leader.
    * @throws OperationalError `unreachable` if this server stays behind. A client agent then asks another one.
    */
   untilCurrent(): Promise<void> | null {

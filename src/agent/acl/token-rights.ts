@@ -1,4 +1,4 @@
-// The rights of one token: its compiled rules, and how long they hold.
+// The rights of one token: its compiled rules, and how long they are valid.
 import { sha256 } from "@noble/hashes/sha2.js";
 import { permissionDenied } from "../../acl/refusal.ts";
 import type { Access, Need, Resource, Rights } from "../../acl/rights.ts";
@@ -21,7 +21,7 @@ export interface ResolvedToken {
   readonly records: TokenRecords;
 }
 
-/** The clocks that end rights. */
+/** The clocks used to expire rights. */
 export interface RightsClock {
   readonly timers: Timers;
   readonly platform: Pick<Platform, "wall">;
@@ -33,14 +33,14 @@ const DECIDING_FIELDS = (
   "Datacenter ServiceName NodeName TemplateName TemplateVariables name"
 ).split(" ");
 
-/** Rights that end when their source says so, or when the token expires. */
+/** Rights that stay valid until their source revokes them or the token expires. */
 export class TokenRights implements Rights {
   readonly accessorId: string;
   /** Null if a setting gives the rights: `agent_recovery`, `down_policy` or `default_policy`. */
   readonly token: ResolvedToken | null;
   /** Monotonic milliseconds after which rights from another agent must be fetched again. */
   staleAtMs: number = Infinity;
-  /** Called while stale rights are being watched. */
+  /** Requests a refresh. Called when the rights are stale and have a watcher. */
   onStale: (() => void) | null = null;
   onEnd: (() => void) | null = null;
   readonly #clock: RightsClock;

@@ -162,7 +162,7 @@ export class ServerCa {
           (await server.write({ type: "ca.set", authority, cas: before?.ModifyIndex ?? 0 })) === true);
       const after = this.#record;
       if (!isStored || after === null)
-        throw new OperationalError("conflict", "the CA was changed meanwhile: try again");
+        throw new OperationalError("conflict", "the CA was changed by another request: try again");
       if (after.Active.ID !== before?.Active.ID) log.info("the CA has a new active root", { id: after.Active.ID });
       return after;
     });

@@ -84,7 +84,7 @@ export function grantLines(grants: Grants): string[] {
   ];
 }
 
-/** The same for JSON, where empty lists are left out. */
+/** Formats grants as JSON, omitting empty lists. */
 export function grantJson(grants: Grants): object {
   const lists = {
     Policies: grants.Policies?.map((each) => pick(each, "ID", "Name")),
