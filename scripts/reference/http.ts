@@ -8,8 +8,8 @@ const INTRODUCTION = `Request and reply bodies follow [Consul's API](https://dev
 [these differences](../differences.md). Routes also accept \`dc\`, \`token\` and \`pretty\`. "Read options" means
 ${codeList(READ_PARAMS)}.
 
-Permissions apply when ACLs are enabled. The column shows what a server checked for a typical request, on the key, node or
-service concerned. A request that touches more can need more, such as a proxy registration or a mixed transaction.
+Permissions apply when ACLs are enabled. The tables show what a typical request needs for its key, node or
+service. A request that touches more can need more, such as a proxy registration or a mixed transaction.
 
 - **Filtered by:** the reply omits whatever the token lacks this permission for.
 - **Any token:** any valid token works, including the anonymous one.

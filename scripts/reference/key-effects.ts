@@ -15,7 +15,8 @@ export const keyEffects: Record<string, Record<string, string>> = {
     "serf_{lan,wan}": "Overrides `bind_addr` for this gossip pool.",
     advertise_addr: "The address that other agents use. Default: the bind address, or the machine's private address.",
     advertise_addr_wan: "The address that other datacenters use. Default: `advertise_addr`.",
-    "advertise_addr_{ipv4,ipv6,wan_ipv4,wan_ipv6}": "Sets the node's tagged address of this kind.",
+    "advertise_addr_{ipv4,ipv6,wan_ipv4,wan_ipv6}":
+      "Sets the matching tagged address of the node, such as `lan_ipv4` or `wan_ipv6`.",
     tagged_addresses: "More addresses for the node in the catalog.",
     translate_wan_addrs: "Returns `wan` addresses in answers about other datacenters.",
     "addresses.{dns,dns_tls,http,https}": "Overrides `client_addr` for this listener.",
@@ -135,7 +136,7 @@ export const keyEffects: Record<string, Record<string, string>> = {
     "limits.request_limits.mode":
       "What happens above the next two rates: `disabled`, `permissive` (allow) or `enforcing` (refuse).",
     "limits.request_limits.{read,write}_rate":
-      "The HTTP requests of this kind per second that a server accepts. DNS and forwarded requests do not count. -1 means no limit.",
+      "The HTTP reads or writes per second that a server accepts. DNS and forwarded requests do not count. -1 means no limit.",
     "limits.{rpc,https}_handshake_timeout": "The time allowed for a TLS handshake.",
   },
   "Logs and metrics": {

@@ -1,4 +1,4 @@
-// All queries and commands by name, so that requests can be forwarded, and how their results become plain data.
+// Looks up queries and commands by name for forwarded requests, and converts their results to plain data.
 import type { Usage } from "../state/read.ts";
 import type { CommandEndpoint, QueryEndpoint } from "./endpoint.ts";
 import * as ca from "./ca.ts";

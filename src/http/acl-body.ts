@@ -1,4 +1,4 @@
-// The request bodies of /v1/acl. Fields that only replies have are accepted, so that a record can be written back.
+// The request bodies of /v1/acl. Read-only fields are accepted, so that a client can write back what it read.
 import type { aclLogin, aclMethodSet, aclRuleSet } from "../endpoint/acl/login.ts";
 import type { aclPolicySet, aclRoleSet } from "../endpoint/acl/policies.ts";
 import type { aclTokenCreate } from "../endpoint/acl/token-writes.ts";

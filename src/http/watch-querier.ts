@@ -1,4 +1,4 @@
-// The queries behind a watch, and the checks that their answers belong to one history.
+// Runs the queries of a watch, and checks that the store was not restored or rebuilt between their answers.
 import { noToken, type QueryEndpoint } from "../endpoint/endpoint.ts";
 import { federationIdentify } from "../endpoint/federation.ts";
 import type { Answer, QueryOptions } from "../rpc/answer.ts";

@@ -1,5 +1,5 @@
 // Replicates the identity of the primary. Every datacenter asks every other, so a move spreads over any working link. A
-// record is accepted if it is newer, and either belongs to the same family or comes from the current primary.
+// record is accepted only if it is newer. It must also come from the current primary, or have the same `Family`.
 import { federationGet } from "../endpoint/federation.ts";
 import { isNewer } from "../state/federation.ts";
 import type { Federation, Primary } from "../types/records.ts";

@@ -1,4 +1,4 @@
-// How a query is read, and what its answer holds.
+// The read options of a query, and the type of its answer.
 import type { Rights } from "../acl/rights.ts";
 import type { Read } from "../state/read.ts";
 

@@ -33,7 +33,7 @@ export interface AppliedStoreHost {
   otherDone(): void;
   /** Another store has taken the place of the old one. */
   replaced(logIndex: number): void;
-  /** That store came from an operator's restore. */
+  /** An operator has restored the store from a backup. */
   restored(): void;
 }
 

@@ -95,7 +95,7 @@ export class ServerInstruments {
     this.commands = new Map([...COMMANDS].map(([endpoint, [name, help]]) => [endpoint, meter.sample(name, help)]));
     for (const [type, [name, op]] of Object.entries(APPLIES)) {
       const labels: Labels = op === "" ? [] : [["op", op]];
-      this.#applies.set(type, meter.sample(`fsm.${name}`, `Time it takes to apply ${name} to the store`, labels));
+      this.#applies.set(type, meter.sample(`fsm.${name}`, `Time it takes to apply one ${name} command`, labels));
     }
     const role = (name: Role): [Role, Counter] => [
       name,

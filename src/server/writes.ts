@@ -102,7 +102,7 @@ export class Writes {
       platform,
     } = this.#host;
     if (state.level >= AUTHOR_LEVEL) return Object.assign({}, command, { atMs: platform.wall(), by });
-    // If several datacenters write the same keys, the time decides between concurrent writes.
+    // If several datacenters write the same keys, the timestamp resolves conflicts.
     return state.stamping ? { ...command, atMs: platform.wall() } : command;
   }
 

@@ -1,4 +1,4 @@
-// The certificate authority that the servers keep: its stored record, and what the API shows of it.
+// The stored record and the API types of the servers' certificate authority.
 // https://developer.hashicorp.com/consul/api-docs/connect/ca
 import type { Indexed, Uint64, UserMap } from "./records.ts";
 

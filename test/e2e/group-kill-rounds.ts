@@ -53,7 +53,7 @@ const STARTING_MS_MAX = 900;
 const BACK_MS = 60_000;
 const RETRY_MS = 50;
 const ACKNOWLEDGED_MIN = 3;
-const BAD = /this is a bug|unhandled|damaged|cannot go on|AssertionError/i;
+const BAD = /this is a bug|unhandled|damaged|cannot go on|cannot continue safely|AssertionError/i;
 
 /** Runs the rounds; stops early when rules are broken. @throws Error when a server does not come back. */
 export async function groupKillRounds(options: GroupKillOptions): Promise<GroupKillResult> {

@@ -68,7 +68,7 @@ export async function newSigningRequest(
   return { key, request: { ...holder, csr } };
 }
 
-/** Parses a request. @throws OperationalError `invalid-request` if it asks for more than its holder may have. */
+/** Parses a request. @throws OperationalError `invalid-request` if it asks for anything that is not allowed. */
 export async function acceptedSubject(request: SigningRequest, config: AgentConfig): Promise<Subject> {
   checkHolder(request);
   if (typeof request.csr !== "string" || request.csr.length > CSR_LENGTH_MAX)

@@ -31,7 +31,7 @@ on a node.`,
       name: "tag",
       type: "string",
       placeholder: "regexp",
-      usage: "Only nodes where that service has a tag that matches; needs -service.",
+      usage: "Only nodes whose service has a matching tag. Needs -service.",
     },
     { name: "verbose", type: "bool", usage: "Print progress messages." },
     {

@@ -189,7 +189,10 @@ export const replicationOrigin = (host: LinkHost, datacenter: string): Origin =>
   datacenter,
 });
 
-/** Reads with the replication token. @throws OperationalError if rows were hidden, because they would look deleted. */
+/**
+ * Reads with the replication token.
+ * @throws OperationalError if ACLs hid any rows. Replication would mistake them for deletions.
+ */
 export async function askSource<A, R>(
   host: LinkHost,
   { datacenter, endpoint, args }: Omit<Question<A, R>, "index">,
