@@ -77,7 +77,8 @@ const WATCHES: readonly Watch[] = [
   {
     path: "/v1/watch/health/since",
     params: PARAMS,
-    summary: "Streams since when each failing check has had its status, followed by every change; not in Consul",
+    summary:
+      "Streams the failing checks with the time of their last status change, followed by every change; not in Consul",
     follow: failingChecksOf,
   },
   {
