@@ -69,7 +69,7 @@ export const raftRemovePeer: CommandEndpoint<RaftPeer, true> = {
       const named = id === null ? `address ${quote(address ?? "")}` : `id ${quote(id)}`;
       throw refused(`${named} was not found in the Raft configuration`);
     }
-    return { answer: group.change({ kind: "remove", id: server.id }).then(() => true as const) };
+    return { answer: group.remove(server.id).then(() => true as const) };
   },
 };
 

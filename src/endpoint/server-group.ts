@@ -48,6 +48,8 @@ export interface ServerGroup {
   nameOf(id: string): string;
   /** Resolves once the change is committed. @throws OperationalError if it is refused or the outcome is unknown. */
   change(change: ConfigurationChange): Promise<void>;
+  /** Removes a server for an operator. Unlike `change`, it waits for a change in progress instead of failing. */
+  remove(id: string): Promise<void>;
   /** Transfers leadership to a server, or to the best candidate if null. @throws OperationalError on failure. */
   transfer(to: string | null): Promise<void>;
 }

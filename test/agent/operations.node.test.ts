@@ -63,6 +63,9 @@ test("remove-peer: of what is not there is refused; of a server that is alive it
     assert.equal(await said(cluster, client, "DELETE", `${peer}?address=${other.address}`), "200 ");
     assert.equal(votersOf(leader).length, 2);
     await cluster.until(() => votersOf(leader).length === 3, "it has its vote again", 60_000);
+    // The promotion is not committed yet, so this removal has to wait for it.
+    assert.ok(leader.server.raft.commitIndex < leader.server.raft.lastIndex);
+    assert.equal(await said(cluster, leader, "DELETE", `${peer}?id=${other.id}`), "200 ");
   });
 });
 

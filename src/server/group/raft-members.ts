@@ -25,6 +25,7 @@ export class RaftMembers implements ServerGroup {
   readonly stateCheck: StateCheck;
   /** An autopilot change is in progress. */
   #caring = false;
+  readonly #changes = new Set<Promise<unknown>>();
 
   constructor(host: GroupHost) {
     this.#host = host;
@@ -129,7 +130,18 @@ export class RaftMembers implements ServerGroup {
   }
 
   async change(change: ConfigurationChange): Promise<void> {
-    await this.#host.change(change);
+    const pending = this.#host.change(change);
+    this.#changes.add(pending);
+    try {
+      await pending;
+    } finally {
+      this.#changes.delete(pending);
+    }
+  }
+
+  async remove(id: string): Promise<void> {
+    while (this.#changes.size > 0) await Promise.allSettled(this.#changes);
+    await this.change({ kind: "remove", id });
   }
 
   transfer(to: string | null): Promise<void> {
