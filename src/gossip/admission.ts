@@ -1,5 +1,5 @@
 // Admission to the pool: merge rules, allowed networks and protocol versions. A message for another datacenter's pool
-// is refused earlier, in `agent/pool/gossip-envelope.ts`.
+// is refused earlier, in `agent/pool/datacenter-label.ts`.
 import type { IpNetwork } from "../util/ip-address.ts";
 import { networkContains, parseIp } from "../util/ip-address.ts";
 import type { MemberTable } from "./member-table.ts";

@@ -1,5 +1,5 @@
 // The slow timers, which reap long-gone members and reconnect to failed ones (Serf). The leader then removes a reaped
-// member from the catalog, in `server/leader/member-reconciler.ts`.
+// member from the catalog, in `server/leader/sync-and-reap-nodes.ts`.
 import { durationMs } from "../util/duration.ts";
 import type { GossipCore } from "./core.ts";
 import type { Member } from "./member-table.ts";

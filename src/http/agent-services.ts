@@ -22,7 +22,7 @@ import { filteredMap } from "./filtered-map.ts";
 import { requireEnable } from "./query-values.ts";
 import { emptyReply, headerValue, jsonReply, reply, type Reply } from "./reply.ts";
 import type { RouteRow } from "./route-table.ts";
-import { localWaitOf } from "./wait-and-consistency.ts";
+import { localWaitOf } from "./read-options.ts";
 
 export const agentServiceRoutes: readonly RouteRow[] = [
   {

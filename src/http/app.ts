@@ -14,7 +14,7 @@ import { acceptsGzip, gzipped, isLarge } from "./gzip.ts";
 import { isPagePath, pageReply } from "./page.ts";
 import { QueryString } from "./query-string.ts";
 import { RateLimit } from "./rate-limit.ts";
-import { type KeptReply, ReplyCache } from "./reply-cache.ts";
+import { type KeptReply, HttpReplyCache } from "./reply-cache.ts";
 import {
   agedReply,
   AgedReply,
@@ -35,7 +35,7 @@ import { WebRequest } from "./web-request.ts";
 export class HttpApp {
   readonly #agent: Agent;
   readonly #hono: Hono;
-  readonly #cache: ReplyCache;
+  readonly #cache: HttpReplyCache;
   readonly #guard: Guard;
   #limit: RateLimit | null;
   /** `http_config.response_headers`, added to every reply. */
@@ -47,7 +47,7 @@ export class HttpApp {
 
   constructor(agent: Agent, rows: readonly RouteRow[]) {
     this.#agent = agent;
-    this.#cache = new ReplyCache(agent);
+    this.#cache = new HttpReplyCache(agent);
     this.#audit = agent.config.auditSinks.length === 0 ? null : new AuditLog(agent);
     this.#guard = new Guard(agent.config);
     this.#limit = this.#limitOf(agent.config);

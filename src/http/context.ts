@@ -29,7 +29,7 @@ import type { QueryString } from "./query-string.ts";
 import { agedReply, emptyReply, jsonReply, LAST_CONTACT, prepared, type Reply, SharedReply } from "./reply.ts";
 import type { HttpRequest } from "./request.ts";
 import { tokenOf } from "./token.ts";
-import { readOptionsOf } from "./wait-and-consistency.ts";
+import { readOptionsOf } from "./read-options.ts";
 
 /** The default size limit for a JSON body. */
 const BODY_BYTES_MAX = 512 * 1024;

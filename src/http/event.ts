@@ -6,7 +6,7 @@ import { uuid } from "../util/bytes.ts";
 import type { Context } from "./context.ts";
 import type { Reply } from "./reply.ts";
 import type { RouteRow } from "./route-table.ts";
-import { localWaitOf, parseIndex } from "./wait-and-consistency.ts";
+import { localWaitOf, parseIndex } from "./read-options.ts";
 
 export const eventRoutes: readonly RouteRow[] = [
   {

@@ -29,7 +29,7 @@ const weigh = ({ reply: { body } }: KeptReply): number =>
 const KEPT_TARGET_LENGTH_MAX = 512;
 
 /** The cached replies of one agent. */
-export class ReplyCache {
+export class HttpReplyCache {
   readonly #agent: Pick<Agent, "gate" | "tokens">;
   readonly #replies = new TwoGenerationCache<string, KeptReply>(KEPT_REPLIES_MAX, undefined, weigh);
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MEMBER_VERSIONS } from "../../src/agent/pool/member-tags.ts";
-import { requestHead, sealAnswer } from "../../src/agent/pool/gossip-envelope.ts";
+import { requestHead, sealAnswer } from "../../src/agent/pool/datacenter-label.ts";
 import { encodeAnswer, encodeRequest } from "../../src/codec/gossip-message.ts";
 import type { Update } from "../../src/gossip/types.ts";
 import { MemoryLogStore } from "../../src/host/memory-store.ts";

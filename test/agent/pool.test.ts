@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { encodeRequest } from "../../src/codec/gossip-message.ts";
-import { openAnswer, requestHead } from "../../src/agent/pool/gossip-envelope.ts";
+import { openAnswer, requestHead } from "../../src/agent/pool/datacenter-label.ts";
 import { decodeAnswer } from "../../src/codec/gossip-message.ts";
 import { parseCidr } from "../../src/util/ip-address.ts";
 import { suspicionTimeoutMs } from "../../src/gossip/scaling.ts";

@@ -33,7 +33,7 @@ export interface RemoteRightsHost extends RightsClock {
   down(error: unknown): void;
 }
 
-class Entry implements Cached {
+class RightsEntry implements Cached {
   readonly outcome: TokenRights | OperationalError;
   fetchedAtMs = 0;
   staleAtMs = 0;
@@ -63,9 +63,9 @@ interface Fetch extends Cached {
 /** The cache of one agent. */
 export class RemoteRights {
   readonly #host: RemoteRightsHost;
-  readonly #tokens: SecretCache<Entry>;
+  readonly #tokens: SecretCache<RightsEntry>;
   /** Separate, so that invented secrets cannot evict the tokens that an outage will need. */
-  readonly #unresolved: SecretCache<Entry>;
+  readonly #unresolved: SecretCache<RightsEntry>;
   readonly #fetches: SecretCache<Fetch>;
   readonly #defaultRules: RuleSet;
 
@@ -109,7 +109,7 @@ export class RemoteRights {
     this.#unresolved.clear();
   }
 
-  #entry(secret: string): Entry | undefined {
+  #entry(secret: string): RightsEntry | undefined {
     return this.#tokens.get(secret) ?? this.#unresolved.get(secret);
   }
 
@@ -168,11 +168,11 @@ export class RemoteRights {
     return Math.min(tokenTtlMs, policies.length > 0 ? policyTtlMs : Infinity, roles.length > 0 ? roleTtlMs : Infinity);
   }
 
-  #store(secret: string, outcome: Entry["outcome"], staleAtMs = this.#host.timers.now + UNRESOLVED_TTL_MS): void {
+  #store(secret: string, outcome: RightsEntry["outcome"], staleAtMs = this.#host.timers.now + UNRESOLVED_TTL_MS): void {
     let entry = this.#entry(secret);
     // Unchanged rights stay the same object, so that cached answers and blocking queries are not disturbed.
     if (entry === undefined || !isUnchanged(entry.rights, outcome)) {
-      entry = new Entry(outcome);
+      entry = new RightsEntry(outcome);
       this.#tokens.delete(secret);
       this.#unresolved.delete(secret);
       (entry.rights?.token ? this.#tokens : this.#unresolved).set(secret, entry);
@@ -185,7 +185,7 @@ export class RemoteRights {
   }
 }
 
-const isUnchanged = (before: TokenRights | null, after: Entry["outcome"]): boolean =>
+const isUnchanged = (before: TokenRights | null, after: RightsEntry["outcome"]): boolean =>
   after instanceof TokenRights &&
   before?.accessorId === after.accessorId &&
   before.fingerprint === after.fingerprint &&

@@ -14,7 +14,7 @@ import { shuffled } from "../../util/shuffle.ts";
 import { toUserMap } from "../../util/user-map.ts";
 import type { Encryption } from "./encryption.ts";
 import type { GossipPool } from "../pool/gossip-pool.ts";
-import { openAnswer, openQuery, type PoolScope, queryHead, sealAnswer } from "../pool/gossip-envelope.ts";
+import { openAnswer, openQuery, type PoolScope, queryHead, sealAnswer } from "../pool/datacenter-label.ts";
 
 /** The operation that every member performs. */
 export type KeyringOperation = "list" | "install" | "use" | "remove";

@@ -8,7 +8,7 @@ import { concat } from "../../util/bytes.ts";
 import { decodeReply } from "../../rpc/envelope.ts";
 import type { Logger } from "../telemetry/logs.ts";
 import type { PoolInstruments } from "./gossip-metrics.ts";
-import { openAnswer, type PoolScope, requestHead } from "./gossip-envelope.ts";
+import { openAnswer, type PoolScope, requestHead } from "./datacenter-label.ts";
 
 /** Dependencies of `PoolCalls`. */
 export interface PoolCallsOptions {

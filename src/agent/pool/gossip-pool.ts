@@ -29,7 +29,7 @@ import { plainIp, resolveAddresses, splitHostPort } from "./member-address.ts";
 import { PoolCalls } from "./gossip-calls.ts";
 import { type PoolInstruments, poolInstruments } from "./gossip-metrics.ts";
 import type { Meter } from "../../util/instrument.ts";
-import { openRequest, sealAnswer } from "./gossip-envelope.ts";
+import { openRequest, sealAnswer } from "./datacenter-label.ts";
 import { rejection } from "./errors.ts";
 import { Joiner, type JoinResult } from "./retry-join.ts";
 import { WanRejoin } from "../wan/wan-rejoin.ts";

@@ -6,7 +6,7 @@ import type { PeerDoor } from "../../rpc/peer-door.ts";
 import { OperationalError } from "../../types/error.ts";
 import { concat } from "../../util/bytes.ts";
 import type { Encryption } from "../keys/encryption.ts";
-import { openAnswer, openQuery, queryHead, sealAnswer } from "./gossip-envelope.ts";
+import { openAnswer, openQuery, queryHead, sealAnswer } from "./datacenter-label.ts";
 import { LAN_PATH } from "./lan-pool.ts";
 
 /** Starts a call and its reply. No encoded value starts with this byte, so version 0.1.0 refuses the query. */

@@ -11,7 +11,7 @@ import type { Peer, PeerClient, PeerDoor } from "../../rpc/peer-door.ts";
 import type { Route } from "../../rpc/route.ts";
 import { raftTimings } from "../../server/consensus/election-timeout.ts";
 import type { ServerMember } from "../../server/group/server-health.ts";
-import { MemberReconciler } from "../../server/leader/member-reconciler.ts";
+import { MemberReconciler } from "../../server/leader/sync-and-reap-nodes.ts";
 import type { Member } from "../../server/leader/reconcile.ts";
 import type { ServerOptions } from "../../server/server-options.ts";
 import { Server } from "../../server/server.ts";

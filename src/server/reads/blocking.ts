@@ -1,7 +1,7 @@
 // Blocking queries: https://developer.hashicorp.com/consul/api-docs/features/blocking
 // A query whose answer is not newer than the client's index waits for a change to what it read, for a change to the
 // asker's rights, or for its deadline. It is authorized again each time that it runs.
-// The wait is capped at `max_query_time` in `http/wait-and-consistency.ts`.
+// The wait is capped at `max_query_time` in `http/wait-limit.ts`.
 import type { Timer, Timers } from "../../host/timers.ts";
 import { WorkSlicer } from "../../host/work-slicer.ts";
 import { type Answer, asReplaced, type SharedRead } from "../../rpc/answer.ts";

@@ -1,12 +1,12 @@
-// The parameters of a read: `index`, `wait` with its upper limit, and the consistency mode.
+// The parameters of a read: `index`, `wait`  and the consistency mode.
 // https://developer.hashicorp.com/consul/api-docs/features/blocking
-import type { AgentConfig } from "../config/config-types.ts";
 import type { QueryOptions } from "../rpc/answer.ts";
 import { READ_NOW } from "../rpc/request.ts";
 import { OperationalError } from "../types/error.ts";
 import { nsPerMs, parseDuration } from "../util/duration.ts";
 import type { Context } from "./context.ts";
 import type { QueryString } from "./query-string.ts";
+import { parseWait } from "./wait-limit.ts";
 
 /** The read options of a request. @throws OperationalError with Consul's texts. */
 export function readOptionsOf({ agent, request, query }: Context): QueryOptions {
@@ -24,18 +24,6 @@ export function readOptionsOf({ agent, request, query }: Context): QueryOptions 
 /** The options of a blocking read of the agent's own data, which has no ordered index and no consistency modes. */
 export function localWaitOf({ agent, request, query }: Context): QueryOptions {
   return { ...READ_NOW, waitMs: parseWait(query.get("wait"), agent.config), onGone: (gone) => request.onGone(gone) };
-}
-
-/** In milliseconds: `default_query_time` if there is none, and `max_query_time` at most. */
-function parseWait(wait: string | null, { defaultQueryTimeMs, maxQueryTimeMs }: AgentConfig): number {
-  if (wait === null || wait === "") return defaultQueryTimeMs;
-  let ms: number;
-  try {
-    ms = parseDuration(wait) / nsPerMs;
-  } catch {
-    throw new OperationalError("invalid-request", "Invalid wait time");
-  }
-  return ms <= 0 ? defaultQueryTimeMs : Math.min(ms, maxQueryTimeMs);
 }
 
 /** @param discovery `discovery_max_stale` in milliseconds where it applies, or else 0. */

@@ -1,0 +1,16 @@
+// The default and the longest `wait` of a blocking query.
+import type { AgentConfig } from "../config/config-types.ts";
+import { OperationalError } from "../types/error.ts";
+import { nsPerMs, parseDuration } from "../util/duration.ts";
+
+/** In milliseconds: `default_query_time` if there is none, and `max_query_time` at most. */
+export function parseWait(wait: string | null, { defaultQueryTimeMs, maxQueryTimeMs }: AgentConfig): number {
+  if (wait === null || wait === "") return defaultQueryTimeMs;
+  let ms: number;
+  try {
+    ms = parseDuration(wait) / nsPerMs;
+  } catch {
+    throw new OperationalError("invalid-request", "Invalid wait time");
+  }
+  return ms <= 0 ? defaultQueryTimeMs : Math.min(ms, maxQueryTimeMs);
+}
