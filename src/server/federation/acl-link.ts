@@ -7,7 +7,7 @@ import { askSource, type LinkHost, type LinkOptions } from "./datacenter-link.ts
 
 /** What ACL replication needs from the server. */
 interface AclLinkHost extends LinkHost {
-  readonly server: { readonly state: StateStore; write(command: Command): Promise<unknown> };
+  readonly server: { readonly state: StateStore; write(command: Command, reason?: string): Promise<unknown> };
 }
 
 /** The options of the link that follows a primary. */
