@@ -11,6 +11,7 @@ import {
 } from "../endpoint/acl/token-writes.ts";
 import type { AclToken } from "../types/acl.ts";
 import { OperationalError } from "../types/error.ts";
+import { uuid } from "../util/bytes.ts";
 import { stringifyJson } from "../util/json.ts";
 import { bootstrapBody, loginBody, tokenBody } from "./acl-body.ts";
 import { aclReadRoute, aclRecord, aclRoute, agreedId } from "./acl-route.ts";
@@ -50,7 +51,8 @@ const tokenList = jsonEncoding<AclToken[]>("tokens", (tokens, pretty) => stringi
 
 async function bootstrap(c: Context): Promise<Reply> {
   const { BootstrapSecret: secret } = await c.optionalJson(bootstrapBody, "Request decoding failed");
-  const token = await c.command(aclTokenBootstrap, { secret });
+  // The secret is chosen here, so that only this agent can repeat the write and get the token.
+  const token = await c.command(aclTokenBootstrap, { secret: secret || uuid(c.agent.platform.random(16)) });
   return c.reply({ ID: token.SecretID, ...tokenShape(token) });
 }
 

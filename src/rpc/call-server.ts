@@ -1,8 +1,11 @@
 // Answers the requests that other agents forward to this server. Each call becomes a request with the caller's asker,
 // and is then routed like one of this agent's own.
+import { sha256 } from "@noble/hashes/sha2.js";
 import { decode, encode } from "../codec/value.ts";
+import { noToken } from "../endpoint/endpoint.ts";
 import { valueForm } from "../endpoint/registry.ts";
 import { OperationalError } from "../types/error.ts";
+import { encodeBase64 } from "../util/base64.ts";
 import { fromNewerVersion, LEVELS } from "../version.ts";
 import type { ActionEndpoint } from "./action.ts";
 import type { Answer } from "./answer.ts";
@@ -88,10 +91,9 @@ function answerBatch(door: PeerDoor, host: CallServer, { id, args: items }: Wire
   const { server, gate, outcomes, drain } = host;
   if (!isRequestId(id) || !Array.isArray(items)) throw malformedCall();
   if (!server.leading) throw notLeader();
-  const run = async (item: unknown): Promise<BatchOutcome> => {
+  const run = async (fields: unknown[]): Promise<BatchOutcome> => {
     try {
-      const fields = item instanceof Uint8Array ? decode(item) : null;
-      const [name, args, token, write, address, agent] = Array.isArray(fields) ? (fields as unknown[]) : [];
+      const [name, args, token, write, address, agent] = fields;
       if (typeof name !== "string" || typeof token !== "string" || !isWriteName(write)) throw malformedCall();
       const request = requestOf(host, { name, args, token, write, address, agent });
       if (request.endpoint.kind !== "command" || request.endpoint.isBatchable !== true) return null;
@@ -104,7 +106,27 @@ function answerBatch(door: PeerDoor, host: CallServer, { id, args: items }: Wire
       return door.errorReply(error);
     }
   };
-  return outcomes.once(id, async () => encode(await drain.run(() => Promise.all(items.map(run)))));
+  const writes = items.map(fieldsOf);
+  const caller = gate.isOn ? digest([BATCH, ...new Set(writes.map(([, , token = null]) => token))]) : "";
+  return outcomes.once(id, async () => encode(await drain.run(() => Promise.all(writes.map(run)))), caller);
+}
+
+/** Identifies what authorizes a call. An endpoint that needs no token has its credential in the arguments. */
+function callerOf({ gate }: CallServer, { endpoint, args, asker }: AnyRequest): string {
+  if (endpoint.needs === noToken) return digest([endpoint.name, asker, args ?? null]);
+  return gate.isOn ? digest([endpoint.name, asker]) : "";
+}
+
+const digest = (value: unknown): string => encodeBase64(sha256(encode(value)).subarray(0, 12));
+
+/** The fields of a write in a batch. There are none if it is malformed. */
+function fieldsOf(item: unknown): unknown[] {
+  try {
+    const fields = item instanceof Uint8Array ? decode(item) : null;
+    return Array.isArray(fields) ? fields : [];
+  } catch {
+    return [];
+  }
 }
 
 const legacyReply = ({ value }: WireReply): Uint8Array => (value === null ? new Uint8Array(0) : encode(value));
@@ -123,7 +145,7 @@ async function answerCall(
   if (endpoint.kind === "action") {
     const act = (): unknown => route.act(request as ActionRequest<unknown, unknown>);
     if (!isRequestId(id)) drain.admit();
-    const value = await (isRequestId(id) ? outcomes.once(id, () => drain.run(act)) : act());
+    const value = await (isRequestId(id) ? outcomes.once(id, () => drain.run(act), callerOf(host, request)) : act());
     return write({ value: endpoint.wire === undefined ? (value ?? null) : endpoint.wire.pack(value, host.agent) });
   }
   const { pack } = valueForm(name);
@@ -131,7 +153,7 @@ async function answerCall(
     const run = (): unknown => drain.run(() => answerer.command(request as CommandRequest<unknown, unknown>));
     if (call.local === true) return write({ value: pack(await run()) });
     if (!isRequestId(id)) throw new OperationalError("invalid-request", `${name} was called without an id`);
-    return write({ value: pack(await outcomes.once(id, run)) });
+    return write({ value: pack(await outcomes.once(id, run, callerOf(host, request))) });
   }
   drain.admit();
   const { shared, index, knownLeader, lastContactMs } = await answerer.query(request as QueryRequest<unknown, unknown>);

@@ -87,6 +87,7 @@ interface Outcome {
   readonly key: string;
   readonly life: string;
   readonly number: number;
+  readonly caller: string;
   /** Infinity while the command is running. */
   endedMs: number;
   readonly answer: Promise<unknown>;
@@ -115,13 +116,16 @@ export class RequestOutcomes {
 
   /**
    * Runs `act` once per id, and returns the same outcome for duplicates.
+   * @param caller a digest of the call's credentials. A duplicate is not authorized again, so it must have the same.
    * @throws OperationalError if the outcome may already have been evicted.
    */
-  once<T>([life, number]: RequestId, act: () => T | Promise<T>): Promise<T> {
+  once<T>([life, number]: RequestId, act: () => T | Promise<T>, caller: string = ""): Promise<T> {
     this.#forget();
     const key = `${life} ${number}`;
     const known = this.#kept.get(key);
     if (known !== undefined) {
+      if (known.caller !== caller)
+        return Promise.reject(new OperationalError("invalid-request", "the call id belongs to another call"));
       this.repeated += 1;
       return known.answer as Promise<T>;
     }
@@ -131,7 +135,7 @@ export class RequestOutcomes {
         new OperationalError("outcome-unknown", "a request arrived too late to determine its outcome"),
       );
     const answer = attempt(act);
-    const outcome: Outcome = { key, life, number, endedMs: Number.POSITIVE_INFINITY, answer };
+    const outcome: Outcome = { key, life, number, caller, endedMs: Number.POSITIVE_INFINITY, answer };
     this.#kept.set(key, outcome);
     this.#order.push(outcome);
     const ended = (): void => {

@@ -6,6 +6,7 @@ import { ReadCache } from "../../src/server/reads/read-cache.ts";
 import type { Feed } from "../../src/state/kv-feed.ts";
 import { StateStore } from "../../src/state/store.ts";
 import { Watches } from "../../src/state/watch.ts";
+import { aclOn, withServer } from "../agent/acl/fixture.ts";
 import { FilledDatacenter, NODE, ROOT } from "./filled-datacenter.ts";
 
 test("forged calls: a cursor cannot leave the prefix that was authorized", () =>
@@ -41,12 +42,37 @@ test("forged calls: a transaction has the same limit as over HTTP", () =>
     for (const name of ["txn.read", "txn.apply"]) await assert.rejects(dc.call({ name, args }), /too many operations/);
   }));
 
+test("forged calls: another caller's call id does not fetch its result", () =>
+  FilledDatacenter.use(async (dc) => {
+    const { AccessorID } = (await dc.must("GET acl/token/self")).json();
+    const call = { id: ["1".repeat(24), 1], name: "acl.token-clone", args: { id: AccessorID, description: "" } };
+    const clone = await dc.call({ ...call, token: ROOT });
+    await assert.rejects(dc.call(call), /another call/);
+    assert.deepEqual(await dc.call({ ...call, token: ROOT }), clone);
+  }));
+
 test("forged calls: a malformed config entry is not stored", () =>
   FilledDatacenter.use(async (dc) => {
     const token = await dc.token("service:own:write");
     const entry = { Kind: "service-defaults", Name: "own", ExternalSNI: [{}] };
     await assert.rejects(dc.call({ name: "config-entry.set", args: { entry, cas: null }, token }), /ExternalSNI/);
   }));
+
+test("forged calls: neither the call id nor the write name of a bootstrap fetches its token", () =>
+  withServer(
+    async (agent) => {
+      const dc = new FilledDatacenter(agent);
+      const call = { name: "acl.bootstrap", write: ["s".repeat(12), 1, 0] };
+      const id = ["1".repeat(24), 1];
+      await agent.advance(1000);
+      await dc.call({ name: "ca.roots", args: null });
+      const token = await dc.call({ ...call, id, args: { secret: ROOT } });
+      await assert.rejects(dc.call({ ...call, args: { secret: "" } }), /another write/);
+      await assert.rejects(dc.call({ ...call, id, args: { secret: "" } }), /another call/);
+      assert.deepEqual(await dc.call({ ...call, args: { secret: ROOT } }), token);
+    },
+    { config: { acl: aclOn({}, { initialManagement: "" }) } },
+  ));
 
 test("forged calls: another spelling of a node does not reveal its coordinates", () =>
   FilledDatacenter.use(async (dc) => {

@@ -1,4 +1,5 @@
 // What the endpoints of /v1/acl share: https://developer.hashicorp.com/consul/api-docs/acl
+import { sha256 } from "@noble/hashes/sha2.js";
 import { type Asker, type Need, toRead, toWrite } from "../../acl/rights.ts";
 import type { AclAction } from "../../state/acl/command.ts";
 import type { CommandResult } from "../../state/command.ts";
@@ -6,7 +7,7 @@ import type { Read } from "../../state/read.ts";
 import type { StateStore } from "../../state/store.ts";
 import { OperationalError } from "../../types/error.ts";
 import { andThen } from "../../util/and-then.ts";
-import { isUuid } from "../../util/bytes.ts";
+import { isUuid, utf8, uuid } from "../../util/bytes.ts";
 import { type CommandEndpoint, everything, keyOf, type PrepareContext, type QueryEndpoint } from "../endpoint.ts";
 
 /** An ACL error with status 500, which Consul uses for most invalid requests. */
@@ -32,17 +33,29 @@ interface AclWrite<A, R> extends Partial<Pick<CommandEndpoint<A, R>, "needs" | "
   readonly name: string;
   /** The type of the command that `build` returns. */
   readonly type: AclAction["type"];
-  build(context: PrepareContext, args: A, asker: Asker): AclAction | Promise<AclAction>;
+  /**
+   * The credential of a write that needs no token but returns one. The new token's accessor is derived from it, so the
+   * write's name alone cannot fetch that token again.
+   */
+  credential?(args: A): string;
+  /** @param accessor the accessor that the new token must have, or null for a random one. */
+  build(context: PrepareContext, args: A, asker: Asker, accessor: string | null): AclAction | Promise<AclAction>;
   /** Reads the result for the row that was written. Null if the row is gone. */
   result(state: StateStore, id: string): R | null;
 }
 
 /** Defines a write. If it is repeated, it answers with the row that the first attempt wrote. */
-export function aclCommand<A, R>({ type, build, result, ...declared }: AclWrite<A, R>): CommandEndpoint<A, R> {
-  const reply = (state: StateStore, applied: CommandResult): R => {
+export function aclCommand<A, R>({
+  type,
+  build,
+  result,
+  credential,
+  ...declared
+}: AclWrite<A, R>): CommandEndpoint<A, R> {
+  const reply = (state: StateStore, applied: CommandResult, accessor: string | null): R => {
     if (!applied.ok) throw new OperationalError(applied.error.code, applied.error.message);
     const { value } = applied;
-    if (typeof value !== "string" || !value.startsWith(`${type} `))
+    if (typeof value !== "string" || !value.startsWith(`${type} ${accessor ?? ""}`))
       throw new OperationalError("invalid-request", "the write name belongs to another write");
     const found = result(state, value.slice(type.length + 1));
     if (found === null) throw new OperationalError("conflict", "the record was written, but has since been deleted");
@@ -54,12 +67,16 @@ export function aclCommand<A, R>({ type, build, result, ...declared }: AclWrite<
     needs: () => [toWrite("acl")],
     ...declared,
     prepare(context, args, { asker, write, by } = { asker: "", write: null }) {
+      const accessor =
+        write === null || credential === undefined
+          ? null
+          : uuid(sha256(utf8(keyOf(write[0], write[1], credential(args)))));
       const propose = async (): Promise<CommandResult> => {
-        const command = await build(context, args, asker);
+        const command = await build(context, args, asker, accessor);
         return context.acl.propose(write === null ? command : { ...command, once: write }, by);
       };
       const earlier = write === null ? undefined : context.state.resultOf(write);
-      return { answer: andThen(earlier ?? propose(), (applied) => reply(context.state, applied)) };
+      return { answer: andThen(earlier ?? propose(), (applied) => reply(context.state, applied, accessor)) };
     },
   };
 }

@@ -147,7 +147,8 @@ export const aclLogin: CommandEndpoint<LoginArgs, AclToken> = aclCommand({
   name: "acl.login",
   type: "acl.login",
   needs: noToken,
-  async build(context, { AuthMethod, BearerToken, Meta }) {
+  credential: ({ BearerToken }) => BearerToken,
+  async build(context, { AuthMethod, BearerToken, Meta }, _asker, accessor) {
     requireLocalTokens(context.acl);
     const method = context.state.aclAuthMethod(AuthMethod).value;
     if (method === null)
@@ -162,7 +163,7 @@ export const aclLogin: CommandEndpoint<LoginArgs, AclToken> = aclCommand({
     });
     const names = Object.keys(Meta).sort();
     const token = hashedToken({
-      AccessorID: newId(),
+      AccessorID: accessor ?? newId(),
       SecretID: newId(),
       Description: `token created via login${names.length === 0 ? "" : `: ${JSON.stringify(Meta, names)}`}`,
       ...grants,

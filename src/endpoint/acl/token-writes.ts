@@ -153,7 +153,8 @@ export const aclTokenBootstrap: CommandEndpoint<{ secret: string }, AclToken> = 
   name: "acl.bootstrap",
   type: "acl.bootstrap",
   needs: noToken,
-  async build({ state, federation, datacenter, acl, newId, wallMs }, { secret }) {
+  credential: ({ secret }) => secret,
+  async build({ state, federation, datacenter, acl, newId, wallMs }, { secret }, _asker, accessor) {
     const primary = federation.primary.Datacenter;
     if (primary !== datacenter)
       throw invalidAcl(`ACL support disabled: bootstrap ACLs in the primary datacenter, ${primary}`);
@@ -164,7 +165,7 @@ export const aclTokenBootstrap: CommandEndpoint<{ secret: string }, AclToken> = 
     const refusal = bootstrapRefusal(expected, resetIndex);
     if (refusal !== null) throw new OperationalError(refusal.code, refusal.message);
     const Description = "Bootstrap Token (Global Management)";
-    const token = managementToken({ AccessorID: newId(), SecretID, Description, CreateTime: wallMs });
+    const token = managementToken({ AccessorID: accessor ?? newId(), SecretID, Description, CreateTime: wallMs });
     return { type: "acl.bootstrap", token, resetIndex };
   },
   result: writtenToken,
