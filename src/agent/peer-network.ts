@@ -85,7 +85,7 @@ export class PeerNetwork {
     this.memberClient = new PeerClient(
       identity,
       memberPeers(this.encryption, config.datacenter),
-      this.client.requestIds,
+      this.client.requestIds.forMembers(),
     );
     this.gateway = new GatewayDoor({
       door: this.#behindGateway,

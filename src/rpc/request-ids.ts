@@ -3,10 +3,11 @@
 // carries the sending process's id and a sequence number. The leader remembers the outcome for a while, even a refusal,
 // and returns it for duplicates. A leader change or restart loses those outcomes, so each write also has a name that
 // stays the same across retries and hops and is stored in the log (state/applied-writes.ts).
+import { sha256 } from "@noble/hashes/sha2.js";
 import type { WriteName } from "../state/command.ts";
 import { OperationalError } from "../types/error.ts";
 import { encodeBase64 } from "../util/base64.ts";
-import { hex } from "../util/bytes.ts";
+import { hex, utf8 } from "../util/bytes.ts";
 
 /** How long an outcome is remembered. Much longer than its sender waits. */
 const KEPT_MS = 60_000;
@@ -37,6 +38,11 @@ export class RequestIds {
     const life = random(LIFE_BYTES);
     this.#life = hex(life);
     this.#sender = encodeBase64(life.subarray(0, SENDER_BYTES));
+  }
+
+  /** Separate ids for calls to client agents. Whoever knows the run id can use up the names of this process's writes. */
+  forMembers(): RequestIds {
+    return new RequestIds((length) => sha256(utf8(this.#life)).subarray(0, length));
   }
 
   next(): RequestId {

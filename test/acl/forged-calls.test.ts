@@ -1,11 +1,14 @@
 // Any agent can call an endpoint with arguments, call ids and write names that no HTTP route would produce.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { PeerNetwork } from "../../src/agent/peer-network.ts";
 import { kvList } from "../../src/endpoint/kv.ts";
 import { ReadCache } from "../../src/server/reads/read-cache.ts";
 import type { Feed } from "../../src/state/kv-feed.ts";
 import { StateStore } from "../../src/state/store.ts";
 import { Watches } from "../../src/state/watch.ts";
+import { decodeBase64 } from "../../src/util/base64.ts";
+import { hex } from "../../src/util/bytes.ts";
 import { aclOn, withServer } from "../agent/acl/fixture.ts";
 import { FilledDatacenter, NODE, ROOT } from "./filled-datacenter.ts";
 
@@ -85,3 +88,16 @@ test("forged calls: long names count against the capacity of the read cache", ()
   const [first] = ["a", "b", "c"].map((letter) => cache.run(state, kvList, letter.repeat(100_000)));
   assert.equal(first?.fresh, false);
 });
+
+test("forged calls: the call ids that client agents see do not reveal the names of a server's writes", () =>
+  withServer(async ({ agent: { config, platform, timers, log } }) => {
+    const { client, memberClient } = new PeerNetwork({
+      config,
+      platform,
+      timers,
+      logger: log,
+      answerGossip: () => null,
+    });
+    const [sender] = client.requestIds.nameWrite();
+    assert.ok(!memberClient.requestIds.next()[0].includes(hex(decodeBase64(sender))));
+  }));
