@@ -18,6 +18,13 @@ export function permissionDenied(accessorId: string, need: Need): OperationalErr
 /** The 403 for a token that is unknown, deleted or expired. */
 export const aclNotFound = (): OperationalError => new OperationalError("permission-denied", "ACL not found");
 
+/** The error for an unknown token before the first bootstrap. */
+export const aclNotBootstrapped = (): OperationalError =>
+  new OperationalError(
+    "permission-denied",
+    "ACL system must be bootstrapped before making any requests that require authorization: ACL not found",
+  );
+
 function subjectOf({ resource, name, scope }: Need): string {
   if (!hasNames(resource)) return "";
   if (scope === "any") return ` on "any ${resource}"`;

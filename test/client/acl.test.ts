@@ -86,8 +86,7 @@ withAcl("a login's token ends by logout, by expiry and with its auth method", as
   const { pem, sign } = await signer();
   await acl.authMethod.create({ Name: "m", Type: "jwt", MaxTokenTTL: "1m", Config: { JWTValidationPubKeys: [pem] } });
   await acl.bindingRule.create({ AuthMethod: "m", BindType: "service", BindName: "web" });
-  const count = async (): Promise<number> =>
-    (await acl.token.list({ authMethod: "m", serviceName: "web" })).value.length;
+  const count = async (): Promise<number> => (await acl.token.list({ authMethod: "m" })).value.length;
   for (const end of [
     (token: string) => acl.logout({ token }),
     () => agent.advance(60_000),

@@ -47,6 +47,19 @@ test("the API says why while a server holds the level back", async (t) => {
   await ok(leader, "GET acl/tokens");
 });
 
+test("an unknown token is told when the bootstrap is missing", async (t) => {
+  const leader = await (await start(t, 1, withAcls({ initial_management: "" }))).untilLeader();
+  assert.match(await said(leader, "GET acl/tokens"), /^403 ACL system must be bootstrapped .*: ACL not found$/);
+  await ok(leader, "PUT acl/bootstrap");
+  assert.equal(await said(leader, "GET acl/tokens"), "403 ACL not found");
+});
+
+test("the token list takes one filter at a time", async (t) => {
+  const leader = await (await start(t, 1)).untilLeader();
+  await ok(leader, "GET acl/tokens?servicename=s");
+  assert.match(await said(leader, "GET acl/tokens?servicename=s&authmethod=a"), /^500 can only filter by one of/);
+});
+
 test("of concurrent writes, one gets the bootstrap, a name or an ID, and none revives a deleted token", async (t) => {
   const cluster = await start(t, 3, withAcls({ initial_management: "" }));
   const leader = await cluster.untilLeader();

@@ -1,7 +1,7 @@
 // Turns tokens into rights for the gate. It picks the source: the `agent_recovery` token, the server's own store, or
 // another agent. See DESIGN.md.
 import { agentRecoveryAccessor, ANONYMOUS_ACCESSOR_ID, ANONYMOUS_SECRET_ID } from "../../acl/builtin.ts";
-import { aclNotFound } from "../../acl/refusal.ts";
+import { aclNotBootstrapped, aclNotFound } from "../../acl/refusal.ts";
 import type { Asker, Rights } from "../../acl/rights.ts";
 import { RuleCache } from "../../acl/rule-cache.ts";
 import { agentRecoveryRules, defaultRules } from "../../acl/rule-set.ts";
@@ -138,7 +138,7 @@ export class TokenResolver implements RightsResolver {
     if (ROOT_NAMES.includes(secret)) throw new OperationalError("refused", "Cannot resolve root ACL");
     const store = this.#store;
     if (store === null || store.primary !== null) return this.#remote.rightsOf(secret);
-    if (store.isInitialized) throw aclNotFound();
+    if (store.isInitialized) throw store.awaitsBootstrap ? aclNotBootstrapped() : aclNotFound();
     if (this.#server?.leader) this.warnings.uninitialized(this.#server.state.level);
     const agent = this.#agent;
     const { acl } = agent.config;

@@ -50,6 +50,12 @@ export class StoreRights {
     return this.#isInitialized;
   }
 
+  /** True in a primary datacenter that has not been bootstrapped. */
+  get awaitsBootstrap(): boolean {
+    const { state, federation } = this.#host.server;
+    return federation.elsewhere === null && state.aclResetIndex() === 0;
+  }
+
   /** The datacenter to ask for global tokens, or null if this store has them. */
   get primary(): string | null {
     return this.#primary;

@@ -7,6 +7,7 @@ import { HIDDEN_SECRET } from "../../state/acl/tokens.ts";
 import { fold } from "../../state/key.ts";
 import type { StateStore } from "../../state/store.ts";
 import type { AclGrants, AclPolicy, AclRole, AclTemplateVariables, AclToken } from "../../types/acl.ts";
+import { OperationalError } from "../../types/error.ts";
 import { hex, utf8 } from "../../util/bytes.ts";
 import { anyToken, everything, keyOf, type QueryEndpoint } from "../endpoint.ts";
 import type { ForPrimary } from "../federation.ts";
@@ -59,9 +60,14 @@ export const aclTokenSelf: QueryEndpoint<ForPrimary & { secret: string }, AclTok
   key: () => null,
 };
 
-/** The tokens that match all filters. */
+/** The tokens that match the filter. As in Consul, only one may be given. */
 export const aclTokenList: QueryEndpoint<TokenFilters, AclToken[]> = {
   ...aclQuery("acl.token-list", (state, args: TokenFilters) => {
+    if ([args.policy, args.role, args.serviceName, args.authMethod].filter(Boolean).length > 1)
+      throw new OperationalError(
+        "refused",
+        "can only filter by one of policy, role, servicename or authmethod at a time",
+      );
     const [hasPolicy, hasRole] = [linksTo(args.policy, "Policy"), linksTo(args.role, "Role")];
     const [method, service] = [fold(args.authMethod), fold(args.serviceName)];
     const read = state.aclTokens();
