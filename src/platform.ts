@@ -75,7 +75,9 @@ export interface Platform {
   readonly anchor?: Anchor;
   /** Encrypts traffic between agents (`encrypt`). Absent if the runtime has no AES. */
   readonly cipher?: Cipher;
-  /** Present if the platform's listeners and `peers` honour the `tls` settings. If absent, those settings are refused. */
+  /**
+   * Present if the platform's listeners and `peers` honour the `tls` settings. If absent, those settings are refused.
+   */
   readonly tls?: AgentTls;
   /** True if the platform implements `auto_reload_config`. Otherwise that setting is refused. */
   readonly watchesConfig?: boolean;
@@ -89,9 +91,10 @@ export interface AgentTls {
    */
   setCertificate(chain: string, key: string): void;
   /**
-   * Trusts these roots in addition to `ca_file`, replacing those of the previous call. A certificate that they signed
-   * never counts as a server's. It counts as an agent's if its only URI is `spiffe://<id>.consul/agent/...`.
-   * @throws OperationalError if one is invalid.
+   * Trusts these roots in addition to `ca_file`, replacing the roots of the previous call. A certificate signed by one
+   * of them is never accepted as a server certificate. It is accepted as an agent certificate if its only URI is
+   * `spiffe://<id>.consul/agent/...`.
+   * @throws OperationalError if a root is invalid.
    */
   setRoots(roots: readonly string[]): void;
   /** The certificates in use, and the configured roots that signed them. */
@@ -102,7 +105,7 @@ export interface AgentTls {
 /** When a certificate expires, in epoch milliseconds. */
 export interface CertificateExpiry {
   readonly kind: "cert" | "ca";
-  /** Empty for the one from `setCertificate`. */
+  /** Empty for the certificate that was passed to `setCertificate`. */
   readonly file: string;
   readonly expiresAtMs: number;
 }
@@ -163,7 +166,10 @@ export interface LoadedLog {
  */
 export interface LogStore {
   load(): Promise<LoadedLog>;
-  /** @param isUrgent other servers wait for this batch, so the write should start now rather than at the end of the turn. */
+  /**
+   * @param isUrgent true if other servers are waiting for this batch. The write should then start now, rather than at
+   * the end of the event loop turn.
+   */
   append(batch: LogBatch, isUrgent?: boolean): void | Promise<void>;
   /** Discards entries up to and including `index`. A durable snapshot must cover them. */
   compact(index: number, term: number): void | Promise<void>;

@@ -31,7 +31,7 @@ export interface JwtConfig {
   /** How long before `exp` a JWT without `nbf` and `iat` becomes valid. */
   readonly notBeforeLeewayMs: number;
   readonly clockSkewLeewayMs: number;
-  /** From a claim's name or JSON Pointer to its name in binding rules. */
+  /** Maps a claim's name or JSON Pointer to the name that binding rules use for it. */
   readonly claimMappings: UserMap;
   readonly listClaimMappings: UserMap;
 }

@@ -106,8 +106,8 @@ function links(records: readonly (AclLink | null | undefined)[]): AclLink[] {
 function selects(selector: string, fields: FieldSet, identity: LoginIdentity): boolean {
   if (selector === "") return true;
   const filter = compileFilter(selector, fields);
-  // In a filter, a missing key matches every pattern. That would grant access for leaving a claim out, so a pattern
-  // sees a missing claim as empty.
+  // In a filter, a missing key matches every pattern, so a bearer could gain access by leaving a claim out. To prevent
+  // that, patterns treat a missing claim as an empty string.
   const blanks = claimsWithPatterns(parseExpression(selector)).map((name) => [name, ""] as const);
   return filter({ ...identity, value: toUserMap([...blanks, ...Object.entries(identity.value ?? {})]) });
 }

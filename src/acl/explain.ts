@@ -1,5 +1,5 @@
-// Says which rule decides a need, and where the token got that rule. Shared rule sets do not know the origin of their
-// rules, so this compiles its own.
+// Explains which rule grants or denies a permission, and where the token got that rule. Shared rule sets do not record
+// where their rules came from, so this file compiles a separate rule set.
 import { quote } from "../util/quote.ts";
 import { parsePolicy, targetOf } from "./policy.ts";
 import type { Need } from "./rights.ts";
@@ -18,7 +18,7 @@ export interface Explanation {
   readonly need: Need;
   /** The deciding rule, once for each origin. Empty if a setting decides. */
   readonly deciding: readonly CitedRule[];
-  /** Rules for the same name or prefix that lost to it. */
+  /** The rules for the same name or prefix that the deciding rule overrides. */
   readonly overridden: readonly CitedRule[];
   /** The cause, in one line. */
   readonly reason: string;

@@ -36,7 +36,7 @@ function serviceIdentities(
     if (isLocal && Datacenters?.length)
       throw refused(`${subject} cannot specify a list of datacenters on a local token`);
     if (!isIdentityName(ServiceName)) throw refused(`${subject} has an invalid name. ${IDENTITY_NAME_HINT}`);
-    // Consul joins the lists, so "everywhere" together with "dc1" becomes "dc1".
+    // Consul merges the datacenter lists, so an empty list (all datacenters) plus "dc1" gives only "dc1".
     const joined = byName.get(ServiceName) ?? new Set();
     for (const datacenter of Datacenters ?? []) joined.add(datacenter);
     byName.set(ServiceName, joined);

@@ -1,15 +1,15 @@
-// Parses and merges the rules of policies, in HCL or JSON: https://developer.hashicorp.com/consul/docs/reference/acl/rule
-// Rules are frozen, because many tokens share them.
+// Parses and merges the rules of policies, in HCL or JSON. Rules are frozen, because many tokens share them.
+// https://developer.hashicorp.com/consul/docs/reference/acl/rule
 import { parseHcl } from "../config/syntax/hcl.ts";
 import { ConfigSyntaxError, labelledBlocks, type RawObject, type RawValue } from "../config/syntax/raw-value.ts";
 import { OperationalError } from "../types/error.ts";
 import { quote } from "../util/quote.ts";
 import type { Access, Resource } from "./rights.ts";
 
-/** What a rule gives. `write` includes `list`, which includes `read`. */
+/** The access that a rule grants. `write` includes `list`, which includes `read`. */
 export type Disposition = Access | "deny";
 
-/** One rule. A `service` block gives two: one for the service and one for its intentions. */
+/** One rule. A `service` block produces two rules: one for the service and one for its intentions. */
 export interface Rule {
   readonly resource: Resource;
   /** A rule without a name, such as `operator`, is stored as the empty prefix. */
@@ -81,7 +81,7 @@ function blockRules(resource: Resource, kind: string, name: string, body: RawObj
   const check = (field: string, written: string): Ranked => {
     const disposition = dispositionOf(written, resource);
     if (disposition !== null) return ranked(disposition);
-    // For keys, the text is the one recorded from Consul.
+    // For key rules, the error text matches Consul's recorded reply.
     const detail =
       resource === "key"
         ? `&acl.KeyRule{Prefix:${quote(name)}, Policy:${quote(policy)}, EnterpriseRule:acl.EnterpriseRule{}}`
@@ -94,7 +94,10 @@ function blockRules(resource: Resource, kind: string, name: string, body: RawObj
   return [rule, { ...rule, resource: "intention", ...forIntentions }];
 }
 
-/** What a service rule without `intentions` gives. The ranks are negative, so any explicit `intentions` wins. */
+/**
+ * The access to intentions that a service rule implies if it has no `intentions` field. The ranks are negative, so any
+ * explicit `intentions` wins.
+ */
 function impliedIntentions(policy: string): Ranked {
   if (policy.toLowerCase() === "deny") return { disposition: "deny", rank: -1 };
   if (policy === "read" || policy === "write") return { disposition: "read", rank: -2 };
@@ -128,7 +131,10 @@ function parseDocument(source: string): RawObject {
   }
 }
 
-/** Consul accepts JSON that ends early. This cuts such a text after its last whole value and closes what is open. */
+/**
+ * Repairs truncated JSON, because Consul accepts it. Cuts the text after its last complete value and closes any open
+ * brackets.
+ */
 function finishJson(source: string): string {
   let finished = { length: 0, closers: "{}" };
   let closers = "";

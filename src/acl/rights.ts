@@ -32,7 +32,7 @@ export interface Need {
   readonly access: Access;
   /** `prefix`: the access is needed on every name that starts with `name`. `any`: on at least one name. */
   readonly scope?: "prefix" | "any";
-  /** Another permission that is enough instead. */
+  /** An alternative permission that also meets this need. */
   readonly or?: Need;
 }
 

@@ -5,11 +5,11 @@ import { type ParsedPolicy, parsePolicy } from "./policy.ts";
 import { RuleSet, type RuleSettings } from "./rule-set.ts";
 import { ruleSources, type TokenRecords } from "./rule-sources.ts";
 
-/** An entry counts once more for every so many characters of rules, so that large policies cannot fill the memory. */
+/** Each block of this many characters counts as one extra cache entry, so large policies cannot fill the memory. */
 const CHARACTERS_PER_ENTRY = 1024;
 
 interface Parsed {
-  /** Stands for the text in the keys of combinations. It is never reused. */
+  /** Replaces the policy's text in the cache keys of rule sets. A serial is never reused. */
   readonly serial: number;
   readonly policy: ParsedPolicy;
   readonly characters: number;
@@ -37,7 +37,7 @@ export class RuleCache {
 
   /**
    * The rule set of a token in a datacenter. This walks the token's links, so keep the result between requests.
-   * @throws OperationalError `refused` if a policy does not parse. Skipping it could drop a `deny`.
+   * @throws OperationalError `refused` if a policy does not parse, because skipping that policy could drop a `deny`.
    */
   forToken(records: TokenRecords, datacenter: string, settings: RuleSettings): RuleSet {
     return this.compile(

@@ -1,4 +1,4 @@
-// Finds the rule that decides about a name, among the merged rules of one resource. Lookups allocate nothing.
+// Finds the rule that applies to a name, among the merged rules of one resource. Lookups allocate nothing.
 import type { Rule } from "./policy.ts";
 import type { Access } from "./rights.ts";
 
@@ -33,12 +33,12 @@ export class RuleIndex {
     return this.#exact.get(name) ?? this.#longestPrefix(name)?.rule;
   }
 
-  /** Decides for every name under a prefix: one rule there that refuses is enough to refuse. */
+  /** The deciding rule for access to all names under a prefix. If any rule there denies access, it wins. */
   forEvery(prefix: string, access: Access): Rule | undefined {
     return this.#firstUnder(prefix, access, false) ?? this.#longestPrefix(prefix)?.rule;
   }
 
-  /** Decides for at least one name: one rule that allows is enough to allow. */
+  /** The deciding rule for access to at least one name. If any rule grants access, it wins. */
   forAny(access: Access): Rule | undefined {
     return this.#firstUnder("", access, true) ?? this.#longestPrefix("")?.rule;
   }

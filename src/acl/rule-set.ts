@@ -1,4 +1,5 @@
-// The merged rules of a token, compiled for fast decisions. A rule set knows no token, so tokens can share one.
+// The merged rules of a token, compiled for fast decisions. A rule set does not refer to its token, so several tokens
+// can share it.
 import { sha256 } from "@noble/hashes/sha2.js";
 import { encodeBase64Url } from "../util/base64.ts";
 import { utf8 } from "../util/bytes.ts";
@@ -12,7 +13,7 @@ export interface RuleSettings {
   readonly enableKeyListPolicy: boolean;
 }
 
-/** Decides needs. It never changes. */
+/** Decides whether a `Need` is met. Immutable. */
 export class RuleSet {
   /** 22 URL-safe characters. They are equal for equal merged rules and settings, on every agent and in every run. */
   readonly fingerprint: string;
@@ -39,7 +40,7 @@ export class RuleSet {
   /** What the rules and the default policy say, regardless of `enable_key_list_policy`. */
   allows(resource: Resource, name: string, access: Access, scope?: Need["scope"]): boolean {
     const rule = this.decidingRule(resource, name, access, scope);
-    // The default policy never opens the ACL system itself.
+    // The default policy never grants access to the `acl` resource.
     return rule === undefined ? this.#allowsByDefault && resource !== "acl" : grants(rule, access);
   }
 

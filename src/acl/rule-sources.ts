@@ -2,7 +2,10 @@
 import type { AclGrants, AclPolicy, AclRole, AclToken } from "../types/acl.ts";
 import { renderTemplate } from "./templates.ts";
 
-/** A token with the records that it links to. Links without a record are skipped, and so are records without a link. */
+/**
+ * A token with the roles and policies that it links to. Links to missing records are ignored, and so are records that
+ * nothing links to.
+ */
 export interface TokenRecords {
   readonly token: Pick<AclToken, keyof AclGrants | "Roles">;
   readonly roles: readonly Pick<AclRole, keyof AclGrants | "ID" | "Name">[];
@@ -14,7 +17,7 @@ export interface TokenRecords {
 export interface RuleOrigin {
   readonly kind: "policy" | "service identity" | "node identity" | "templated policy";
   readonly name: string;
-  /** The name of the role in between, if there is one. */
+  /** The name of the role through which the token gets the rules, if any. */
   readonly role?: string;
 }
 

@@ -77,7 +77,10 @@ export function templateProblem(template: PolicyTemplate, variables: AclTemplate
   return isIdentityName(variables.name) ? null : `${quote(variables.name)} is an invalid name. ${IDENTITY_NAME_HINT}`;
 }
 
-/** The rules of a template. An unknown template or an invalid name gives none, so a name can never inject rules. */
+/**
+ * Renders a template's rules. An unknown template or an invalid name produces no rules, so a crafted name cannot inject
+ * any.
+ */
 export function renderTemplate(templateName: string, name: string): string {
   const template = POLICY_TEMPLATES.get(templateName);
   if (template === undefined || templateProblem(template, { name }) !== null) return "";

@@ -34,7 +34,10 @@ const SIZES: Record<Exclude<Message["type"], "append-entries">, number> = {
 /** Followers at the same log position share one message, so it is encoded only once. */
 const made = new WeakMap<AppendEntries, Uint8Array>();
 
-/** Encodes a message. Never modify the result: for a message with entries it is cached while the message lives. */
+/**
+ * Encodes a message. Never modify the result: if the message has entries, its bytes are cached for as long as the
+ * message object exists.
+ */
 export function encodeMessage(message: Message): Uint8Array {
   if (message.type !== "append-entries" || message.entries.length === 0) return encodeNew(message);
   let bytes = made.get(message);

@@ -24,7 +24,10 @@ const USES_MAX = 16;
 const ENTRIES_MAX = 4096;
 /** Memory limit for all encoded replies plus the records behind them. */
 const BYTES_MAX = 64 * 1024 * 1024;
-/** Memory per record, including row overhead. A three-record reply may be drawn from thousands of records. */
+/**
+ * The memory of one record, including row overhead. Records count towards the limit because a three-record reply may be
+ * drawn from thousands of them.
+ */
 const RECORD_BYTES = 400;
 
 interface Entry {

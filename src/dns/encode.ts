@@ -41,7 +41,7 @@ export interface ReplyForm {
   global: boolean;
 }
 
-/** Returns the number of answers beyond which the reply no longer changes. */
+/** Returns how many answers are worth selecting. Any more would not change the reply. */
 export function answersMax(
   { transport, type, edns }: Pick<ReplyForm, "transport" | "type" | "edns">,
   config: DnsConfig,

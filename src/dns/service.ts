@@ -63,7 +63,7 @@ interface Query {
   edns: { udpBytes: number; subnet: ClientSubnet | null } | null;
   /** The cache key part from `formOf`; -1 if the reply is not cacheable. */
   form: number;
-  /** The context when the packet arrived. The reply is not cached if the configuration has changed since. */
+  /** The context at the time the packet arrived. If the configuration has changed since, the reply is not cached. */
   context: ResolveContext;
 }
 

@@ -1,6 +1,6 @@
 // Leaves are members that cannot be called. A leaf calls its anchor every probe interval and gets all updates in the
-// replies. Other members do not probe it; its anchor reports it if it goes silent. If the anchor fails, the leaf
-// becomes suspect and must find a new anchor before the suspicion expires.
+// replies. Other members do not probe a leaf, so the anchor reports a leaf that goes silent. If the anchor fails, the
+// leaf becomes suspect and must find a new anchor before the suspicion expires.
 import type { GossipCore } from "./core.ts";
 import type { Member } from "./member-table.ts";
 import { isLeaf } from "./member-table.ts";
@@ -11,7 +11,7 @@ import { takeUpdates } from "./spreading.ts";
 
 /** A leaf becomes suspect after this many silent intervals. */
 const SILENT_INTERVALS = 3;
-/** A leaf calls at least this often. Its anchor expects no more, whatever its own probe interval. */
+/** A leaf calls at least this often. An anchor never expects more frequent calls, whatever its own probe interval. */
 const LEAF_INTERVAL_MS = LAN_TIMINGS.probeIntervalMs;
 /** A leaf seeks a new anchor after this many consecutive failed calls. */
 const FAILURES_MAX = 2;

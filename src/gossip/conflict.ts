@@ -1,5 +1,6 @@
-// Name conflicts. A conflict between other members is only reported. One over the local name is resolved as in Serf: if
-// the rival replies under that name, other members vote for the address they know, and the loser must stop.
+// Name conflicts. A conflict between two other members is only reported. A conflict over this member's own name is
+// resolved as in Serf. If the rival replies under that name, other members vote for the address that they know, and the
+// loser must stop.
 import type { GossipCore } from "./core.ts";
 import { incarnationAfter } from "./incarnation.ts";
 import type { Member } from "./member-table.ts";

@@ -109,7 +109,7 @@ export class GossipCore {
   stalledMs: number = -Infinity;
 
   effects: GossipEffect[] = [];
-  /** `alive` updates that this step's sender has missed, for members that it accuses. They go into the reply. */
+  /** The `alive` updates to add to the reply, because the sender made outdated accusations against those members. */
   missed: Alive[] = [];
   readonly dropped: Record<DropReason, number> = {
     malformed: 0,

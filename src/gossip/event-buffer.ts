@@ -2,7 +2,10 @@
 import { equal } from "../util/bytes.ts";
 import type { GossipEvent } from "./types.ts";
 
-/** Members count independently, so events can share a time. More than this means a faulty or hostile member. */
+/**
+ * Each member has its own clock, so events can share a Lamport time. Only a faulty or hostile member causes more events
+ * per time than this.
+ */
 const EVENTS_PER_TIME_MAX = 16;
 
 interface Slot {

@@ -319,7 +319,10 @@ export class Gossip {
     this.#deadlineMs = this.#nextMs();
   }
 
-  /** Stops the timers that are not needed while this member is alone or no member is gone, so that it can sleep. */
+  /**
+   * Runs only the timers that are needed, so that this member can sleep. Some are not needed while it is alone, and
+   * others while no member has failed or left.
+   */
   #setTimers(): void {
     const core = this.#core;
     const { timings, random, table } = core;

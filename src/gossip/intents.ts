@@ -32,8 +32,8 @@ export function onLeaveIntent(core: GossipCore, { name, time, prune }: Omit<Leav
   const member = core.table.get(name);
   if (member === undefined) return rememberIntent(core, "leave-intent", name, time);
   if (member === core.self) {
-    // Refute a force-leave or an intent from a previous run. Do so even if its time equals that of the last join
-    // intent, since some members may have received only the leave intent.
+    // Refute a force-leave, or a leave intent from a previous run. Do so even if it has the same Lamport time as the
+    // last join intent, since some members may have received only the leave intent.
     if (time >= member.intentTime && core.leaving === null) announceJoin(core);
     return false;
   }

@@ -112,10 +112,10 @@ function onOwnAlive(core: GossipCore, { incarnation, member: record }: Alive): v
     return reportConflict(core, self, record.address, incarnation);
   }
   if (incarnation === self.incarnation && sameRecord(record, self.record)) return core.drop("stale");
-  // The update is from a previous run that got at least as far as this one.
+  // The update is from a previous run of this member, whose incarnation was at least as high as the current one.
   refute(core, incarnation);
-  // Those updates run out, but two leaves with the same name would refute each other forever, and neither has an
-  // address to verify. Both count contradictions; the newcomer reaches the limit first and gives up.
+  // Updates from a previous run eventually stop. But two leaves with the same name would refute each other forever, and
+  // neither has an address to verify. So both count contradictions. The newcomer reaches the limit first and gives up.
   core.contradictions += 1;
   if (isLeaf(self.record) && core.contradictions === CONTRADICTIONS_MAX) core.emit({ type: "name-lost", address: "" });
 }
@@ -135,7 +135,10 @@ function settleAnchor(core: GossipCore, member: Member): void {
   if (core.leafCheckAtMs === Infinity) core.leafCheckAtMs = core.now + core.timings.probeIntervalMs;
 }
 
-/** Corrects a sender that accuses an old incarnation. The accused member has no reason to refute that itself. */
+/**
+ * Answers an accusation against an old incarnation with the member's current `alive` update. The accused member would
+ * ignore such an accusation rather than refute it.
+ */
 function correct(core: GossipCore, member: Member): void {
   core.drop("stale");
   if (isReachable(member)) core.missed.push({ type: "alive", incarnation: member.incarnation, member: member.record });

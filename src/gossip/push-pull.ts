@@ -56,9 +56,9 @@ export function isMissed(core: GossipCore, name: string): boolean {
 }
 
 /**
- * Merges another member's state. In a join, one vetoed member refuses the whole state. Otherwise only that member is
- * skipped, unless the state comes from another pool. `joiner` is either side's name, as for `vetoOf`. Events before
- * `eventsFrom` are ignored.
+ * Merges another member's state. In a join, the whole state is refused if any member in it is vetoed. Otherwise only
+ * the vetoed member is skipped, unless the state comes from another pool. `joiner` names whichever side is joining (see
+ * `vetoOf`). Events before `eventsFrom` are ignored.
  */
 export function mergeState(
   core: GossipCore,

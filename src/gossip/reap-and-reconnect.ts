@@ -32,7 +32,7 @@ function keptMs(core: GossipCore, member: Member): number {
   }
 }
 
-/** Tries to reconnect to one failed member. The more live members share this work, the less often each tries. */
+/** Tries to reconnect to one failed member. Live members share this work, so each tries less often in a large pool. */
 export function onReconnectTimeout(core: GossipCore): void {
   core.reconnectAtMs = core.now + core.timings.reconnectIntervalMs;
   // Leaves do not reconnect to failed members.

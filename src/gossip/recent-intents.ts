@@ -9,7 +9,7 @@ export interface Intent {
   readonly heardMs: number;
 }
 
-/** More names than this mean a faulty or hostile member. */
+/** The maximum number of buffered names. Only a faulty or hostile member causes more. */
 const INTENTS_MAX = 4096;
 
 /** Stores the intent if it is the newest for this name. Returns whether it was stored. */

@@ -28,7 +28,7 @@ function subjectOf(update: Update): string {
   return update.type === "alive" ? update.member.name : update.name;
 }
 
-/** The update that warns a member that it is considered suspect or dead, if it is. */
+/** If `member` is considered suspect or dead, returns the update that tells it so. */
 function warningFor(core: GossipCore, member: Member | undefined): Update | null {
   if (member === undefined || !core.timings.buddySystem) return null;
   const { state, incarnation, record } = member;

@@ -142,7 +142,7 @@ export interface Rumours {
 export interface PushPull {
   type: "push-pull";
   from: string;
-  /** The caller is joining, so a single veto refuses its whole state. */
+  /** True if the caller is joining. Its whole state is then refused if any member in it is vetoed. */
   join: boolean;
   state: PoolState;
 }
@@ -164,7 +164,7 @@ export interface Ack {
   updates: readonly Update[];
   /** The responder's coordinate. Null in a relayed reply. */
   coordinate: Coordinate | null;
-  /** Numbers the `updates` sent to a leaf, which echoes it as `received`. Otherwise 0. */
+  /** The sequence number of the `updates` sent to a leaf, which echoes it as `received`. 0 for other members. */
   sequence: number;
 }
 
@@ -242,7 +242,7 @@ export interface GossipTimings {
   suspicionMult: number;
   /** An unconfirmed suspicion lasts this many times the minimum. 1 gives plain SWIM. */
   suspicionMaxTimeoutMult: number;
-  /** The health score ranges from 0 to this - 1, and each point adds one probe interval. 1 gives plain SWIM. */
+  /** The health score ranges from 0 to one below this value. Each point adds a probe interval. 1 gives plain SWIM. */
   awarenessMaxMultiplier: number;
   /** Messages to a suspect start with the suspicion (Lifeguard's buddy system). */
   buddySystem: boolean;
@@ -267,13 +267,13 @@ export interface GossipTimings {
   reconnectTimeoutMs: number;
   /** How long members that left stay in the table. */
   tombstoneTimeoutMs: number;
-  /** How often to check those two timeouts. */
+  /** How often to check `reconnectTimeoutMs` and `tombstoneTimeoutMs`. */
   reapIntervalMs: number;
   /** How long intents of unknown members are buffered. */
   recentIntentMs: number;
   /** How long a leaving member waits for each of its broadcasts to be acknowledged. */
   leaveTimeoutMs: number;
-  /** How long it then keeps replying while the leave propagates. */
+  /** How long a leaving member keeps replying after those broadcasts, while the leave propagates. */
   leavePropagateMs: number;
 }
 
@@ -394,7 +394,7 @@ export interface JoinFailure {
 
 /** An action or notification for the host. The host must handle effects in order. */
 export type GossipEffect =
-  /** Call `to`, then step exactly one `reply` or `failed`. After `timeoutMs`, fail with `timeout`. */
+  /** Call `to`, then pass exactly one `reply` or `failed` to `step`. After `timeoutMs`, fail with `timeout`. */
   | { type: "call"; id: number; to: string; message: Request; timeoutMs: number }
   /** The answer to a `request`. */
   | { type: "respond"; id: number; message: GossipAnswer }

@@ -1,5 +1,5 @@
-// Checks the claims of a JWT (RFC 7519) and maps them for binding rules. Consul derives missing times from the others,
-// which JWT libraries do not, so these checks are our own.
+// Checks the claims of a JWT (RFC 7519) and maps them for binding rules. Consul derives a missing time claim from the
+// other time claims. JWT libraries do not, so we implement these checks ourselves.
 import type { JwtConfig } from "../acl/auth-method.ts";
 import type { LoginIdentity } from "../acl/binding.ts";
 import type { UserMap } from "../types/records.ts";
@@ -24,7 +24,10 @@ export function checkClaims(claims: unknown, config: JwtConfig, now: number): vo
   }
 }
 
-/** Applies `ClaimMappings` and `ListClaimMappings`. @throws OperationalError `refused` for a claim of the wrong type. */
+/**
+ * Applies `ClaimMappings` and `ListClaimMappings`.
+ * @throws OperationalError `refused` for a claim of the wrong type.
+ */
 export function mapClaims(claims: unknown, config: JwtConfig): LoginIdentity {
   return {
     value: mapEach(claims, config.claimMappings, asText),

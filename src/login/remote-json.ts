@@ -37,7 +37,7 @@ export async function requestJson(host: LoginHost, purpose: string, request: Jso
       readJson(await unlessAborted(send(host, request, signal), signal), signal),
     );
   } catch (error) {
-    // A SyntaxError quotes the reply.
+    // Hide the message of a SyntaxError, because it quotes the reply.
     throw refused(`cannot ${purpose}: ${error instanceof SyntaxError ? "the reply is not JSON" : reasonOf(error)}`);
   }
 }
@@ -54,7 +54,7 @@ function send({ platform }: LoginHost, request: JsonRequest, signal: AbortSignal
   ];
   if (body !== "") headers.push(["Content-Type", "application/json"]);
   if (bearer !== undefined) headers.push(["Authorization", `Bearer ${bearer}`]);
-  // A redirect could send a JWT to another host, or fetch keys without TLS.
+  // Never follow redirects: they could send a JWT to another host, or fetch keys without TLS.
   if (platform.http === undefined) {
     return platform.fetch(new Request(url, { method, headers, body: body || null, redirect: "manual", signal }));
   }

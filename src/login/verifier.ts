@@ -14,7 +14,7 @@ export interface LoginHost {
 
 /** One configured auth method. Both functions reject with an OperationalError `refused`. */
 export interface Verifier {
-  /** Finds the mistakes in the configuration that need cryptography or the network to show. */
+  /** Finds the configuration mistakes that can be detected only with cryptography or a network request. */
   check(): Promise<void>;
   verify(jwt: string): Promise<LoginIdentity>;
 }

@@ -4,7 +4,7 @@
 export interface Pki {
   /** Returns an `EC PRIVATE KEY` or `RSA PRIVATE KEY`, as Consul writes them. The default is EC with 256 bits. */
   generateKey(kind?: KeyKind): Promise<string>;
-  /** Returns the `PUBLIC KEY` of a private key. Private keys may be in SEC 1, PKCS #1 or PKCS #8 form everywhere. */
+  /** Returns the `PUBLIC KEY` of a private key. All functions accept private keys as SEC 1, PKCS #1 or PKCS #8. */
   publicKeyOf(privateKey: string): Promise<string>;
   /** Returns a self-signed CA certificate. */
   createAuthority(privateKey: string, options: AuthorityOptions): Promise<string>;
@@ -63,14 +63,14 @@ export interface Terms {
   notAfterMs: number;
 }
 
-/** What a CA certificate says. */
+/** The content of a CA certificate. */
 export interface AuthorityOptions extends Partial<Names>, Terms {
   commonName: string;
   /** Limits the CA to these DNS domains and their subdomains. */
   permittedDomains?: readonly string[];
 }
 
-/** What a leaf certificate says. */
+/** The content of a leaf certificate. */
 export interface LeafOptions extends Partial<Names>, Terms {
   /** The sides of a TLS connection that may use it. The default is both. An empty list sets no limit. */
   usages?: readonly ("server" | "client")[];

@@ -1,4 +1,5 @@
-// Encrypts private keys and secrets with AES-256-GCM. Two servers agree on a key with ECDH on P-256 and HKDF (RFC 5869).
+// Encrypts private keys and secrets with AES-256-GCM. Two servers agree on a key by using ECDH on P-256 and HKDF (RFC
+// 5869).
 import { hkdf } from "@noble/hashes/hkdf.js";
 import { sha256 } from "@noble/hashes/sha2.js";
 import { concat, utf8 } from "../util/bytes.ts";

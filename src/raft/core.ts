@@ -49,7 +49,7 @@ export class RaftCore {
   votes: VoteTally | null = null;
   /** Set if and only if this server is the leader. */
   leadership: Leadership | null = null;
-  /** Stored here because a transfer outlives the leadership that it ends. */
+  /** Not part of `leadership`, because the transfer is still tracked after this server steps down. */
   transfer: Transfer | null = null;
   readonly forwarded: ForwardedReads;
 
@@ -116,7 +116,10 @@ export class RaftCore {
     );
   }
 
-  /** Whether the election timer runs. A following witness has none; vote requests trigger it (witness.ts). */
+  /**
+   * Whether the election timer runs. A witness in the follower role has no timer, and campaigns only in response to a
+   * vote request (witness.ts).
+   */
   get isTimed(): boolean {
     return this.mayCampaign && !(this.isWitness && this.role === "follower");
   }

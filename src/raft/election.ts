@@ -13,15 +13,19 @@ import {
 import { broadcast } from "./sending.ts";
 import type { RequestVote, Server, TimeoutNow, VoteResponse } from "./types.ts";
 
-/** The grace period as a fraction of the heartbeat: enough to read pending messages, but short next to an election. */
+/**
+ * The heartbeat interval divided by this is the grace period before a campaign. That is long enough to read pending
+ * messages, but short compared with an election.
+ */
 const LISTEN_DIVISOR = 5;
 
 const NO_DATA: Uint8Array = new Uint8Array(0);
 
 /** Handles an election timeout. */
 export function onElectionTimeout(core: RaftCore): void {
-  // Messages from the leader may be queued behind this timer if the process stalled. The timer need not even be late,
-  // if the stall has only just ended. So wait briefly before campaigning, and longer if the timer is late.
+  // If the process stalled, messages from the leader may be queued behind this timer. That can happen even if the timer
+  // is on time, when the stall has only just ended. So wait briefly before campaigning, and longer if the timer is
+  // late.
   if (core.isWitness) {
     // A witness does not retry. The server whose request triggered this campaign will ask again.
     becomeFollower(core, core.term, null);
@@ -52,13 +56,13 @@ export function campaign(core: RaftCore): void {
   }
   if (core.isSoleVoter) {
     if (core.role === "candidate") {
-      // Its vote is still being written to a slow disk. A new term would only add another write to wait for.
+      // This server's own vote is still being written to a slow disk. A new term would only add another write.
       restartElectionTimer(core);
       return;
     }
     becomeCandidate(core);
-    // With no peers, the term is invisible until its first entry is durable, so one write covers both. With non-voters
-    // the term must be durable first, or a crash could lead to its reuse with different entries.
+    // With no peers, nobody sees the term before its first entry is durable, so one write can store both. If there are
+    // non-voters, the term must be durable first. Otherwise it could be reused with different entries after a crash.
     if (core.configuration.servers.length === 1) becomeLeader(core);
     return;
   }
@@ -70,8 +74,9 @@ export function campaign(core: RaftCore): void {
 }
 
 /**
- * Callers include witnesses even if they are not known to be voters and this server cannot win. A witness may hold
- * entries that this server lacks, including its own promotion, and it campaigns only when asked for a vote.
+ * Requests pre-votes. `servers` should include the witnesses, even if they are not known to be voters and this server
+ * cannot win. A witness campaigns only when asked for a vote, and it may hold entries that this server lacks, including
+ * the entry that promoted the witness.
  */
 function askForPreVotes(core: RaftCore, servers: readonly Server[]): void {
   for (const { id } of servers) if (id !== core.id) core.send(id, voteRequest(core, core.term + 1, true, false));
@@ -168,7 +173,10 @@ export function onRequestVote(core: RaftCore, from: string, message: RequestVote
   if (!isUpToDate) campaignForOthers(core);
 }
 
-/** A witness campaigns if a candidate's log is behind: it may have the only copy of committed entries (witness.ts). */
+/**
+ * A witness campaigns if a candidate's log is behind its own, because the witness may have the only copy of committed
+ * entries (witness.ts).
+ */
 function campaignForOthers(core: RaftCore): void {
   if (core.isWitness && core.role === "follower") campaign(core);
 }
@@ -177,7 +185,10 @@ function mayVoteFor(core: RaftCore, candidate: string): boolean {
   return core.vote === candidate || (core.vote === null && core.leader === null);
 }
 
-/** No vote is granted while the leader is alive. This makes leases safe and stops a cut-off server from disrupting. */
+/**
+ * No vote is granted while the leader is alive. This makes leases safe, and stops a partitioned server from disrupting
+ * the group.
+ */
 function isLeaderAlive(core: RaftCore): boolean {
   return core.leadership === null ? core.now < core.promiseUntilMs : hearsQuorum(core, core.leadership);
 }

@@ -7,7 +7,7 @@ import type { AppendEntries, Configuration } from "./types.ts";
 /** Handles entries or a heartbeat from a leader. */
 export function onAppendEntries(core: RaftCore, from: string, message: AppendEntries): void {
   if (message.term < core.term) {
-    // Reply, so that the stale leader steps down and adopts the newer term. This server cannot go back to the old one.
+    // Reply, so that the stale leader steps down and adopts the newer term. This server cannot lower its own term.
     refuse(core, from, message);
     return;
   }

@@ -30,7 +30,7 @@ export class Leadership {
   wasStalled = false;
   /** The lease is not used before this time, because the previous leader's lease may still be valid. */
   readonly leaseFromMs: number;
-  /** A `TimeoutNow` was sent in this term, so its target may be elected at any time, despite all promises. */
+  /** A `TimeoutNow` was sent in this term. Its target may be elected at any time, despite promises not to vote. */
   isLeaseRevoked = false;
   uncommittedBytes = 0;
   /** The last entry of this term that was sent to anyone. */

@@ -85,8 +85,8 @@ export class Log {
   }
 
   /**
-   * The last index at or below `index` whose term is at most `term`. This is the last place where the log can match
-   * another that has `term` at `index` (etcd's reject hint). Returns `index` itself if it is below the base.
+   * The last index at or below `index` whose term is at most `term`. If another log has `term` at `index`, the two logs
+   * cannot match beyond the returned index (etcd's reject hint). Returns `index` itself if it is below the base.
    */
   lastNotAbove(index: number, term: number): number {
     for (let at = Math.min(index, this.lastIndex); at >= this.#baseIndex; at -= 1) {

@@ -17,10 +17,10 @@ export class Progress {
   readonly inflights: Inflights;
   /** The peer is a witness. witness.ts decides when it gets messages. */
   isWitness = false;
-  /** When the last message was sent (-Infinity: never), and since when a reply is outstanding (null: none is). */
+  /** When the last message was sent (-Infinity if never), and when the wait for a reply began (null if not waiting). */
   spokeMs: number = -Infinity;
   unansweredSinceMs: number | null = null;
-  /** The catch-up target. Once the peer reaches it, the next send moves it to the end of the log. */
+  /** The index that the peer must reach to catch up. Once it has, the next send sets this to the end of the log. */
   owedIndex = 0;
   /** In `probe`: a message is in flight, and the next waits for a reply or a heartbeat. */
   isPaused = false;

@@ -116,7 +116,8 @@ export class Raft {
     const core = this.#core;
     assert(!core.isStarted, "the machine has already started");
     core.isStarted = true;
-    // This server may have acknowledged a leader just before it stopped. That leader's lease needs the promise to hold.
+    // This server may have acknowledged a leader just before it stopped. Renew the promise not to vote, because that
+    // leader's lease depends on it.
     if (core.term > BOOTSTRAP_TERM && !core.isSoleVoter && !core.isWitness) {
       core.promiseUntilMs = core.now + core.timings.electionTimeoutMs;
     }
@@ -150,7 +151,7 @@ export class Raft {
     if (core.now < lead.heartbeatDeadlineMs || lead.progress.size === 0) return;
     const lateMs = core.now - lead.heartbeatDeadlineMs;
     lead.heartbeatDeadlineMs = core.now + core.timings.heartbeatMs;
-    // After a stall, replies may be queued behind this timeout. Let them in before stepping down.
+    // After a stall, replies may be queued behind this timeout. Process them before deciding to step down.
     const isStalled = lateMs > core.timings.heartbeatMs && !lead.wasStalled;
     lead.wasStalled = isStalled;
     if (!isStalled && !hearsQuorum(core, lead)) {

@@ -38,8 +38,9 @@ export function onPropose(core: RaftCore, proposals: readonly Proposal[]): void 
 }
 
 /**
- * Bounds uncommitted data, which would otherwise exhaust memory without a quorum. A batch that alone exceeds the limit
- * (a large transaction, if `limits` allow it) is not counted: it could starve while waiting for an empty backlog.
+ * Limits uncommitted data, which would otherwise exhaust memory while there is no quorum. A batch that exceeds the
+ * limit on its own (a large transaction, if `limits` allow it) is not counted. Otherwise it would have to wait for an
+ * empty backlog, which might never happen.
  */
 function overload(core: RaftCore, lead: Leadership, proposals: readonly Proposal[]): RejectReason | null {
   const { maxUncommittedBytes } = core.limits;
@@ -85,7 +86,7 @@ function onSuccess(core: RaftCore, lead: Leadership, progress: Progress, message
       if (isNews && core.log.termAt(progress.match) !== null) progress.becomeReplicate();
       break;
     case "lost":
-      // It may have been marked lost only for its empty log. It has entries now, so it has joined properly.
+      // The peer may have been marked lost only because its log was empty. It has entries now, so it has joined.
       if (progress.match === 0) progress.becomeProbe(core.log.lastIndex + 1);
       else if (message.index >= progress.match) progress.becomeReplicate();
       break;
@@ -123,8 +124,8 @@ function hasLostData(core: RaftCore, progress: Progress, { round, lastIndex }: A
 }
 
 function onLostData(core: RaftCore, lead: Leadership, progress: Progress, message: AppendResponse): void {
-  // If it got the log back it would vote again, without its earlier votes and acknowledgements, and a committed entry
-  // could be lost. It stays `lost` until it is removed and rejoins with a new id.
+  // If this voter got the log back, it would vote again with no record of its earlier votes and acknowledgements. A
+  // committed entry could then be lost. So the voter stays `lost` until it is removed and rejoins with a new id.
   if (progress.state === "lost") return;
   if (core.members.voters.includes(progress.id) || progress.leavingIndex !== 0) {
     progress.becomeLost();

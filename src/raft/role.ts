@@ -24,7 +24,7 @@ function restartCampaignTimer(core: RaftCore): void {
   setElectionDeadline(core, core.now + baseMs + core.random.below(Math.max(1, Math.floor(baseMs))));
 }
 
-/** Sets the deadline no earlier than the end of the promise: a server that cannot vote must not campaign. */
+/** Sets the election deadline no earlier than `promiseUntilMs`: a server that cannot vote must not campaign. */
 export function setElectionDeadline(core: RaftCore, atMs: number): void {
   core.electionDeadlineMs = Math.max(atMs, core.promiseUntilMs);
   core.wasPutOff = false;

@@ -2,7 +2,7 @@
 // proves that the follower still accepted this leader after the round began. Read index (thesis §6.4) and lease
 // (§6.4.1) both count from the start of a round, never from the arrival of a reply.
 
-/** More rounds than can be in flight. A reply to an older round is of no use. */
+/** How many rounds are remembered. This is more than can be in flight, and a reply to an older round is useless. */
 const REMEMBERED = 256;
 
 export class Rounds {

@@ -152,7 +152,7 @@ export function beginRound(core: RaftCore, lead: Leadership): number {
   return round;
 }
 
-/** True if the follower could commit more than it has been notified of. A witness applies nothing. */
+/** True if a commit notice would advance the follower's commit index. Witnesses apply nothing and need no notice. */
 function needsNotice(core: RaftCore, { isWitness, state, match, sentCommit }: Progress): boolean {
   return state === "replicate" && !isWitness && Math.min(core.commitIndex, match) > sentCommit;
 }

@@ -216,8 +216,8 @@ export type RaftInput =
   | { type: "bootstrap"; configuration: Configuration }
   /**
    * Recovers from a permanent loss of quorum. This server keeps its log and becomes the only member of `configuration`.
-   * Its new term exceeds both its own and `term`, the highest among the other survivors. Dropped if this server leads
-   * other voters or has an empty log. See host duty 15 in DESIGN.md.
+   * `term` is the highest term among the other survivors. The new term exceeds both `term` and this server's current
+   * term. Dropped if this server leads other voters or has an empty log. See host duty 15 in DESIGN.md.
    */
   | { type: "recover"; configuration: Configuration; term: number }
   /** `deadline` has passed. Early or repeated timeouts are harmless. */
@@ -259,7 +259,10 @@ export type RejectReason =
   | "config-pending"
   /** The leader has not yet committed an entry of its own term (see membership.ts). */
   | "not-ready"
-  /** The change is a no-op, names an unknown server or leaves only witnesses to vote; or a bad transfer target. */
+  /**
+   * The change is a no-op, names an unknown server or leaves only witnesses as voters. Also used for an invalid
+   * transfer target.
+   */
   | "invalid"
   /** The server to promote has not yet acknowledged any entry to this leader. */
   | "not-caught-up"
@@ -269,8 +272,9 @@ export type RejectReason =
 /** The host must perform effects in the order returned. */
 export type RaftEffect =
   /**
-   * Write `entries` and `hardState` (null: unchanged) atomically, in token order. Then step `persisted` and send
-   * `then`. Any stored entries from `entries[0].index` onward are replaced. The batch is never empty.
+   * Write `entries` and `hardState` (null: unchanged) atomically, in token order. Afterwards, pass `persisted` to
+   * `step` and send the messages in `then`. Any stored entries from `entries[0].index` onward are replaced. The batch
+   * is never empty.
    */
   | {
       type: "persist";
@@ -307,7 +311,7 @@ export type RaftEffect =
   /**
    * Replace log and state with a received snapshot. Call `LogStore.reset(index, term)` in token order. Restore the
    * state machine before any later `commit`, unless it is already at or past `index` (as when a refused write is
-   * retried). Then step `persisted` and send `then`.
+   * retried). Afterwards, pass `persisted` to `step` and send the messages in `then`.
    */
   | { type: "install-snapshot"; token: number; snapshot: SnapshotPoint; then: readonly Outgoing[] }
   /** The received snapshot will not be installed and can be deleted. */

@@ -55,7 +55,8 @@ export class AclKind implements Kind<Question, QuestionAnswer, AclBatch> {
     const [range] = this.#due;
     if (range === undefined) {
       this.#due = (value as AclRangeDigest[]).filter((each) => aclDigest(state.aclRange(each)) !== each.digest);
-      // Servers stop asking the primary once they have the anonymous token, which is on the first page of tokens.
+      // Copy the first page of tokens last. It holds the anonymous token, and servers stop asking the primary once they
+      // have that token.
       const first = this.#due.findIndex(({ table, from }) => table === "aclTokens" && from === "");
       if (first >= 0) this.#due.push(...this.#due.splice(first, 1));
       this.#index = index;

@@ -24,8 +24,8 @@ type Position = KVReplicate["position"];
 export interface KVHere {
   readonly datacenter: string;
   /**
-   * The link polls minutes apart and may sleep in between, so it stores its position whenever that moves. Otherwise the
-   * position would soon predate the source's tombstones and force a full scan.
+   * True if the link polls minutes apart and may sleep in between. It then stores every change of its position.
+   * Otherwise the stored position would soon be older than the source's tombstones, which would force a full scan.
    */
   readonly rests?: boolean;
   state(): StateStore;

@@ -1,5 +1,6 @@
-// Replicates the identity of the primary. Every datacenter asks every other, so a move spreads over any working link. A
-// record is accepted only if it is newer. It must also come from the current primary, or have the same `Family`.
+// Replicates the record that says which datacenter is the primary. Every datacenter asks all the others, so a change of
+// primary spreads over any working link. A record is accepted only if it is newer than the local one. It must also come
+// from the current primary, or have the same `Family`.
 import { federationGet } from "../endpoint/federation.ts";
 import { isNewer } from "../state/federation.ts";
 import type { Federation, Primary } from "../types/records.ts";

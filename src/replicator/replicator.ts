@@ -11,7 +11,7 @@ export type ReplicatorInput<R> =
   /** This server became leader: start or restart. */
   | {
       type: "start";
-      /** When it last caught up before a sleep. If set, a resting replicator waits for `hurry`. */
+      /** When the replicator last caught up before a sleep. If set along with `rests`, it waits for `hurry`. */
       caughtUpAt?: number | null;
     }
   | { type: "stop" }

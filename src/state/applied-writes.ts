@@ -6,7 +6,7 @@ import type { CommandResult, WriteName } from "./command.ts";
 
 const SENDERS_MAX = 16_384;
 const RESULTS_MAX = 8192;
-/** How many senders a store on storage remembers across a restart. They are written with every change. */
+/** How many senders a storage-backed store remembers across a restart. They are written with every change. */
 const MARKED_MAX = 32;
 
 interface Sender {
@@ -49,7 +49,8 @@ export class AppliedWrites {
     const open = number - behind;
     if (open > sender.open) {
       sender.open = open;
-      // Results are almost in order. One that this loop misses is ignored until a later call removes it.
+      // Results are only roughly in order, so this loop may miss an old one. That result is ignored until a later call
+      // removes it.
       for (const old of results.keys()) {
         if (old >= open) break;
         results.delete(old);
@@ -75,7 +76,7 @@ export class AppliedWrites {
     return Array.from(this.#senders.values(), recordOf);
   }
 
-  /** The most recent senders, which a store on storage writes with every change. */
+  /** The most recent senders. A storage-backed store writes them with every change. */
   marked(): SenderRecord[] {
     const records =
       this.#senders.size > MARKED_MAX ? [...this.#senders.values()].slice(-MARKED_MAX) : this.#senders.values();

@@ -61,7 +61,7 @@ export interface KVLock {
 export interface LockSeen {
   /** How many times the lock had been acquired. */
   lockIndex: Uint64;
-  /** The other session that held the lock, if its end would start a delay. */
+  /** The other session that held the lock. Set only if ending that session would start a lock delay. */
   holder?: string;
 }
 export interface KVUnlock {
@@ -275,8 +275,8 @@ interface CommandMetadata {
 }
 
 /**
- * Identifies a forwarded write: the process that first sent it, its sequence number there, and how far back that
- * process's oldest unfinished write is.
+ * Identifies a forwarded write. `sender` is the process that first sent it, and `number` is its sequence number in that
+ * process. `number - behind` is the sequence number of the sender's oldest unfinished write.
  */
 export type WriteName = readonly [sender: string, number: number, behind: number];
 

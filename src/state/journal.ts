@@ -1,5 +1,6 @@
-// The journal: a ring of the most recent changes, with their times and authors. Each server fills its own as it applies
-// the log. It is in no snapshot and no hash, so servers may differ in how far back it reaches.
+// The journal: a ring buffer of the most recent changes, with their times and authors. Each server fills its own
+// journal as it applies the log. The journal is not part of snapshots or the state hash, so it may reach further back
+// on some servers than on others.
 import type { HealthCheck } from "../types/records.ts";
 import type { Change } from "./change.ts";
 import type { Author } from "./command.ts";
@@ -45,7 +46,7 @@ export class Journal {
   #startMs = 0;
   #lastIndex = 0;
   #lastMs = 0;
-  /** Keyed by the store's own rows, so a time outlasts the ring and goes away with its check. */
+  /** Keyed by the store's check rows, so a time is kept as long as its check, even after the ring drops the change. */
   readonly #statusTimes = new WeakMap<HealthCheck, number>();
 
   /** The journal has every write after this moment. */
@@ -69,7 +70,7 @@ export class Journal {
   /** Records the changes of one write. The time is clamped so that it never goes backwards. */
   append(index: number, wallMs: number, by: Author | undefined, changes: readonly Change[]): void {
     const atMs = (this.#lastMs = Math.max(this.#lastMs, wallMs));
-    // Entries that are applied again after a restart are older than the server's start.
+    // Entries that are replayed after a restart predate the server's start, so move the journal's start back.
     if (atMs < this.#startMs) this.#startMs = atMs;
     let position = 0;
     let bytes = 0;
@@ -106,7 +107,7 @@ export class Journal {
     return { entries: entries.reverse(), from };
   }
 
-  /** When a failing check of the store got its status, if this journal saw it. */
+  /** The time at which a failing check got its current status, if this journal recorded that change. */
   statusTime(check: HealthCheck): number | undefined {
     return this.#statusTimes.get(check);
   }

@@ -64,7 +64,8 @@ function header(tables: Tables, prefix: string): Pick<Feed, "Identity" | "Via" |
 }
 
 /**
- * A reader that is more changes behind than this reads all keys, because each page of changes scans the whole backlog.
+ * A reader whose backlog exceeds this many changes reads all keys instead, because each page of changes scans the whole
+ * backlog.
  */
 const FAR = 32_768;
 /**
@@ -113,7 +114,7 @@ export function changesSince(tables: Tables, args: ChangesArgs, lastIndex: numbe
 export function rangeAfter(tables: Tables, args: RangeArgs, lastIndex: number): Feed {
   const { prefix, after } = args;
   const head = header(tables, prefix);
-  // The reader is authorized for the prefix only, and chooses the cursor freely.
+  // Keep the scan inside the prefix. The reader can send any cursor, but is authorized only for the prefix.
   const next = after === "" ? prefix : after + "\u0000";
   const from = next > prefix ? next : prefix;
   const to = prefixEnd(prefix);

@@ -91,7 +91,8 @@ function matchesStored(tx: Transaction, { Key, Value, Flags }: KVVersion): boole
 }
 
 /**
- * Keeps the local version and records that it has seen the other. Its index stays, as there is nothing to replicate.
+ * Keeps the local version and records that it has seen the incoming one. The index does not change, because there is
+ * nothing to replicate.
  */
 function keep(tx: Transaction, key: string, { Ms, Origin, Seen }: Version): void {
   const before = tx.tables.stamps.records.get(key) ?? null;

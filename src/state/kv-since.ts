@@ -33,7 +33,7 @@ export interface KVSince {
   Changes: readonly KVChange[];
 }
 
-/** A watch that is more changes behind than this must read all keys again. */
+/** A watch whose backlog exceeds this many changes must read all keys again. */
 const FAR = 32_768;
 
 /** Identifies a store's history. It differs between stores and changes on a restore. */

@@ -71,7 +71,7 @@ export function stampWrites(tx: Transaction, atMs: number): void {
     const after = tables.kv.entries.get(key) ?? null;
     const base = tables.stamps.records.get(key) ?? (before === null ? null : derived(datacenter, before));
     if (isSame(before, after)) {
-      // Only the lock changed. Store the old version, so that it does not follow the new ModifyIndex.
+      // Only the lock changed. Store the old version explicitly, or a new one would be derived from the ModifyIndex.
       if (base !== null && !tables.stamps.records.has(key)) writeStamp(tx, key, base, after === null);
       continue;
     }

@@ -1,5 +1,5 @@
-// Checks the records of an uploaded backup. Checksums prove that it is intact, but not that a store wrote it. A restore
-// goes into every server's log, so a malformed record would stop them all, again on each restart.
+// Checks the records of an uploaded backup. Checksums prove that the backup is intact, but not that a store wrote it. A
+// restore goes into every server's log, so a malformed record would stop all servers, and again after each restart.
 
 import { OperationalError } from "../types/error.ts";
 import { type Form, integer, list, oneOf, optional, text } from "../util/shape-check.ts";

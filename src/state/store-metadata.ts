@@ -2,7 +2,7 @@
 import type { Federation } from "../types/records.ts";
 import type { SenderRecord } from "./applied-writes.ts";
 
-/** What a store on storage needs, besides its rows, to resume after a restart. */
+/** What a storage-backed store needs, besides its rows, to resume after a restart. */
 export interface StateMark {
   index: number;
   floor: number;

@@ -1,6 +1,7 @@
-// A deletion leaves a tombstone with its index, so the index of a missing row neither decreases nor follows the rest of
-// its table. When the leader reaps tombstones (after 15 minutes in Consul), the highest reaped index becomes the floor.
-// Missing rows then report the floor, so their index still never decreases.
+// A deletion leaves a tombstone that holds the index of the deletion. A read of the missing row reports that index,
+// which neither decreases nor rises with other writes to the table. When the leader reaps tombstones (after 15 minutes
+// in Consul), the highest reaped index becomes the floor. Missing rows then report the floor, so their index still
+// never decreases.
 
 /** Deleted names in order of deletion, waiting to be reaped. The caller skips names that were recreated. */
 export interface Queue {

@@ -35,7 +35,10 @@ export function connectTopic(service: string): string {
   return "connect:" + fold(service);
 }
 
-/** The service that an instance accepts Connect traffic for: a proxy's destination, its own if native, or null. */
+/**
+ * The service that an instance accepts Connect traffic for. This is the destination of a proxy, or the instance's own
+ * service if it is Connect-native. Null for other instances.
+ */
 export function connectTarget(service: NodeService): string | null {
   if (service.Kind === "connect-proxy") {
     const destination = service.Proxy["DestinationServiceName"];

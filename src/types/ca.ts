@@ -31,7 +31,7 @@ export interface StoredRoot {
   CrossSigned: string;
 }
 
-/** A root that signs no more. */
+/** A root that no longer signs certificates. */
 export interface RetiredRoot {
   Root: StoredRoot;
   PruneAtMs: number;

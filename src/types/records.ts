@@ -167,7 +167,7 @@ export interface Primary {
   Epoch: number;
   /** The datacenter that stepped down and whose data this one takes over, or "". */
   From: string;
-  /** The original primary. Datacenters with a different original primary ignore these moves. */
+  /** The original primary. Datacenters that started with a different primary ignore this family's moves. */
   Family: string;
 }
 
@@ -227,7 +227,7 @@ export interface KVStamp {
   Ms: number;
   /** The datacenter of the write. */
   Origin: string;
-  /** For each datacenter, its latest version that this version takes into account. */
+  /** A version vector: the latest version from each datacenter that this version has seen. */
   Seen: UserMap<number>;
   /** The local index at which this version was stored. */
   Index: number;

@@ -142,7 +142,7 @@ function replicate(tx: Transaction, { epoch, changes }: Of<"replicate">): Outcom
   for (const token of changes.rows) {
     if (token.Local || !isStorableSecret(token.SecretID))
       return aclRefusal(`token ${token.AccessorID} cannot be replicated: it is local, or its secret is hidden`);
-    // A secret identifies one token, and the primary's token wins.
+    // Two tokens cannot share a secret. On a clash, the primary's token wins.
     const holder = aclTokens.withSecret(token.SecretID);
     if (holder !== null && holder.AccessorID !== token.AccessorID) dropAclRow(tx, "aclTokens", holder.AccessorID);
     putAclRow(tx, "aclTokens", token.AccessorID, token);

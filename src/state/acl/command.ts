@@ -32,8 +32,8 @@ export type AclAction =
       management: Input<AclToken> | null;
     }
   /**
-   * Applies changes from the primary, provided that its epoch is still `epoch`. Null records that the first copy of all
-   * tokens is complete, which counts as this datacenter's bootstrap.
+   * Applies changes from the primary, provided that its epoch is still `epoch`. If `changes` is null, the command
+   * records that the first copy of all tokens is complete. That counts as this datacenter's bootstrap.
    */
   | { type: "acl.replicate"; epoch: number; changes: AclChanges | null };
 

@@ -61,7 +61,7 @@ export function bootstrapRefusal(expected: number, resetIndex: number): Refusal 
   return null;
 }
 
-/** Closes the bootstrap. This entry's index becomes the reset index. */
+/** Marks the bootstrap as done. This entry's index becomes the reset index. */
 export function markBootstrapped(tx: Transaction): void {
   const before = tx.tables.aclBootstrap.record;
   const after = { CreateIndex: before?.CreateIndex ?? tx.index, ModifyIndex: tx.index };

@@ -26,7 +26,7 @@ export class AclReads extends FederationReads {
   aclTokens(): Read<readonly AclToken[]> {
     return this.read(this.tables.aclTokens.all(), ACL_TOKENS_TOPIC);
   }
-  /** Finds a token by the SHA-256 of its secret. If there is none, the topic is that of all tokens. */
+  /** Finds a token by the SHA-256 of its secret. If no token matches, the read depends on the topic for all tokens. */
   aclTokenBySecret(secret: string): Read<AclToken | null> {
     const token = this.tables.aclTokens.withSecret(secret);
     return this.read(token, token === null ? ACL_TOKENS_TOPIC : aclTokenTopic(token.AccessorID));

@@ -49,10 +49,13 @@ const termsOf = ({ SecretID, AuthMethod, ExpirationTime }: AclToken): string[] =
   ...(ExpirationTime === undefined ? [] : [BY_EXPIRY + String(ExpirationTime).padStart(16, "0")]),
 ];
 
-/** On storage, tokens are read row by row, because every wake-up needs one. Two reads may return different objects. */
+/**
+ * A storage-backed store reads tokens one at a time instead of loading the table, because every wake-up needs a token.
+ * Two reads of the same token may return different objects.
+ */
 class TokenTable implements Table<AclToken> {
   readonly records: OrderedMap<AclToken>;
-  /** Row keys, by term and row key. */
+  /** The secondary index. Each key is a lookup term plus a row key, and the value is that row key. */
   readonly #index: OrderedMap<string>;
 
   constructor(storage: StateStorage | null) {

@@ -73,7 +73,7 @@ export class NodeTable extends RowTable<Node> {
   }
 }
 
-/** True if the text could be an ID prefix. Looking it up then depends on all nodes. */
+/** True if the text could be an ID prefix. A lookup of such a text depends on all nodes. */
 export function mayBeIdPrefix(text: string): boolean {
   return ID_PREFIX.test(text);
 }

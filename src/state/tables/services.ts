@@ -141,7 +141,7 @@ export class ServiceTable extends RowTable<NodeService> {
     return this.#byName.list(fold(name));
   }
 
-  /** The instances that connect to a service, by node and ID. */
+  /** The instances that accept Connect traffic for a service, sorted by node and ID. */
   targeting(name: string): readonly NodeService[] {
     return this.#byTarget.list(fold(name));
   }
