@@ -24,7 +24,7 @@ export class BodyBudget {
     }
   }
 
-  /** When over budget, drops the largest body. Routine calls between agents are small. */
+  /** When over budget, drops the largest body. This spares routine calls between agents, which are small. */
   #grow(message: Readable, bytes: number): void {
     this.#held.set(message, (this.#held.get(message) ?? 0) + bytes);
     this.#total += bytes;

@@ -12,7 +12,7 @@ interface DenoGlobal {
 }
 declare const Deno: DenoGlobal;
 
-/** How long to wait before it listens again. */
+/** The delay before the listener is reopened. */
 const AGAIN_MS = 250;
 
 /** A running listener. */

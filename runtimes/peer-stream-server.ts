@@ -3,7 +3,7 @@ import { isPeerPath, type PeerHandle } from "./peer-handle.ts";
 import { BEAT, CALL, FAILED, type Frame } from "./peer-frames.ts";
 import { type LinkSink, PeerLink } from "./peer-link.ts";
 
-/** The path of the request whose two bodies are the stream. */
+/** The path that opens a stream. The request body and the response body each carry one direction. */
 export const STREAM_PATH = "/rpc/1/stream";
 /** The content type of both bodies. */
 export const STREAM_TYPE = "application/x-proconsul-frames";

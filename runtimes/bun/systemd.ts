@@ -6,7 +6,7 @@ interface BunFfi {
   dlopen(library: string, symbols: Record<keyof SocketCalls, object>): { symbols: SocketCalls };
 }
 
-/** Tells systemd that the API is ready, if it expects that. @returns the reason for a failure, or null */
+/** Tells systemd that the API is ready, if systemd is waiting. @returns the reason for a failure, or null */
 export const tellReady = (): string | null => sendReady(openLibrary);
 
 function openLibrary(): SocketCalls {

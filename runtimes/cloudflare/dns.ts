@@ -13,7 +13,7 @@ import { limitedBody } from "./limited-body.ts";
 const MESSAGE_TYPE = "application/dns-message";
 const JSON_TYPE = "application/dns-json";
 const MESSAGE_BYTES_MAX = 65_535;
-/** For how many tokens an object caches a DNS service. */
+/** The maximum number of DNS services that an object caches. Each token has its own. */
 export const DNS_SERVICES_MAX = 16;
 
 /** A message, null to drop the query, or an HTTP refusal. */

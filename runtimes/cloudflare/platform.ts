@@ -1,6 +1,6 @@
 // The platform of a Durable Object. While the object is busy, its one timer is a `setTimeout`. A pending timeout would
-// keep it in memory, and billed, forever. So the timer is dropped after a short idle period, and the object's alarm
-// covers the work that must still happen.
+// keep the object in memory forever, and that time is billed. So the timer is dropped after a short idle period, and
+// the object's alarm covers the work that must still happen.
 import { atLeast, formatText } from "../../src/agent/telemetry/logs.ts";
 import type { CheckSpec } from "../../src/check/spec.ts";
 import { TIMER_MS_MAX } from "../../src/util/duration.ts";

@@ -1,5 +1,5 @@
-// The HTTP listener on Deno. Loopback addresses use `Deno.serve`, which is about twice as fast as Deno's node:http. It
-// has no timeouts and no connection limit, so all other addresses use node:http, which has both.
+// The HTTP listener on Deno. Loopback addresses use `Deno.serve`, which is about twice as fast as Deno's node:http. But
+// `Deno.serve` has no timeouts and no connection limit, so all other addresses use node:http, which has both.
 import type { Handle, HttpListener, HttpListenerOptions } from "../node/http.ts";
 import { listenNodeHttp } from "../node/http.ts";
 import { listenError } from "../node/listener.ts";
@@ -16,7 +16,7 @@ const LOOPBACK = /^(?:127\.\d+\.\d+\.\d+|::1|localhost)$/;
 /** Starts the listener. @throws OperationalError with the address if it cannot be bound. */
 export async function listenHttp(handle: Handle, options: HttpListenerOptions): Promise<HttpListener> {
   const { address, port, connectionsPerClientMax, room } = options;
-  // Also use node:http if one client could exhaust the descriptors, because it can refuse connections.
+  // Only node:http can refuse connections, so also use it if one client could exhaust the descriptors.
   const isTight = room !== undefined && room.complaint(connectionsPerClientMax) !== null;
   if (isTight || !LOOPBACK.test(address)) return listenNodeHttp(handle, options);
   const answers = new WebAnswers<RequestInfo>(

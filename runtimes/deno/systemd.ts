@@ -7,7 +7,7 @@ interface DenoGlobal {
 }
 declare const Deno: DenoGlobal;
 
-/** Tells systemd that the API is ready, if it expects that. @returns the reason for a failure, or null */
+/** Tells systemd that the API is ready, if systemd is waiting. @returns the reason for a failure, or null */
 export const tellReady = (): string | null => sendReady(openLibrary);
 
 function openLibrary(): SocketCalls {

@@ -12,7 +12,7 @@ const IDLE_MS = 5000;
 
 /** Translates the options for `https.request`. @throws Error if a certificate or key is unusable. */
 export function tlsOptions({ ca, cert, key, serverName, insecure }: TransportOptions): RequestOptions {
-  // The connections of the shared pool may have been verified in another way.
+  // Avoid the shared pool, whose connections may have been verified with other TLS settings.
   const options: RequestOptions = {
     agent: new Agent({ keepAlive: true, timeout: IDLE_MS }),
     rejectUnauthorized: insecure !== true,
@@ -25,7 +25,7 @@ export function tlsOptions({ ca, cert, key, serverName, insecure }: TransportOpt
   }
   if (serverName === undefined) return options;
   if (isIP(serverName) === 0) return { ...options, servername: serverName };
-  // The handshake cannot carry an IP address.
+  // Server name indication cannot carry an IP address, so only check the certificate against it.
   return { ...options, checkServerIdentity: (_, peer) => checkServerIdentity(serverName, peer) };
 }
 

@@ -55,7 +55,7 @@ function fingerprint(path: string, lists: boolean): string {
       .sort()
       .join();
   } catch {
-    // The reload reports what is wrong with it.
+    // The reload reports why the path is unreadable.
     return `${path} unreadable`;
   }
 }

@@ -122,7 +122,7 @@ export class GossipPeers implements Peers {
   #connect(call: Call): void {
     this.#dial(call.address, { timeoutMs: 2 * call.timeoutMs }).then((socket) => {
       const connection = this.#adopt(call.address, socket);
-      // If the handshake alone outlasts a probe, the next probe needs this connection.
+      // Keep the connection for the next probe. Otherwise a slow handshake would make every probe time out.
       if (call.hasTimedOut) this.#keep(connection);
       else this.#send(call, connection);
     }, call.reject);

@@ -1,5 +1,5 @@
-// Creates the `node:http` server of a port. Behind TLS it does not listen itself but is handed its connections, and Bun
-// and Deno then need help to behave as Node does.
+// Creates the `node:http` server of a port. With TLS, the server does not listen itself: it is handed each connection
+// after the handshake. In that case, Bun and Deno need workarounds to behave as Node does.
 import { createServer, type RequestListener, type Server, type ServerOptions } from "node:http";
 import type { Socket } from "node:net";
 

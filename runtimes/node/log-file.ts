@@ -70,7 +70,8 @@ export class LogFile implements RotatedFile {
     }
     try {
       this.#descriptor = this.#open();
-      // Close only once the new file is open. A stale descriptor could be reused, even for the Raft log.
+      // Close the old file only once the new one is open. Otherwise a failed open would leave us writing to a closed
+      // descriptor, whose number could be reused, even for the Raft log.
       closeSync(old);
       this.#prune(stem, suffix);
     } catch {

@@ -7,7 +7,7 @@ import { startSecond, tellReady } from "./systemd.ts";
 
 /** Runs a command, then exits the process. @param args the arguments after the program name */
 export async function main(args: readonly string[]): Promise<void> {
-  // The agent runs in a second process, and this one exits once that is ready (systemd.ts).
+  // Under systemd, the agent may run in a second process. This process exits once the agent is ready (systemd.ts).
   if (args[0] === "agent" && startSecond()) return;
   await run(args, { name: "node", listenHttp, listenPeers, httpPeers, listenDns, tellReady });
 }

@@ -58,7 +58,7 @@ function streamed(handle: PeerHandle, incoming: ReadableStream<Uint8Array>, from
       try {
         outgoing?.close();
       } catch {
-        // Its reader has gone already.
+        // The stream's reader is already gone.
       }
     },
   };
@@ -100,7 +100,7 @@ interface DenoGlobal {
   createHttpClient(options: { poolMaxIdlePerHost: number }): object;
 }
 /**
- * Disables connection reuse on Deno. It resends a request if a reused connection breaks before the reply. The command
+ * Disables connection reuse, because Deno resends a request if a reused connection breaks before the reply. The command
  * would then be applied twice, or appear unsent if the peer has stopped listening.
  */
 const { Deno } = globalThis as { Deno?: DenoGlobal };

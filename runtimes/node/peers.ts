@@ -1,6 +1,6 @@
 // Calls between agents on Node. Frequent calls use streams (peer-sockets.ts), and the rest are `node:http` POSTs on
 // pooled connections. The server port accepts both. Raft has its own connections, so forwarded requests cannot delay
-// it.
+// its messages.
 import { Agent, type AgentOptions, request, type IncomingMessage, type ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import type { Readable } from "node:stream";

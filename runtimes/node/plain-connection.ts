@@ -1,7 +1,8 @@
-// A fast path for simple HTTP/1.1 requests, on which `node:http` spends several times the cost of the answer. A plain
-// request arrives complete, with a request line, ordinary headers and a body of known length. On anything else (chunks,
-// `Expect`, an upgrade, a partial or malformed request), `node:http` takes over the connection permanently, from the
-// start of that request. This parser accepts a subset of what `node:http` does, with the same meaning (RFC 9112).
+// A fast path for simple HTTP/1.1 requests, where the overhead of `node:http` is several times the cost of answering. A
+// plain request arrives complete, with a request line, ordinary headers and a body of known length. On anything else
+// (chunks, `Expect`, an upgrade, a partial or malformed request), `node:http` takes over the connection permanently,
+// from the start of that request. This parser accepts a subset of what `node:http` does, with the same meaning (RFC
+// 9112).
 import type { Socket } from "node:net";
 import type { Reply } from "../../src/http/reply.ts";
 import type { HttpRequest } from "../../src/http/request.ts";
@@ -266,7 +267,7 @@ export class PlainConnection {
     return this.#headers?.isLast === true;
   }
 
-  /** Closes the connection once the reply is with the kernel. The client need not close its side first. */
+  /** Closes the connection once the reply is flushed to the kernel. The client need not close its side first. */
   #close(): void {
     const socket = this.#socket;
     if (socket.writableLength === 0 && !("encrypted" in socket)) socket.destroy();

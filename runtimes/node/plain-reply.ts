@@ -3,10 +3,10 @@ import { STATUS_CODES, validateHeaderValue } from "node:http";
 import type { Socket } from "node:net";
 import { AgedReply, type Reply } from "../../src/http/reply.ts";
 
-/** A body up to this length is copied behind its head. A longer one is written as it is. */
+/** A body up to this length is copied into one buffer with the headers. A longer body is written without a copy. */
 const PREPARED_BYTES_MAX = 64 * 1024;
 
-/** The reply that was written last. Woken queries get the same one in a row, and then share one buffer. */
+/** The most recently written reply. Blocking queries that wake together get the same reply and share its buffer. */
 const last: { head: Head | null; lastLines: string; bytes: Buffer | null } = { head: null, lastLines: "", bytes: null };
 
 /** Writes a reply whose body is not a stream. */

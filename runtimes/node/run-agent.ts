@@ -41,7 +41,7 @@ export interface Runtime {
   listenPeers(handle: PeerHandle, options: CallListenerOptions): Promise<PeerListener>;
   httpPeers(): Peers;
   listenDns(handle: DnsHandle, options: CallListenerOptions): Promise<{ port: number; close(): Promise<void> }>;
-  /** Tells systemd that the API is ready, if it expects that. @returns the reason for a failure, or null */
+  /** Tells systemd that the API is ready, if systemd is waiting. @returns the reason for a failure, or null */
   tellReady(): string | null;
 }
 export type DnsHandle = (
@@ -193,7 +193,7 @@ class AgentProcess {
   async close(): Promise<void> {
     await Promise.all([...this.#listeners, ...this.#http].map((listener) => listener.close()));
     await this.#running?.stop();
-    // Remove it before unlocking the data directory, because the next agent writes its own.
+    // Remove the PID file before unlocking the data directory, because the next agent writes its own.
     if (this.#pidFile !== "") removePid(this.#pidFile);
     await this.#lock?.release();
   }
@@ -379,7 +379,7 @@ class AgentProcess {
   }
 }
 
-/** Ports that were opened without TLS stay that way, so such a reload must not appear to succeed. */
+/** Refuses a reload that enables TLS. It must not appear to succeed, since open ports would stay without TLS. */
 function refuseEnablingTls(before: AgentConfig, after: AgentConfig): void {
   const isFirstUse = tlsSettingInUse(before) === null && tlsSettingInUse(after) !== null;
   if (isFirstUse || (usesTlsBetweenAgents(after) && !usesTlsBetweenAgents(before)))

@@ -49,7 +49,7 @@ export function startSecond(): boolean {
   return true;
 }
 
-/** Tells systemd that the API is ready, if it expects that. @returns the reason for a failure, or null */
+/** Tells systemd that the API is ready, if systemd is waiting. @returns the reason for a failure, or null */
 export function tellReady(): string | null {
   if (isSecond) {
     process.off("disconnect", giveUp);
@@ -58,7 +58,7 @@ export function tellReady(): string | null {
   return mute;
 }
 
-/** Exits if the first process dies before this one is ready, since nothing else would ever stop this one. */
+/** Ends the second process if the first dies before the agent is ready. Nothing else would ever stop the agent. */
 function giveUp(): void {
   process.exit(1);
 }
@@ -70,7 +70,7 @@ function findSender(): string | null {
       accessSync(path, constants.X_OK);
       return path;
     } catch {
-      // Not here.
+      // Try the next directory.
     }
   }
   return null;

@@ -38,7 +38,7 @@ export class CheckerObject {
     this.#environment = environment;
   }
 
-  /** Handles an order from the datacenter object, which is the only caller. */
+  /** Handles an order (tasks to set or remove) from the datacenter object, which is the only caller. */
   async fetch(request: Request): Promise<Response> {
     const { place, ...order } = (await request.json()) as PlacedOrder;
     return Response.json(await this.#started(place)?.take(order));
@@ -50,7 +50,7 @@ export class CheckerObject {
     await work?.ring();
   }
 
-  /** The first order fixes the checker's place permanently. Returns null until that order has arrived. */
+  /** The first order permanently sets the checker's datacenter, region and shard. Returns null until it arrives. */
   #started(asked: CheckerPlace | null): Work | null {
     if (this.#work !== null) return this.#work;
     const { sql } = this.#state.storage;
@@ -77,7 +77,7 @@ class Work {
   #timer: ReturnType<typeof setTimeout> | undefined;
   /** True while the alarm handler runs. Timers fire only then. */
   #isRinging = false;
-  /** This alarm has reached Cloudflare's subrequest limit. The remaining runs are postponed to the next one. */
+  /** This alarm has reached Cloudflare's subrequest limit. The remaining checks wait for the next alarm. */
   #isSpent = false;
   #postponed: (RoundsEffect & { type: "run" })[] = [];
   /** How many checks this alarm has run. */
@@ -250,7 +250,7 @@ class Work {
 
   async #sendReports(): Promise<boolean> {
     for (;;) {
-      // Batch the results of one turn.
+      // Batch the results that arrive in one turn of the event loop.
       await Promise.resolve();
       const rows = [...this.#sql.exec("SELECT id, revision, kept FROM task WHERE told = 0").raw()];
       if (rows.length === 0) return true;

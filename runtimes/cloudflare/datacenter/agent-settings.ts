@@ -26,7 +26,7 @@ export function configOf(environment: Environment, datacenter: string): AgentCon
   const own = datacentersOf(environment).includes(config.primaryDatacenter || datacenter) ? secret : "";
   const replication = hasExternalDatacenters(config) ? "" : own;
   const tokens = { initial_management: own, agent: own, config_file_service_registration: own, replication };
-  // A Worker is public, and an object loses its memory whenever it sleeps.
+  // Deny by default, because a Worker is public. Persist tokens, because an object loses its memory when it sleeps.
   return build(environment, datacenter, { acl: { default_policy: "deny", enable_token_persistence: true, tokens } });
 }
 

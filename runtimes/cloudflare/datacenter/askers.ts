@@ -1,5 +1,6 @@
-// What the object needs to know about askers. The agent's gate decides each request. But the Worker and the replicas
-// hold answers while the object sleeps, so they must be told which rights an answer is for, and for how long.
+// What the object needs to know about askers. The agent's gate authorizes each request, but the Worker and the replicas
+// hold answers while the object sleeps. They must therefore be told which rights an answer was filtered for, and how
+// long those rights are valid.
 import { ANONYMOUS_ACCESSOR_ID } from "../../../src/acl/builtin.ts";
 import { TokenRights } from "../../../src/agent/acl/token-rights.ts";
 import type { Agent } from "../../../src/agent/agent.ts";
@@ -12,7 +13,7 @@ export async function rightsOf({ gate, tokens }: Agent, token: string): Promise<
   return rights instanceof TokenRights ? rights : null;
 }
 
-/** The lease of an answer that is read after these rights were resolved. */
+/** Returns the lease for an answer. The answer must be read after `rights` were resolved. */
 export function leaseOf({ gate, timers }: Agent, rights: TokenRights | null): Lease {
   if (rights === null) return gate.isOn ? { UntilMs: 0 } : {};
   const untilMs = Math.min(rights.token?.expiresAtMs ?? Infinity, Date.now() + rights.staleAtMs - timers.now);
@@ -41,8 +42,8 @@ export async function whileRightsLast<T>(
 }
 
 /**
- * True if a request must be refused for lack of a valid token. A forwarded request is decided where it runs, so a public
- * Worker would otherwise open a connected datacenter without ACLs to everybody.
+ * True if a request must be refused for lack of a valid token. A forwarded request is authorized by the datacenter that
+ * runs it. Without this check, anyone could use the public Worker to reach a connected datacenter that has ACLs off.
  */
 export async function lacksRequiredToken(agent: Agent, token: string): Promise<boolean> {
   if (!agent.gate.isOn || !hasExternalDatacenters(agent.config)) return false;

@@ -60,7 +60,7 @@ async function poll(socket: ObjectSocket, running: RunningAgent): Promise<void> 
     const fingerprint = rights?.fingerprint;
     let isWaiting = false;
     const asked = whileRightsLast(rights, over.signal, (signal) => {
-      // A change of rights moves no index, so the query would not notice one that happened during sleep.
+      // The rights may have changed while the object slept. That changes no index, so the query would not notice.
       if (isHeld && fingerprint !== kept.fingerprint) return null;
       const reply = running.handle(new SocketRequest(target, kept, signal));
       if (!(reply instanceof Promise)) return reply;
@@ -92,7 +92,7 @@ function withoutIndex(target: string): string {
   return url.pathname + url.search;
 }
 
-/** @param lease that of an answer to hold, or null for the final answer. */
+/** @param lease the lease of an answer that the Worker should hold, or null for the final answer. */
 async function send(socket: ObjectSocket, { status, headers, body }: Reply, lease: Lease | null): Promise<void> {
   const bytes = new Uint8Array(await new Response(body).arrayBuffer());
   const head: PollHead = {

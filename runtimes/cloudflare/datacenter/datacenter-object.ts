@@ -32,7 +32,7 @@ import { TokenDns } from "./token-dns.ts";
 const IDLE_MS = 1000;
 /** Time limit for one alarm. Cloudflare kills the handler after 15 minutes. */
 const ALARM_MS_MAX = 5 * 60_000;
-/** These need no token: a login has none yet, and a replica sends one with each query. */
+/** These paths need no token: a client that logs in has none yet, and a replica sends a token with each query. */
 const TOKENLESS_PATHS = ["/v1/acl/login", REPLICA_PATH];
 const TOKEN_REQUIRED = "ACL not found: this Worker has remote_datacenters, so every request needs a valid token\n";
 
@@ -140,7 +140,8 @@ export class DatacenterObject {
     const from = addressOf(request);
     const token = givenToken(request);
     if (acl !== null) {
-      // Without a secret the bootstrap is open, and a newer Worker that has one lets everybody through.
+      // Until this object has the secret, anyone could bootstrap its ACLs. During a deployment, a newer Worker may
+      // already have the secret and so pass on every request.
       if (!this.#environment.PROCONSUL_TOKEN && request.headers.has("cf-ray"))
         return new Response("The object has no secret yet: retry after the deployment\n", { status: 503 });
       const failure = await acl.management.update()?.catch(startRefusal);

@@ -1,5 +1,5 @@
-// Keeps the Worker's secret in the store as a management token, under a fixed accessor instead of a random one.
-// That identifies the previous secret after a rotation, and also after a restore has brought it back.
+// Keeps the Worker's secret in the store as a management token. Its accessor is fixed instead of random, so the token
+// with the previous secret can be found after a rotation, or after a restore has brought that token back.
 import { anonymousToken, builtinPolicies } from "../../../src/acl/builtin.ts";
 import { managementToken } from "../../../src/endpoint/acl/token-writes.ts";
 import { ACL_LEVEL } from "../../../src/server/acl/acl-duties.ts";
@@ -23,7 +23,10 @@ export class ManagementToken {
     this.#datacenters = datacentersOf(environment);
   }
 
-  /** Must settle before a request is served. Null if the token is current. @throws OperationalError */
+  /**
+   * Updates the stored token, or returns null if it is current. Await the result before serving a request.
+   * @throws OperationalError
+   */
   update(): Promise<void> | null {
     if (this.#writing === null && !this.#isCurrent) this.#writing = this.#write().finally(() => (this.#writing = null));
     return this.#writing;
@@ -34,7 +37,7 @@ export class ManagementToken {
     if (state.level < ACL_LEVEL) return false;
     const stored = state.aclToken(ACCESSOR_ID).value?.SecretID ?? "";
     if (stored === this.#secret) return true;
-    // A secondary corrects only a copy that came from this Worker.
+    // A secondary updates its copy of the token only if it has one and the primary is in this Worker.
     return !federation.isPrimary && (stored === "" || !this.#datacenters.includes(federation.primary.Datacenter));
   }
 
@@ -53,18 +56,18 @@ export class ManagementToken {
     const fields = { AccessorID: ACCESSOR_ID, SecretID, Description: "Initial Management Token", CreateTime };
     const management = SecretID === "" ? null : managementToken(fields);
     if (!federation.isPrimary) {
-      // Replication between objects would take minutes.
+      // Write the copy directly, because replication between objects would take minutes.
       const changes = { table: "aclTokens" as const, deleted: [ACCESSOR_ID], rows: management ? [management] : [] };
       await server.write({ type: "acl.replicate", epoch: federation.primary.Epoch, changes });
       return;
     }
-    // Another token with this secret would survive the next rotation.
+    // Also delete any other token with this secret, or the secret would stay valid after the next rotation.
     const writes: Promise<unknown>[] = [];
     for (const { value: token } of [state.aclToken(ACCESSOR_ID), state.aclTokenBySecret(SecretID)])
       if (token !== null) writes.push(server.write({ type: "acl.token-delete", id: token.AccessorID }));
     const anonymous = anonymousToken(CreateTime);
     writes.push(server.write({ type: "acl.initialize", policies: builtinPolicies(), anonymous, management }));
-    // All are written in one turn, so that no request finds the token missing.
+    // All writes start in one turn of the event loop, so that no request finds the token missing.
     await Promise.all(writes);
   }
 }

@@ -1,5 +1,5 @@
-// The datacenter object's side of replicas (replica.ts). Each replica sends all its queries over one socket, with the
-// version of the answer it has. The object sends one new answer as soon as it differs, and the replica asks again.
+// The datacenter object's side of replicas (replica.ts). A replica sends all its queries over one socket, each with the
+// version of its cached answer. As soon as the current answer differs, the object sends it and the replica asks again.
 // Pending queries are lost during sleep, so on wake-up the object tells the replicas to resend them.
 import type { Reply, RunningAgent } from "../../../src/index.ts";
 import { crc32c } from "../../../src/util/crc32c.ts";

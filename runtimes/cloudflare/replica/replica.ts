@@ -1,6 +1,6 @@
 // A replica of answers, since the whole store would not fit. It caches recent queries, and the datacenter object pushes
 // changes (replica-sockets.ts). When disconnected, it keeps serving its cache and reports each answer's age, like a
-// Consul server without a leader. A replica knows no rules: with ACLs on, it follows a query once for each token.
+// Consul server without a leader. A replica cannot evaluate ACL rules, so it follows a query separately for each token.
 import type { Timers } from "../../../src/host/timers.ts";
 import type { Link, LinkListener } from "./replica-link.ts";
 import { SILENT_MS } from "./replica-link.ts";

@@ -1,4 +1,4 @@
-// Stores identical answer bodies once. Tokens that see the same data then cost a replica one copy.
+// Stores identical answer bodies once, so a replica keeps one copy for all tokens that see the same data.
 import { equal } from "../../../src/util/bytes.ts";
 import { crc32c } from "../../../src/util/crc32c.ts";
 

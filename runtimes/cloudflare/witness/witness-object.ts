@@ -34,8 +34,8 @@ export class WitnessObject {
     if (body === null) return new Response(null, { status: 413 });
     const witness = await this.#started(datacenter).catch(startRefusal);
     if (witness instanceof Response) return witness;
-    // A write makes Cloudflare hold back the reply until it is durable, and drop it if this instance has been replaced.
-    // Heartbeats would otherwise write nothing, yet the leader relies on their replies.
+    // Write on every call. Cloudflare then holds the reply until the write is durable, and drops the reply if this
+    // instance has been replaced. Heartbeats would otherwise write nothing, yet the leader relies on their replies.
     this.#calls += 1;
     writeMeta(this.#state.storage.sql, "calls", this.#calls);
     const answer = await witness.handle(path, body, addressOf(request));

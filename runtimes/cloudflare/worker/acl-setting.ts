@@ -1,4 +1,4 @@
-// Tells the Worker whether CONFIG enables ACLs. The configuration code is loaded only if the text could do that.
+// Tells the Worker whether CONFIG enables ACLs. The configuration code is loaded only if the text might enable them.
 import { datacentersOf, type Environment } from "../settings.ts";
 
 let known = { text: "", isEnabled: false };

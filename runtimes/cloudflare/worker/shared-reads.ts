@@ -7,7 +7,7 @@ interface Shared {
   readonly body: ArrayBuffer;
 }
 
-/** The first read may be cancelled if its client disconnects. After this long, waiters send their own. */
+/** The first read may be cancelled if its client disconnects, so the others wait only this long before being sent. */
 const PATIENCE_MS = 1000;
 
 const flights = new Map<string, Promise<Shared | null>>();

@@ -27,7 +27,7 @@ const NOT_FROM_OUTSIDE = ["x-consul-token", "authorization", CHECKER_HEADER, TOK
 export async function answer(request: Request, environment: Environment): Promise<Response> {
   const url = new URL(request.url);
   if (url.pathname === LIVENESS_PATH) return new Response("ok\n");
-  // The page holds no data, and is what asks a person for the secret.
+  // The page is served without the secret: it holds no data, and it is where the user enters the secret.
   if (request.method === "GET" && PAGE_PATH.test(url.pathname) && environment.UI !== "off")
     return (await import("./page.ts")).answerPage(request, url.pathname);
   const origin = environment.CORS_ORIGIN ?? "";

@@ -9,7 +9,7 @@ const LOOPBACK = [
   { address: "::1", family: 6 },
 ] as const;
 
-/** Callbacks by name. A lookup cannot be cancelled, so a check's next run may join that of an aborted run. */
+/** Callbacks by host name. Lookups cannot be cancelled, so a check may share one that its aborted run started. */
 const waiting = new Map<string, Parameters<LookupFunction>[2][]>();
 
 /** Like `dns.lookup` with `all`. Meant for `net.connect` with `autoSelectFamily`, which tries each address in turn. */

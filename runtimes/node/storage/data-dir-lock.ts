@@ -33,7 +33,7 @@ const LOOK_AGAIN_MS = 250;
 export interface DataDirOptions {
   /** The holder touches its file at this interval, for contenders that cannot see its process. */
   touchMs?: number;
-  /** They presume it dead after this long without a touch. This is the longest that a start may wait. */
+  /** Contenders presume the holder dead after this long without a touch. A start waits at most this long. */
   silentMs?: number;
 }
 
@@ -145,7 +145,7 @@ async function create(dir: string, path: string, me: Holder): Promise<boolean> {
   }
 }
 
-/** On a full disk the file stays empty. It then counts as a starting agent's for as long as it is touched. */
+/** On a full disk the file stays empty. As long as it is touched, contenders assume that its holder is starting. */
 async function writeHolder(path: string, holder: Holder, flag = "w"): Promise<void> {
   const file = await fs.promises.open(path, flag);
   try {

@@ -12,7 +12,7 @@ export interface OpenFile {
   read(into: Uint8Array, position: number): Promise<number>;
   /** Writes at `position`. Returns the number of bytes written, which may be fewer than given. */
   write(bytes: Uint8Array, position: number): Promise<number>;
-  /** Like `write`, but done when it returns. For up to `ON_LOOP_BYTES`. */
+  /** Like `write`, but synchronous. Use it for at most `ON_LOOP_BYTES`. */
   writeNow(bytes: Uint8Array, position: number): number;
   /** Makes the file's data and size survive a power cut. */
   datasync(): Promise<void>;
@@ -51,8 +51,8 @@ export const nodeFileSystem: FileSystem = {
       if (!stats.isDirectory())
         throw Object.assign(new Error(`ENOTDIR: not a directory, ${path}`), { code: "ENOTDIR" });
     }
-    // Sync even if it existed, since a killed process may not have got this far. If the parent is unreadable, its owner
-    // created the directory and the sync is skipped.
+    // Sync the parent even if the directory existed, since its creator may have been killed before syncing. If the
+    // parent is unreadable, the parent's owner created the directory, and the sync is skipped.
     await this.syncDirectory(dirname(path)).catch((error: unknown) => {
       if (errorCode(error) !== "EACCES" && errorCode(error) !== "EPERM") throw error;
     });

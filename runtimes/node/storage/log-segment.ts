@@ -19,7 +19,10 @@ import {
   type Tail,
 } from "./log-record.ts";
 
-/** At least this many zeros follow any write, even a torn one. They leave room for a seal; fewer mean truncation. */
+/**
+ * At least this many zeros follow any write, even a torn one. They leave room for a seal. A file with fewer has been
+ * truncated.
+ */
 export const SPARE_BYTES = 64;
 /** The suffix of temporary files. Those left by a crash are removed at the next start. */
 export const TEMPORARY = ".tmp";

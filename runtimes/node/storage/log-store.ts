@@ -201,7 +201,7 @@ class FileLogStore implements LogStore {
     this.#flight = this.#flush(group);
   };
 
-  /** Makes one record durable. Otherwise refuses all queued calls or fails the store. Never rejects. */
+  /** Makes one record durable. If it cannot, it refuses all queued calls or fails the store. Never rejects. */
   async #flush(group: Group): Promise<void> {
     const size = recordBytes(group.payloadBytes);
     let step = `Cannot make room in ${this.#dir}`;
@@ -299,7 +299,7 @@ class FileLogStore implements LogStore {
     this.#allocated = made.allocated;
   }
 
-  /** Writes the record. Returns true at once if one small write took all of it. Resolves to false if the disk is full. */
+  /** Writes the record. Returns true at once if one small write was enough. Resolves to false on a full disk. */
   #write(file: OpenFile, size: number): true | Promise<boolean> {
     const record = this.#scratch.subarray(0, size);
     const failed = (error: unknown): Promise<false> => this.#undoWrite(file, size, error);

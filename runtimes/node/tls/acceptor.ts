@@ -27,7 +27,7 @@ export function tlsAcceptor(certificates: Certificates, options: AcceptorOptions
   const { block, handshakeMs, plainReply, failed } = options;
   /** Handshakes in progress. No portable API leads from a TLS socket to the socket that it wraps. */
   const pending = new Map<string, (socket: Socket) => void>();
-  // Each state gets its own server and thus new ticket keys. A session cannot be resumed after its root is removed.
+  // Each state gets its own server and new ticket keys, so no session can be resumed after its root CA is removed.
   const currentServer = certificates.derive((state) => {
     if (state[block].pair === null) return null;
     const server = createServer({ ...state[block].options, ...options.serverOptions(state) }, (socket) => {

@@ -59,7 +59,8 @@ export class NodeTls extends Certificates implements AgentTls {
         block: "internalRpc",
         handshakeMs: this.state.config.limits.rpcHandshakeTimeoutMs,
         plainReply: null,
-        // Calls are refused rather than handshakes. The caller then learns why, and knows that nothing was applied.
+        // Complete the handshake and refuse the call instead. The caller then learns why, and knows that nothing was
+        // applied.
         serverOptions: ({ internalRpc }) => ({ requestCert: internalRpc.roots.length > 0, rejectUnauthorized: false }),
         secured: (socket, state) => {
           credentials.set(socket, credentialOf(socket, state));
@@ -95,7 +96,7 @@ export class NodeTls extends Certificates implements AgentTls {
     const tlsServerName = check.tlsServerName || config.serverName;
     const options = { ...internalRpc.options, ...checkTlsOptions({ ...check, tlsServerName }, hostname) };
     if (tlsServerName !== "") return options;
-    // Consul expects the node name here, so certificates made for it may not contain the host.
+    // Also accept the node name. Consul expects that name, so certificates made for Consul may not contain the host.
     return {
       ...options,
       checkServerIdentity: (host, cert) =>

@@ -16,7 +16,7 @@ export type TlsBlock = "internalRpc" | "https";
 /** What one block presents and trusts. */
 export interface Profile extends TlsFiles {
   readonly settings: TlsListener;
-  /** Without `roots`, these options trust the system's authorities. No agent may be verified with them then. */
+  /** If `roots` is empty, these options trust the system's authorities and must not be used to verify an agent. */
   readonly options: SecureContextOptions;
   readonly context: SecureContext;
 }

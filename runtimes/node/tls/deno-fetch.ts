@@ -17,7 +17,7 @@ const IDLE_MS = 4000;
 
 let onDeno: Fetch | undefined;
 
-/** The runtime's `fetch`, or `httpsFetch` with the default authorities where that one is unsafe. */
+/** Uses the runtime's `fetch`, except for HTTPS on Deno, which uses `httpsFetch` with the default authorities. */
 export function verifiedFetch(request: Request): Promise<Response> {
   if (!IS_DENO || !request.url.startsWith("https:")) return fetch(request);
   return (onDeno ??= httpsFetch(denoAuthorities(), process.env))(request);
@@ -55,7 +55,7 @@ export function httpsFetch(authorities: string[], environment: Environment): Fet
       sent.once("response", resolve).on("error", reject).end(body);
     });
     const bytes = (await readBody(reply)) as Uint8Array<ArrayBuffer>;
-    // This use also keeps the request from being garbage-collected, which would disconnect its signal.
+    // Using `request` here also keeps it from being garbage-collected, which would disconnect its signal.
     request.signal.throwIfAborted();
     const headers = Object.entries(reply.headers).map(([name, value]): [string, string] => [name, String(value)]);
     return new Response(bytes.length === 0 ? null : bytes, { status: reply.statusCode as number, headers });

@@ -19,8 +19,9 @@ import { isChainSigned, NOT_SIGNED, systemRoots } from "./deno-chain.ts";
 import { credentialOf } from "./identity.ts";
 
 /**
- * The outgoing connections of one `TlsState`. After a change, calls in flight finish here and the connections idle out.
- * Connections are pooled by what was verified, so one datacenter's server never gets a call meant for another's.
+ * The outgoing connections of one `TlsState`. When the state is replaced, calls in flight finish on these connections,
+ * which then close when idle. Connections are pooled by the identity that was verified, so a server never gets a call
+ * meant for another datacenter.
  */
 export class Outgoing {
   readonly #state: TlsState;
@@ -63,7 +64,7 @@ export class Outgoing {
       httpRequest(options, resolve).on("error", reject).end(body);
     });
     const bytes = (await readBody(reply)) as Uint8Array<ArrayBuffer>;
-    // This use also keeps the request from being garbage-collected, which would disconnect its signal.
+    // Using `request` here also keeps it from being garbage-collected, which would disconnect its signal.
     request.signal.throwIfAborted();
     return new Response(bytes.length === 0 ? null : bytes, { status: reply.statusCode as number });
   }
@@ -120,7 +121,7 @@ export class Outgoing {
     };
   }
 
-  /** Completes the handshake whatever the certificate is. The caller must judge `peer`. */
+  /** Completes the handshake even if the certificate is invalid. The caller must check `peer`. */
   async #handshake(
     address: string,
     options: DialOptions,

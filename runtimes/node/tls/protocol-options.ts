@@ -28,7 +28,7 @@ export function protocolOptions(settings: TlsListener): SecureContextOptions {
     return { minVersion };
   }
   const ciphers = SUITES.filter((suite) => chosen.length === 0 || chosen.includes(suite));
-  // OpenSSL 3 disables the old versions at every other security level. Bun's BoringSSL has no levels.
+  // OpenSSL 3 allows the old versions only at security level 0. Bun's BoringSSL has no levels.
   if (isOld && !("Bun" in globalThis)) ciphers.push("@SECLEVEL=0");
   return { minVersion, ciphers: ciphers.join(":"), honorCipherOrder: true, ...(ecdhCurve === "" ? {} : { ecdhCurve }) };
 }
