@@ -15,13 +15,16 @@ type NamedService = Pick<NodeService, "ID" | "Service" | "Kind" | "Proxy">;
 export const checkOwner = (check: Pick<HealthCheck, "Node" | "ServiceID" | "ServiceName">): Need =>
   check.ServiceID === "" ? toWrite("node", check.Node) : toWrite("service", check.ServiceName);
 
-/** The store finds `Edge` under `edge`, but rules do not. A write needs both spellings, or it could bypass a rule. */
+/**
+ * The store ignores the case of node names, but ACL rules do not. A write needs permission for both the given and the
+ * stored spelling, or it could bypass a rule.
+ */
 export function nodeSpellings(state: StateStore, name: string): string[] {
   const stored = state.node(name).value?.Node ?? name;
   return stored !== name && fold(stored) === fold(name) ? [name, stored] : [name];
 }
 
-/** The needs of writing a node. A known ID under a new name renames the node that has it. */
+/** The permissions needed to write a node. Sending an existing ID with a new name renames the node with that ID. */
 export function nodeNeeds(state: StateStore, { Node: name, ID: id }: Pick<Node, "Node" | "ID">): Need[] {
   const renamed = id === "" ? null : state.nodeById(id);
   return [...nodeSpellings(state, name), ...(renamed === null ? [] : [renamed.Node])].map((each) =>
@@ -29,13 +32,16 @@ export function nodeNeeds(state: StateStore, { Node: name, ID: id }: Pick<Node, 
   );
 }
 
-/** The needs of writing a service. */
+/** The permissions needed to write a service. */
 export function serviceNeeds(state: StateStore, node: string, service: NamedService): Need[] {
   const others = [proxied(service), state.instance(node, service.ID || service.Service)?.Service ?? ""];
   return [service.Service, ...others.filter((name) => name !== "")].map((name) => toWrite("service", name));
 }
 
-/** The needs of writing a check. @param beside the services that the same request writes on the check's node. */
+/**
+ * The permissions needed to write a check.
+ * @param beside the services that the same request writes on the check's node.
+ */
 export function checkNeeds(state: StateStore, check: Unindexed<HealthCheck>, beside: readonly NamedService[]): Need[] {
   const { Node: node, ServiceID, ServiceName } = check;
   const service =
@@ -47,7 +53,7 @@ export function checkNeeds(state: StateStore, check: Unindexed<HealthCheck>, bes
   return replaced === null ? needs : [...needs, checkOwner(replaced)];
 }
 
-/** The needs of a registration. Sending a node again unchanged needs no permission. */
+/** The permissions needed for a registration. Resending an unchanged node needs none. */
 export function registerNeeds(request: CatalogRegister, state: StateStore): Need[] {
   const { node, service, checks } = request;
   return [
@@ -63,14 +69,14 @@ function changesNode({ node, skipNodeUpdate }: CatalogRegister, stored: Node | n
   return !skipNodeUpdate && fields.some((name) => !sameData(node[name], stored[name]));
 }
 
-/** The needs of a deregistration. Write access to the node is enough for everything on it. */
+/** The permissions needed for a deregistration. Write access to the node is enough for everything on it. */
 export function deregisterNeeds(request: CatalogDeregister, state: StateStore): Need[] {
   const owner = ownerOf(request, state);
   const onNode = nodeNeeds(state, { Node: request.node, ID: "" });
   return owner?.resource === "service" ? onNode.map((or) => ({ ...owner, or })) : onNode;
 }
 
-/** The need to write the service or check that a deregistration names. Null if it does not exist. */
+/** The permission needed to write the service or check being deregistered. Null if that record does not exist. */
 function ownerOf({ node, serviceId, checkId }: CatalogDeregister, state: StateStore): Need | null {
   if (serviceId !== "") {
     const service = state.instance(node, serviceId);
@@ -81,7 +87,7 @@ function ownerOf({ node, serviceId, checkId }: CatalogDeregister, state: StateSt
   return check === null ? null : checkOwner(check);
 }
 
-/** As in Consul, an unknown ID is not a 403. That tells an agent that its service or check is already gone. */
+/** As in Consul, an unknown ID does not get a 403, so an agent can tell that its service or check is already gone. */
 export function refuseDeregister(rights: Rights, request: CatalogDeregister, state: StateStore): never {
   const { serviceId, checkId } = request;
   if (ownerOf(request, state) !== null)

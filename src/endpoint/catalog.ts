@@ -115,7 +115,7 @@ export const catalogServices: QueryEndpoint<Narrowing, ReadonlyMap<string, reado
   key: (narrowing) => prefixed("catalog.services", narrowingKey({ ...narrowing, near: "" })),
 };
 
-/** Also changes when an instance moves between nodes, which leaves the names and tags as they are. */
+/** Like `catalogServices`, but also wakes when an instance moves between nodes without changing any name or tag. */
 const servicesByInstance: typeof catalogServices = {
   ...catalogServices,
   run(state, narrowing) {
@@ -154,7 +154,7 @@ export const serviceKey = (name: string, args: ServiceArgs, ...more: readonly (s
   return narrowing === null ? null : keyOf(name, args.service, args.connect, ...more, narrowing, ...args.tags);
 };
 
-/** The `visible` of the lists of one service's instances. */
+/** Implements `visible` for the endpoints that list one service's instances. */
 export function visibleOfService<T extends ServiceInstance>(
   rows: readonly T[],
   rights: Rights,

@@ -67,7 +67,10 @@ export const configEntrySet: CommandEndpoint<{ entry: ConfigEntryInput; cas: Uin
   },
 };
 
-/** @throws OperationalError `not-primary` if the primary moved first. The forwarder then retries at the new one. */
+/**
+ * @throws OperationalError `not-primary` if the primary changed before the command was applied. The forwarding agent
+ * then retries at the new primary.
+ */
 function applied(result: CommandResult): boolean {
   if (result.ok) return result.value as boolean;
   const { code, message } = result.error;

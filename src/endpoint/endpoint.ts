@@ -38,9 +38,12 @@ export interface QueryEndpoint<A, R> extends Guarded<A, R, StateStore> {
   /** Marks an endpoint that exists only while ACLs are on. */
   readonly acl?: AclPlacement<A>;
   visible(value: R, rights: Rights, args: A, state: StateStore): R;
-  /** Whether the asker is told that results were left out. By default it is whenever `visible` returned a copy. */
+  /** Whether to tell the asker that results were left out. Defaults to true if `visible` returned a copy. */
   isFiltered?(shown: R, whole: R): boolean;
-  /** An endpoint with the same value but more topics, if `visible` reads more than `run` does for these rights. */
+  /**
+   * For some rights, `visible` reads more of the store than `run` does. This then returns an endpoint that has the same
+   * value but also depends on the extra topics.
+   */
   sourceFor?(rights: Rights): QueryEndpoint<A, R>;
   /** A token from the store whose rights apply instead of the asker's, or "". Never take it from the arguments. */
   storedToken?(args: A, state: StateStore): Asker;
@@ -57,9 +60,9 @@ export interface CommandEndpoint<A, R> extends Guarded<A, R, StateStore> {
   readonly acl?: AclPlacement<A>;
   /** Only the primary datacenter runs it. `A` then has the fields of `ForPrimary`. */
   readonly isForPrimary?: true;
-  /** It waits for one log entry at most, so a follower can forward it in a batch without delaying the others. */
+  /** The command waits for at most one log entry, so a follower can batch it with others without delaying them. */
   readonly isBatchable?: true;
-  /** It changes nothing, so any server may answer it when it is asked as `stale`. */
+  /** The command changes nothing, so any server may answer a `stale` request for it. */
   readonly allowsStale?: true;
   /**
    * Checks the arguments against the leader's store and builds the command, or answers without the log. Anything that

@@ -6,7 +6,7 @@ import type { PreparedQuery } from "../types/records.ts";
 export interface FailoverArgs {
   /** The full query with its template rendered, so other datacenters need not store it. */
   readonly query: PreparedQuery;
-  /** Set for a query with its own token. The server then ignores `query` and runs the one that it has stored. */
+  /** Set if the query has its own token. The server then ignores `query` and runs the stored query instead. */
   readonly idOrName?: string;
   readonly connect: boolean;
   /** Allows stale reads in the other datacenters too. */

@@ -80,7 +80,7 @@ export const federationGet: QueryEndpoint<null, Federation | null> = {
   visible: everything,
   run(state) {
     const read = state.federation();
-    // Anyone may ask, and the replication rules name key prefixes.
+    // Leave out the replication rules: they reveal key prefixes, and anyone may read this record.
     return read.value === null ? read : { ...read, value: { ...read.value, Rules: [] } };
   },
   key: () => "federation.get",

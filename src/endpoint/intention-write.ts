@@ -19,7 +19,7 @@ import { describeIntention, findIntention, INTENTIONS, refuseIntention, type Ser
 export interface IntentionDraft extends ServicePair {
   fields: { Action: string; Description: string; Type: string; Permissions: unknown };
   meta: Record<string, string>;
-  /** Set if the intention is addressed by ID. The receiving agent chooses a new ID, so a repeated call keeps it. */
+  /** Set if the intention is addressed by ID. The receiving agent generates new IDs, so a retry uses the same ID. */
   byId: { id: string; isNew: boolean } | null;
 }
 
@@ -61,7 +61,10 @@ export const intentionSet: CommandEndpoint<IntentionDraft & ForPrimary, boolean>
   },
 };
 
-/** The intention that a write by ID replaces. @param atPair the one that has the new source and destination. */
+/**
+ * Finds the intention that a write by ID replaces.
+ * @param atPair the existing intention with the new source and destination.
+ */
 function replacedById(
   state: StateStore,
   { id, isNew }: NonNullable<IntentionDraft["byId"]>,

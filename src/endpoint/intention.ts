@@ -82,7 +82,7 @@ export const decidingIntention = (
   destination: string,
 ): Intention | undefined => sorted.find((row) => isFrom(row, source) && isTo(row, destination));
 
-/** Access to either end is enough to read an intention. Local rules do not cover a peer's services. */
+/** Access to the source or destination is enough to read an intention. Local rules do not cover a peer's services. */
 const readNeed = ({ source, destination, peer }: ServicePair): Need =>
   peer === undefined
     ? { ...toRead("intention", destination), or: toRead("intention", source) }
@@ -97,7 +97,7 @@ const pairOf = (row: Intention): ServicePair => ({
 /** True if the asker may read the intention. */
 export const seesIntention = (rights: Rights, row: Intention): boolean => rights.meets(readNeed(pairOf(row)));
 
-/** The `denied` of intentions. Like Consul's, it names no service, because an ID must not reveal one. */
+/** Implements `denied`. As in Consul, the error names no service, or a lookup by ID would reveal the name. */
 export function refuseIntention(): never {
   throw new OperationalError("permission-denied", "Permission denied");
 }
@@ -114,7 +114,7 @@ export function findIntention(state: StateStore, name: string | ServicePair): Re
   }
   const all = allIntentions(state);
   const found = all.value.filter(({ ID }) => ID === name);
-  // Whoever writes an entry can set its IDs.
+  // IDs may be duplicated, because whoever writes an entry can set them.
   if (found.length > 1)
     throw new OperationalError("conflict", "Several intentions have this ID: give a source and a destination instead");
   return { ...all, value: found[0] ?? null };
@@ -166,7 +166,7 @@ export const intentionMatch: QueryEndpoint<{ by: "source" | "destination"; names
     key: ({ by, names }) => keyOf("intention.match", by, ...names),
   };
 
-/** The intention that decides a connection, or null. It is for the destination service itself. */
+/** The intention that decides a connection, or null. The destination service calls this to authorize its clients. */
 export const intentionAuthorize: QueryEndpoint<ServicePair, Intention | null> = {
   kind: "query",
   name: "intention.authorize",
@@ -182,7 +182,10 @@ export const intentionAuthorize: QueryEndpoint<ServicePair, Intention | null> = 
   key: ({ source, destination }) => keyOf("intention.authorize", source, destination),
 };
 
-/** Whether a connection is allowed, or null if no intention matches. HTTP permissions never allow a whole connection. */
+/**
+ * Whether a connection is allowed, or null if no intention matches. An intention with HTTP permissions never allows a
+ * whole connection.
+ */
 export const intentionCheck: QueryEndpoint<ServicePair, boolean | null> = {
   kind: "query",
   name: "intention.check",

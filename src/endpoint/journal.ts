@@ -24,7 +24,10 @@ export interface JournalPage {
   readonly rows: readonly PlacedRow[];
 }
 
-/** The newest page within a range of indexes. It has no filter, because page limits would reveal hidden matches. */
+/**
+ * The newest page within a range of indexes. It takes no filter, because the page boundaries would reveal that hidden
+ * rows match.
+ */
 export const journalPage: QueryEndpoint<{ after: number; until: number }, JournalPage> = {
   kind: "query",
   name: "journal.page",
@@ -90,7 +93,7 @@ function authorOf(by: Author): JournalAuthor {
 const seesAcls = (rights: Rights): boolean => rights.allows("acl", "", "read");
 
 const SEES: Record<JournalKind, (rights: Rights, record: never) => boolean> = {
-  // The journal names keys that the asker did not ask for, as a listing does.
+  // Like a listing, the journal reveals keys that the asker did not name, so it needs the same permission.
   kv: (rights, { Key }: KVEntry) => seesKey(rights, Key) && rights.meets(toList(Key)),
   node: (rights, node: Node) => seesNode(rights, node.Node),
   service: (rights, service: NodeService) => seesNode(rights, service.Node) && seesService(rights, service.Service),

@@ -38,7 +38,7 @@ export const kvSince: QueryEndpoint<SinceArgs, KVSince> = {
   key: () => null,
 };
 
-/** Replication must see every key. It would take a hidden key for a deleted one. */
+/** Replication needs access to the whole prefix, because it would mistake a hidden key for a deleted one. */
 function wholePrefix({ prefix }: { prefix: string }): Need[] {
   return [{ ...toRead("key", prefix), scope: "prefix" }];
 }

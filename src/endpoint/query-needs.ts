@@ -9,13 +9,13 @@ type Named = Pick<PreparedQuery, "Name" | "Template">;
 /** True if rules apply to the query. A template with an empty name matches every name. */
 export const hasName = ({ Name, Template }: Named): boolean => Name !== "" || Template.Type !== "";
 
-/** The needs of reading or writing a query. */
+/** The permissions needed to read or write a query. */
 export function queryNeeds(query: Named | null, access: Access): Need[] {
   if (query === null || !hasName(query)) return [];
   return [access === "read" ? { ...toRead("query", query.Name), or: toWrite("acl") } : toWrite("query", query.Name)];
 }
 
-/** The needs of reading or writing the stored query with this ID. */
+/** The permissions needed to read or write the stored query with this ID. */
 export const storedNeeds = (state: StateStore, id: string, access: Access): Need[] =>
   queryNeeds(state.query(id).value, access);
 
@@ -27,6 +27,9 @@ export const isListed = (query: PreparedQuery, rights: Rights): boolean =>
 export const redacted = (query: PreparedQuery, rights: Rights): PreparedQuery =>
   query.Token === "" || rights.allows("acl", "", "write") ? query : { ...query, Token: "<hidden>" };
 
-/** A query as anyone who executes it may see it. The rights may be those of its own token, so they do not count. */
+/**
+ * Hides the session and token from anyone who executes the query. Rights are ignored here, because they may come from
+ * the query's own token instead of the asker's.
+ */
 export const withoutSecrets = (query: PreparedQuery): PreparedQuery =>
   withFields(query, { Session: "", Token: query.Token === "" ? "" : "<hidden>" });

@@ -23,7 +23,7 @@ export const sessionCreate: CommandEndpoint<SessionDraft, string> = {
   isBatchable: true,
   needs: creationNeeds,
   denied(rights, draft, state) {
-    // The usual text would name a server that the asker may not see.
+    // The usual error message would name a server that the asker is not allowed to see.
     if (draft.Node === "") throw new OperationalError("permission-denied", "Permission denied");
     throw rights.refusal(creationNeeds(draft, state).find((need) => !rights.meets(need))!);
   },

@@ -1,5 +1,5 @@
-// The permissions of transactions. Reads are filtered out of the results. If any other operation is refused, nothing is
-// done and each refused operation gets an error.
+// The permissions of transactions. Results that the asker may not read are left out. If any other operation is refused,
+// nothing is done and each refused operation gets an error.
 import { type Need, type Rights, toRead, toWrite } from "../acl/rights.ts";
 import type { TxnOperation, TxnOutcome, TxnResult } from "../state/command.ts";
 import type { StateStore } from "../state/store.ts";
@@ -10,7 +10,7 @@ import { seesKey, seesNode, seesService } from "./visible.ts";
 
 type TxnGuard = Required<Pick<Guarded<TxnOperation[], TxnOutcome, StateStore>, "needs" | "visible" | "denied">>;
 
-/** The need to learn the outcome of a `get`. A service or check that does not exist is judged by its node. */
+/** The permission needed to see the outcome of a `get`. For a missing service or check, the node's rules apply. */
 function getNeed(operation: TxnOperation, state: StateStore): Need {
   if (operation.kind === "kv") return toRead("key", operation.key);
   if (operation.kind === "node") {
@@ -27,7 +27,7 @@ function getNeed(operation: TxnOperation, state: StateStore): Need {
   return stored === null ? toRead("node", node) : { ...checkOwner(stored), access: "read" };
 }
 
-/** The needs of any operation but `get`. */
+/** The permissions needed for any operation except `get`. */
 function operationNeeds(operation: TxnOperation, all: readonly TxnOperation[], state: StateStore): Need[] {
   if (operation.kind === "node") return nodeNeeds(state, operation.node);
   if (operation.kind === "service") return serviceNeeds(state, operation.service.Node, operation.service);
@@ -62,7 +62,10 @@ function visibleResults(outcome: TxnOutcome, rights: Rights): TxnOutcome {
 
 const OPERATIONS_MAX = 128;
 
-/** Reads need no permission, and each can copy the whole store. @throws OperationalError `payload-too-large` */
+/**
+ * Limits the number of operations, because reads need no permission and each can copy the whole store.
+ * @throws OperationalError `payload-too-large`
+ */
 export function checkTxnLength({ length }: readonly unknown[]): void {
   if (length > OPERATIONS_MAX)
     throw new OperationalError(
@@ -95,7 +98,10 @@ function guard(
   };
 }
 
-/** A `get` of something missing aborts the writes. That reveals what exists, so here it needs read access. */
+/**
+ * In a transaction that writes, a `get` needs read access. It aborts the writes if its target is missing, which reveals
+ * whether the target exists.
+ */
 export const txnWriteGuard: TxnGuard = guard((operation, state) => [getNeed(operation, state)], visibleResults);
 
 /** A `get` without read access is skipped, so the answer is the same whether or not its target exists. */

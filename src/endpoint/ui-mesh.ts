@@ -141,7 +141,10 @@ function upstreamNames({ Proxy: proxy }: NodeService): string[] {
   return list.map(({ DestinationName }) => DestinationName ?? "").filter((name) => name !== "");
 }
 
-/** Applies the matching intention with the highest precedence. Without one it allows, until `withDefaultIntention` is applied. */
+/**
+ * Applies the matching intention with the highest precedence. If none matches, the result is "allowed" until
+ * `withDefaultIntention` replaces it with the configured default.
+ */
 function decision(rules: readonly Intention[], source: string, destination: string): TopologyService["Intention"] {
   const rule = decidingIntention(rules, source, destination);
   return {

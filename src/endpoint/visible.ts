@@ -10,7 +10,7 @@ export function keep<T>(rows: readonly T[], isVisible: (row: T) => boolean): rea
   return kept.length === rows.length ? rows : kept;
 }
 
-/** A copy with other values in some fields. Returns `value` itself if they are all the same. */
+/** Returns a copy with `fields` replaced, or `value` itself if that would change nothing. */
 export function withFields<T extends object>(value: T, fields: Partial<T>): T {
   return (Object.keys(fields) as (keyof T)[]).every((name) => fields[name] === value[name])
     ? value
@@ -45,8 +45,9 @@ export const visibleChecks = (rows: readonly HealthCheck[], rights: Rights): rea
   keep(rows, (row) => seesCheck(rights, row));
 
 /**
- * Filters a list that the asker has narrowed. The result is a copy, and so counts as filtered, if anything in the whole
- * list is hidden. Otherwise the filtered header would tell the asker which expressions match a hidden row.
+ * Applies ACLs to a list that the asker has narrowed, for example with a filter expression. If any row of the whole
+ * list is hidden, the result is a copy and so counts as filtered. Otherwise the `X-Consul-Results-Filtered-By-Acls`
+ * header would tell the asker which expressions match a hidden row.
  * @param whole the list before narrowing, or null if it was not narrowed.
  */
 export function visibleAmong<T extends W, W>(

@@ -61,7 +61,7 @@ export function withCurrentLinks<T extends LinkedGrants>(state: StateStore, row:
   return copy;
 }
 
-/** An answer made from `read` that also depends on policies and roles. */
+/** Builds an answer from `read`, and makes it depend on policies and roles too. */
 export function linkedRead<T>(state: StateStore, read: Read<unknown>, value: T): Read<T> {
   const topics = [...new Set([...read.topics, ACL_POLICIES_TOPIC, ACL_ROLES_TOPIC])];
   return { value, topics, index: Math.max(...topics.map((topic) => state.topicIndex(topic))) };

@@ -142,7 +142,7 @@ export const aclRuleDelete: CommandEndpoint<{ id: string }, true> = aclCommand({
   result: () => true,
 });
 
-/** Exchanges a bearer token for a new token. The leader verifies it, so no agent can claim an identity. */
+/** Exchanges a bearer token for an ACL token. The leader does the verification, so no agent can fake an identity. */
 export const aclLogin: CommandEndpoint<LoginArgs, AclToken> = aclCommand({
   name: "acl.login",
   type: "acl.login",
@@ -177,7 +177,7 @@ export const aclLogin: CommandEndpoint<LoginArgs, AclToken> = aclCommand({
   result: writtenToken,
 });
 
-/** Deletes the asker's token, if a login created it. Knowing the secret is the permission. */
+/** Deletes the asker's token, if a login created it. Anyone who knows the token's secret may do this. */
 export const aclLogout: CommandEndpoint<ForPrimary, true> = aclCommand({
   name: "acl.logout",
   type: "acl.token-delete",

@@ -34,14 +34,14 @@ export const aclPageGet: QueryEndpoint<AclRange, AclPage> = {
   key: () => null,
 };
 
-/** A store without the built-in records would make a secondary delete all of its own. */
+/** Refuses to answer until the built-in records exist. An empty answer would make a secondary delete its records. */
 function initialized(state: StateStore): StateStore {
   if (state.aclPolicy(GLOBAL_MANAGEMENT_ID).value === null)
     throw invalidAcl("the primary datacenter has not set up its ACLs yet");
   return state;
 }
 
-/** The ACL link of this datacenter's leader. The primary has none. */
+/** The status of ACL replication on this datacenter's leader. In the primary, `link` is null. */
 export const aclReplicationStatus: CommandEndpoint<null, { link: LinkStatus | null; withTokens: boolean }> = {
   kind: "command",
   name: "acl.replication",

@@ -14,7 +14,7 @@ import type { ForPrimary } from "../federation.ts";
 import { aclQuery, requireAclId } from "./endpoint.ts";
 import { linkedRead, linksTo, withCurrentLinks } from "./links.ts";
 
-/** A token, and on request everything that gives it rules. */
+/** A token. If requested, it includes the policies and roles that its rules come from. */
 export type TokenDetails = AclToken & { ExpandedPolicies?: AclPolicy[]; ExpandedRoles?: AclRole[] };
 
 /** The filters of the token list. An empty one matches every token. */
@@ -46,7 +46,7 @@ export const aclTokenGet: QueryEndpoint<GetArgs, TokenDetails | null> = {
   isFiltered: () => false,
 };
 
-/** The token with this secret. Knowing the secret is the permission. */
+/** The token with this secret. Anyone who knows the secret may read it. */
 export const aclTokenSelf: QueryEndpoint<ForPrimary & { secret: string }, AclToken | null> = {
   kind: "query",
   name: "acl.token-self",

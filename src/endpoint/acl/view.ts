@@ -16,7 +16,7 @@ export interface AclPlacement<A> {
 
 /** The ACL services of the leader. */
 export interface AclView {
-  /** True in the primary, and in a secondary that replicates tokens. Only they have local tokens and auth methods. */
+  /** True in the primary and in secondaries that replicate tokens. Others have no local tokens or auth methods. */
   readonly hasTokens: boolean;
   readonly authenticator: {
     check(method: MethodDefinition): Promise<void>;

@@ -76,7 +76,7 @@ type ChainNode = Pick<ResolverEntry, "LoadBalancer"> & {
 
 const CONNECT_TIMEOUT = "5s";
 const TENANCY = { Namespace: "default", Partition: "default" };
-/** Nested splitters with shared targets multiply. */
+/** Limits the number of splits, which multiplies when nested splitters share targets. */
 const SPLITS_MAX = 10_000;
 const NESTING_MAX = 100;
 /** The fields of a resolver that do not affect traffic. */
@@ -139,7 +139,7 @@ class Compiler {
   #splitter(place: Place): string {
     const Splits = this.#splits(place, 0);
     if (Splits === null) return this.#resolver(place);
-    // A proxy hashes a request before it splits, so the splitter needs the policy too.
+    // A proxy hashes a request before choosing a split, so the splitter needs the load balancer policy too.
     const LoadBalancer = Splits.map(({ NextNode }) => this.#nodes[NextNode]?.LoadBalancer).find(
       (each) => each?.Policy === "ring_hash" || each?.Policy === "maglev",
     );

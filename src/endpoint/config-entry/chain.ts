@@ -174,7 +174,7 @@ class Chain {
   }
 }
 
-/** The protocol of a service: its own, or else that of all proxies. */
+/** The protocol of a service, from its `service-defaults` or else from `proxy-defaults`. */
 export function protocolOf(view: EntryView, service: string): string {
   const own = (view("service-defaults", service)?.["Protocol"] ?? "") as string;
   if (own !== "") return own;

@@ -13,7 +13,7 @@ const SERVICE_KINDS: ReadonlySet<string> = new Set([
   "service-splitter",
 ]);
 
-/** The needs of reading or writing one entry. */
+/** The permissions needed to read or write one entry. */
 export function entryNeeds(kind: string, name: string, access: "read" | "write"): Need[] {
   if (SERVICE_KINDS.has(kind)) return [{ resource: "service", name, access }];
   if (kind === "service-intentions") return [{ resource: "intention", name, access }];
@@ -25,13 +25,13 @@ export function entryNeeds(kind: string, name: string, access: "read" | "write")
   return [kind.endsWith("-gateway") ? toRead("service", name) : toRead("mesh")];
 }
 
-/** Like `entryNeeds`. The store ignores the case of names and rules do not, so the stored spelling counts too. */
+/** Like `entryNeeds`, but also covers the name as stored. The store ignores case, while ACL rules do not. */
 export function storedEntryNeeds(state: StateStore, kind: string, name: string, access: "read" | "write"): Need[] {
   const stored = state.configEntry(kind, name).value?.Name ?? name;
   return [...new Set([name, stored])].flatMap((each) => entryNeeds(kind, each, access));
 }
 
-/** The needs of storing an entry. Sending traffic to another service needs read access to that service. */
+/** The permissions needed to store an entry. Sending traffic to another service needs read access to that service. */
 export function entryWriteNeeds(state: StateStore, entry: ConfigEntryInput): Need[] {
   const others = targetsOf(entry)
     .map((target) => target?.Service || entry.Name)
