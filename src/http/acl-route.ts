@@ -67,7 +67,7 @@ export function aclRecord<R>(
   };
 }
 
-/** The ID in the path. @throws OperationalError if the body has another one. */
+/** Returns the ID in the path. @throws OperationalError if the body has a different ID. */
 export function agreedId(inPath: string, inBody: string, field: string): string {
   if (inBody !== "" && inBody !== inPath)
     throw new OperationalError("invalid-request", `${field} in URL and payload do not match`);

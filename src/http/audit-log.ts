@@ -16,7 +16,7 @@ import { tokenOf } from "./token.ts";
 /** Characters that JSON allows unescaped, but that terminals and line splitters act on. */
 const UNSAFE = /[\u007f-\u009f\u2028-\u202e\u2066-\u2069]/g;
 const escaped = (character: string): string => `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`;
-/** A token's secret is easily given where its accessor belongs. */
+/** Matches a token ID in a path, for masking. Users can easily send the secret instead of the accessor by mistake. */
 const TOKEN_PATH = /^(\/+v1\/+acl\/+token\/+[\da-f]{8})[^/]+/i;
 
 /** The audit log of one agent. */

@@ -26,7 +26,7 @@ export type Feed = AsyncGenerator<FeedMessage, void, undefined>;
 export interface Place {
   readonly identity: string;
   readonly index: number;
-  /** Identifies the rights that the reader had. With other rights it needs a new state. Absent while ACLs are off. */
+  /** Identifies the reader's rights. If they change, the full state must be resent. Absent while ACLs are off. */
   readonly fingerprint?: string | undefined;
 }
 
@@ -123,7 +123,9 @@ export const message = (event: FeedEvent, id: string, body: string): FeedMessage
   text: `{"Event":"${event}","ID":"${id}",${body}}`,
 });
 
-/** Formats a position for clients. Returns "" if the history has no ID, to prevent resuming in a different one. */
+/**
+ * Formats a position for clients. Returns "" if the history has no ID, so a watch cannot resume in the wrong history.
+ */
 export const placeText = ({ identity, index, fingerprint }: Place): string =>
   identity === "" ? "" : `${index}.${identity}${fingerprint === undefined ? "" : `.${fingerprint}`}`;
 

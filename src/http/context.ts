@@ -178,7 +178,7 @@ export class Context implements Origin {
     return this.agent.route.act(newRequest(endpoint, args, this, read));
   }
 
-  /** For a stream: calls `refused` once the asker may no longer run the action. Returns a function that cancels this. */
+  /** For streams: calls `refused` once the asker may no longer run the action. Returns an unsubscribe function. */
   follow<A, R>(endpoint: ActionEndpoint<A, R>, args: A, refused: () => void): () => void {
     return this.agent.route.follow(newRequest(endpoint, args, this), refused);
   }
@@ -188,7 +188,7 @@ export class Context implements Origin {
     return andThen(this.act(endpoint, args), (value) => (value === undefined ? emptyReply() : this.reply(value)));
   }
 
-  /** The headers for a result that may be filtered. Anonymous and recovery tokens are not told about it. */
+  /** The headers that say whether ACLs filtered a result. Anonymous and recovery tokens do not get them. */
   filterHeaders({ isFiltered }: { readonly isFiltered?: boolean }): readonly string[] {
     if (isFiltered !== true || this.asker === "" || this.asker === "anonymous") return [];
     return isSameSecret(this.asker, this.#tokens.recovery) ? [] : FILTERED;
@@ -297,7 +297,7 @@ function refusedRead(
 export interface ReadOptions {
   /** Report the consistency mode that was used, as catalog, health and prepared query routes do. */
   readonly effectiveConsistency?: boolean;
-  /** A 403 has the read headers too. That is the default with `effectiveConsistency`. */
+  /** Send the read headers with a 403 too. On by default if `effectiveConsistency` is set. */
   readonly headersIfDenied?: boolean;
   /** False if each reply must be encoded separately, even for the same value. */
   readonly shared?: boolean;

@@ -72,7 +72,7 @@ function checkPattern(what: string, pattern: string): void {
  */
 async function list(c: Context): Promise<Reply> {
   const index = c.query.get("index") ?? "";
-  // Only validates it. The index has 64 bits, so it is compared as text.
+  // Parse the index only to validate it. It has 64 bits, so it is compared as text.
   parseIndex(index);
   const events = await c.act(eventList, { name: c.query.get("name") ?? "", index }, localWaitOf(c));
   return c.reply(events.rows, 200, ["X-Consul-Index", events.index, ...c.filterHeaders(events)]);

@@ -225,7 +225,7 @@ async function setById(c: Context, id: string, isNew: boolean): Promise<Reply> {
   return c.reply({ ID: id });
 }
 
-/** One writer wins each round, so this many can change one destination at the same time. */
+/** One writer wins each round of check-and-set, so this many writers can change one destination at the same time. */
 const ATTEMPTS_MAX = 256;
 
 async function write<A>(c: Context, endpoint: CommandEndpoint<A, boolean>, args: A): Promise<Reply> {

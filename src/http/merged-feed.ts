@@ -1,5 +1,5 @@
 // Several watches in one stream, because a browser opens only six connections to an agent. Each message names its
-// watch, and its ID holds the positions of all of them. At most one message of each watch waits for a slow reader.
+// watch, and its ID holds the positions of all watches. For a slow reader, at most one message per watch is buffered.
 import { OperationalError } from "../types/error.ts";
 import { stringifyJson } from "../util/json.ts";
 import { type Feed, type FeedMessage, message, parsePlace, type Place, placeText } from "./change-feed.ts";

@@ -1,5 +1,5 @@
-// Gives the mesh routes the settings of the requested datacenter. As in Consul, the servers' configuration counts, and
-// not that of the agent that was asked.
+// Gives the mesh routes the settings of the requested datacenter. As in Consul, they come from the servers'
+// configuration, not from the agent that received the request.
 import { meshSettings, type MeshSettings } from "../agent/actions/mesh-settings.ts";
 import { OperationalError } from "../types/error.ts";
 import type { Context } from "./context.ts";

@@ -25,7 +25,7 @@ export const metricsRoutes: readonly RouteRow[] = [
   },
 ];
 
-/** Consul's Prometheus output requires `prometheus_retention_time`. Here it only sets when idle series expire. */
+/** Consul needs `prometheus_retention_time` for Prometheus output. Here the setting only makes idle series expire. */
 async function metrics(c: Context): Promise<Reply> {
   const metrics = await c.act(agentMetrics, null);
   if (wantsPrometheus(c)) return reply(200, ["Content-Type", PROMETHEUS_TYPE], prometheusText(metrics));

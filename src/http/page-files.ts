@@ -28,7 +28,7 @@ async function load(): Promise<Page | null> {
   }
 }
 
-/** Answers a GET for `path`, which is below `root`. Every address of a view gets the same document. */
+/** Answers a GET for `path`, which is below `root`. All views of the page get the same HTML document. */
 export async function pageFile(root: string, path: string, ifNoneMatch: string | null): Promise<Reply> {
   if (!path.startsWith(root)) return toPage(root, path);
   const page = await (loaded ??= load());

@@ -8,7 +8,7 @@ import { type Reply, textReply } from "./reply.ts";
 import type { HttpRequest } from "./request.ts";
 import type { RouteRow } from "./route-table.ts";
 
-/** Whether the page is on and this path belongs to it or leads to it. */
+/** Whether the web page is enabled, and this path is part of it or redirects to it. */
 export const isPagePath = ({ enabled, dir, contentPath }: UiConfig, path: string): boolean =>
   (enabled || dir !== "") && !path.startsWith("/v1/") && (path === "/" || `${path}/`.startsWith(contentPath));
 
@@ -29,7 +29,10 @@ export async function pageReply(
   return isLarge(reply) && acceptsGzip(request) ? gzipped(reply) : reply;
 }
 
-/** The page's first request. It needs no token, because the page must know where it is before it can ask for one. */
+/**
+ * The page's first request. It needs no token, because the page must learn about its agent before prompting for a
+ * token.
+ */
 export const pageRoutes: readonly RouteRow[] = [
   {
     method: "GET",

@@ -1,4 +1,4 @@
-// The parameters of a read: `index`, `wait`  and the consistency mode.
+// The parameters of a read: `index`, `wait` and the consistency mode.
 // https://developer.hashicorp.com/consul/api-docs/features/blocking
 import type { QueryOptions } from "../rpc/answer.ts";
 import { READ_NOW } from "../rpc/request.ts";

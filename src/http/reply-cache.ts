@@ -1,5 +1,5 @@
-// Whole replies to GET requests, reused until their data changes. With ACLs on, each token has entries of its own. They
-// point to the same reply when nothing is hidden.
+// Whole replies to GET requests, reused until their data changes. With ACLs on, each token has its own cache entries.
+// The entries of different tokens share one reply if nothing in it is hidden from them.
 import type { Agent } from "../agent/agent.ts";
 import type { Consistency, SharedRead } from "../rpc/answer.ts";
 import type { Sample } from "../util/instrument.ts";
@@ -50,7 +50,7 @@ export class HttpReplyCache {
     if (method !== "GET" || target.length > KEPT_TARGET_LENGTH_MAX || /[?&]index=/.test(target)) return;
     const { rights } = kept.shared;
     if (!this.#agent.gate.isOn) this.#replies.set(target, kept);
-    // `find` does not parse the query, so it would miss a token in there.
+    // Do not cache a request with `?token=`. `find` does not parse the query string, so it would miss the token.
     else if (rights !== undefined && !query.has("token")) this.#replies.set(`${rights.accessorId} ${target}`, kept);
   }
 }

@@ -87,8 +87,8 @@ export const TEXT = "text/plain; charset=utf-8";
 export const JSON_TYPE = "application/json";
 
 /**
- * Encodes arbitrary text as a header value, as Go does: UTF-8 on one line. All runtimes reject invalid values, and one
- * would crash the Node listener.
+ * Encodes arbitrary text as a header value, as Go does: UTF-8 on one line. All runtimes reject an invalid value, and on
+ * Node that would crash the listener.
  */
 export function headerValue(text: string): string {
   // In a header each character is a byte.

@@ -3,7 +3,7 @@ import type { AgentConfig } from "../config/config-types.ts";
 import { OperationalError } from "../types/error.ts";
 import { nsPerMs, parseDuration } from "../util/duration.ts";
 
-/** In milliseconds: `default_query_time` if there is none, and `max_query_time` at most. */
+/** Parses `wait` into milliseconds. It defaults to `default_query_time` and is capped at `max_query_time`. */
 export function parseWait(wait: string | null, { defaultQueryTimeMs, maxQueryTimeMs }: AgentConfig): number {
   if (wait === null || wait === "") return defaultQueryTimeMs;
   let ms: number;

@@ -123,7 +123,10 @@ function selectionOf({ query, agent }: Context): (row: JournalRow) => boolean {
   return (row) => kinds.includes(row.Kind) && row.Key.startsWith(prefix) && !blocked.some((path) => hides(path, row));
 }
 
-/** Keys and entries have paths of their own. Any other kind is hidden as soon as a part of its area is blocked. */
+/**
+ * Whether a blocked path hides a row. Keys and configuration entries are matched by their own API paths. A row of any
+ * other kind is hidden if any part of that kind's API is blocked.
+ */
 function hides(blocked: string, { Kind, Key }: JournalRow): boolean {
   const area = AREAS[Kind];
   if (Kind === "kv" || Kind === "config") return (area + Key).startsWith(blocked);

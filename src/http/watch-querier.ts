@@ -57,6 +57,6 @@ export async function ensureHistoryId(c: Context): Promise<boolean> {
   }
 }
 
-/** False if the store was replaced or the asker's rights have changed. Changes alone cannot express either. */
+/** False if the store was replaced or the asker's rights have changed. The watch must then resend the full state. */
 export const continues = ({ shared }: Answer<unknown>, place: Place): boolean =>
   shared.replaced !== true && shared.fingerprint === place.fingerprint;

@@ -1,4 +1,4 @@
-// What watches follow: keys, whose changes the store knows, and lists, whose answers are compared.
+// The data sources of watches. For keys, the store reports the changes. For lists, consecutive answers are compared.
 import { catalogNodes, catalogServices } from "../endpoint/catalog.ts";
 import type { QueryEndpoint } from "../endpoint/endpoint.ts";
 import { federationGet } from "../endpoint/federation.ts";

@@ -138,7 +138,7 @@ function watchesOf(c: Context): NamedWatch[] {
   return names.map((name) => namedWatch(c, name));
 }
 
-/** @param name what would follow /v1/watch/ in a request for this watch alone. */
+/** @param name the part after /v1/watch/ in the URL that would request this watch on its own. */
 function namedWatch(c: Context, name: string): NamedWatch {
   const [encoded = ""] = name.split("?", 1);
   const own = new QueryString(name.slice(encoded.length + 1));
