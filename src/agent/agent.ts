@@ -54,7 +54,10 @@ import { ConfiguredWatches } from "./watch/watches.ts";
 export interface AgentOptions {
   config: AgentConfig;
   platform: Platform;
-  /** The servers of a new group, including this one. It must be the same on each. The default is the configuration. */
+  /**
+   * The servers of a new group, including this one. Every server must get the same list. By default the agent's
+   * configuration decides.
+   */
   bootstrap?: Configuration;
   /** Called when the agent has stopped by itself. The process should exit with `exitCode`. */
   stopped(exitCode: number): void;
@@ -304,7 +307,7 @@ export class Agent implements Topology {
     throw new OperationalError("unsupported", "This agent was configured by a program and has no files to reload");
   };
 
-  /** Applies the reloadable settings. @throws OperationalError if they are invalid. Nothing has changed then. */
+  /** Applies the reloadable settings. @throws OperationalError if they are invalid, without changing anything. */
   reload(config: AgentConfig): void {
     this.local.reload(config);
     const warning = restartWarning(diffReloadable(this.config, config));

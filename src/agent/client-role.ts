@@ -13,7 +13,7 @@ const PING_TIMEOUT_MS = 1000;
 export interface ClientRoleOptions extends ClusteredAgent {
   readonly random: Random;
   readonly client: PeerClient;
-  /** A server can be reached after none could. */
+  /** Called when a server becomes reachable after a time without any. */
   serverFound(): void;
 }
 

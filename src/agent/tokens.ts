@@ -37,7 +37,7 @@ const OLD_NAMES = new Map<string, TokenKind>([
   ["dns_token", "dns"],
 ]);
 
-/** The kind that a current or an old name stands for. */
+/** Returns the kind of token for a name, which may be a legacy name. */
 export const tokenKind = (name: string): TokenKind | undefined =>
   KINDS.find((kind) => kind === name) ?? OLD_NAMES.get(name);
 
@@ -68,7 +68,7 @@ export class AgentTokens {
     this.reload({ ...this.#tokens });
   }
 
-  /** Applies the configured tokens. As in Consul, they replace those from the API unless those are persisted. */
+  /** Applies the configured tokens. As in Consul, they replace tokens set through the API, except persisted ones. */
   reload(configured: AclTokens): void {
     for (const kind of KINDS) {
       const [persisted, token] = [this.#persisted.get(kind), configured[FIELDS[kind]]];
@@ -78,7 +78,7 @@ export class AgentTokens {
     }
   }
 
-  /** Sets a token. @throws OperationalError if it cannot be persisted. Nothing has changed then. */
+  /** Sets a token. @throws OperationalError if it cannot be persisted, without changing anything. */
   set(kind: TokenKind, token: string): Promise<void> {
     const done = this.#writing.then(async () => {
       await this.#persist(kind, token);
@@ -143,7 +143,7 @@ function parseTokens(bytes: Uint8Array): Record<string, string> {
   try {
     return decode(map(string), JSON.parse(text(bytes)));
   } catch {
-    // The parser's message would quote the secrets.
+    // Leave out the parser's message, because it would quote the secrets.
     throw new OperationalError(
       "storage-failed",
       `${BLOB} in the data directory is not a JSON object of strings: repair it, or delete it and set the tokens again`,

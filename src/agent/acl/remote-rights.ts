@@ -1,5 +1,5 @@
-// Rights that another agent resolves: a server for a client agent, or the primary for a secondary datacenter. They are
-// cached for their time to live. When nobody answers, `down_policy` decides.
+// Caches rights that another agent resolves. A client agent asks a server, and a secondary datacenter asks the primary.
+// Rights are cached for their time to live. If no server answers, `down_policy` decides.
 // https://developer.hashicorp.com/consul/docs/reference/agent/configuration-file/acl
 import { aclNotFound } from "../../acl/refusal.ts";
 import { ALLOW_ALL, defaultRules, DENY_ALL, type RuleSet } from "../../acl/rule-set.ts";
@@ -64,7 +64,7 @@ interface Fetch extends Cached {
 export class RemoteRights {
   readonly #host: RemoteRightsHost;
   readonly #tokens: SecretCache<RightsEntry>;
-  /** Separate, so that invented secrets cannot evict the tokens that an outage will need. */
+  /** A separate cache, so that made-up secrets cannot evict the valid tokens that are needed during an outage. */
   readonly #unresolved: SecretCache<RightsEntry>;
   readonly #fetches: SecretCache<Fetch>;
   readonly #defaultRules: RuleSet;
@@ -83,7 +83,10 @@ export class RemoteRights {
     return rights?.isCurrent === true ? rights : null;
   }
 
-  /** Refreshes a stale entry. Null if there is nothing to wait for. @param ttlMinMs overrides a shorter time to live. */
+  /**
+   * Refreshes a stale entry. Null if there is nothing to wait for.
+   * @param ttlMinMs overrides a shorter time to live.
+   */
   load(secret: string, ttlMinMs: number): Promise<void> | null {
     if (secret.length > SECRET_CHARS_MAX) return null;
     const { timers, acl } = this.#host;
@@ -150,14 +153,15 @@ export class RemoteRights {
   #applyDownPolicy(secret: string, waitedMs: number): void {
     const { downPolicy } = this.#host.acl;
     const known = this.#entry(secret)?.outcome;
-    // An outage does not bring back a token that is known to be invalid.
+    // A token that is known to be invalid stays invalid during an outage.
     if (known instanceof OperationalError) return this.#store(secret, known);
     if (known?.isExpired === true) return this.#store(secret, aclNotFound());
     const fixed = downPolicy === "allow" ? ALLOW_ALL : downPolicy === "deny" ? DENY_ALL : null;
     if (fixed === null && known?.token)
       return this.#store(secret, known, this.#host.timers.now + Math.max(UNRESOLVED_TTL_MS, this.#ttlMs(known.token)));
     const accessorId = known?.accessorId ?? UNRESOLVED_ACCESSOR;
-    // A quick failure is cheap to repeat, and the fallback should end as soon as a server answers.
+    // Cache the fallback for no longer than the failed call took. A call that fails quickly is cheap to repeat, and the
+    // fallback should end as soon as a server answers.
     const staleAtMs = this.#host.timers.now + Math.min(waitedMs, UNRESOLVED_TTL_MS);
     this.#store(secret, new TokenRights(this.#host, fixed ?? this.#defaultRules, accessorId), staleAtMs);
   }
@@ -170,7 +174,7 @@ export class RemoteRights {
 
   #store(secret: string, outcome: RightsEntry["outcome"], staleAtMs = this.#host.timers.now + UNRESOLVED_TTL_MS): void {
     let entry = this.#entry(secret);
-    // Unchanged rights stay the same object, so that cached answers and blocking queries are not disturbed.
+    // Reuse the object if the rights are unchanged, so that cached answers and blocking queries stay valid.
     if (entry === undefined || !isUnchanged(entry.rights, outcome)) {
       entry = new RightsEntry(outcome);
       this.#tokens.delete(secret);

@@ -25,7 +25,7 @@ import { AclWarnings } from "./warnings.ts";
 
 /** Consul's names for its built-in rule sets. They are never tokens. */
 const ROOT_NAMES: readonly string[] = ["allow", "deny", "manage"];
-/** With `role_ttl = 0`, every cached answer would otherwise cost a call. */
+/** The minimum time to live for cached reads. Without it, `role_ttl = 0` would make every such read cost a call. */
 const CACHED_TTL_MIN_MS = 1000;
 const OPERATOR_RULE = 'operator = "write"';
 
@@ -56,7 +56,10 @@ export class TokenResolver implements RightsResolver {
   #recovery: TokenRights | null = null;
   /** Everybody's rights while the store has no tokens. */
   #uninitialized: TokenRights | null = null;
-  /** The rights of `initial_management` meanwhile. It must be able to remove a server that holds the level back. */
+  /**
+   * The rights of `initial_management` while the store has no tokens. The operator needs them to remove an old server
+   * that keeps the group's level from rising.
+   */
   #operator: TokenRights | null = null;
 
   constructor(agent: ResolverAgent, fetch: FetchToken) {
@@ -71,7 +74,7 @@ export class TokenResolver implements RightsResolver {
     this.#remote = new RemoteRights({
       platform,
       timers,
-      // A server must not cross the WAN for every request of a token with a role.
+      // If `role_ttl` is 0, a server uses `token_ttl`. Otherwise a token with a role would cost a WAN call per request.
       acl: config.server ? { ...acl, roleTtlMs: acl.roleTtlMs || acl.tokenTtlMs } : acl,
       seed: this.#seed,
       fetch: (secret) => this.#fetch(fetch, secret),
@@ -152,8 +155,8 @@ export class TokenResolver implements RightsResolver {
   }
 
   /**
-   * The loaded token of an asker, for another agent. Null if ACLs are not active yet. Rights that come from this agent's
-   * settings are never passed on.
+   * Returns an asker's loaded token, to send to another agent. Null if ACLs are not active yet. Rights that come from
+   * this agent's settings are never passed on.
    * @throws OperationalError `permission-denied`, or an error that makes the caller apply its own `down_policy`.
    */
   tokenOf(asker: Asker): ResolvedToken | null {

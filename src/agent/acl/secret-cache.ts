@@ -1,5 +1,6 @@
-// A bounded cache whose keys are secrets. A `Map` would compare them with an early exit, and SHA-256 costs more than
-// a cached read. So entries are found by a seeded hash, and the secret is then compared in constant time.
+// A bounded cache whose keys are secrets. A `Map` does not compare keys in constant time, and hashing them with SHA-256
+// costs more than a cached read. So entries are found by a seeded hash, and the secret is then compared in constant
+// time.
 import { wellFormed } from "../../util/bytes.ts";
 
 /** How many entries one insertion examines for eviction. */
@@ -77,7 +78,7 @@ export class SecretCache<V extends Cached> {
     }
   }
 
-  /** 53 bits. A collision only evicts the other entry. */
+  /** Returns a 53-bit hash. A collision only evicts the other entry. */
   #hash(secret: string): number {
     let high = this.#seed;
     let low = ~high;

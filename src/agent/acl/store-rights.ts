@@ -1,5 +1,5 @@
-// Rights that a server resolves from its own store. They end in the same turn as a change to the token, to one of its
-// roles or to one of its policies.
+// Rights that a server resolves from its own store. When a token or one of its roles or policies changes, its cached
+// rights are invalidated in the same turn of the event loop.
 import { ANONYMOUS_ACCESSOR_ID } from "../../acl/builtin.ts";
 import { ChangeSignal } from "../../rpc/change-signal.ts";
 import type { Server } from "../../server/server.ts";

@@ -36,7 +36,7 @@ const DECIDING_FIELDS = (
 /** Rights that stay valid until their source revokes them or the token expires. */
 export class TokenRights implements Rights {
   readonly accessorId: string;
-  /** Null if a setting gives the rights: `agent_recovery`, `down_policy` or `default_policy`. */
+  /** Null if the rights come from a setting: `agent_recovery`, `down_policy` or `default_policy`. */
   readonly token: ResolvedToken | null;
   /** Monotonic milliseconds after which rights from another agent must be fetched again. */
   staleAtMs: number = Infinity;
@@ -51,7 +51,7 @@ export class TokenRights implements Rights {
   #hasEnded = false;
   #fingerprint = "";
 
-  /** @param holder the token, or the accessor to report for rights that a setting gives. */
+  /** @param holder the token, or the accessor to report if the rights come from a setting. */
   constructor(clock: RightsClock, rules: RuleSet, holder: ResolvedToken | string) {
     this.#clock = clock;
     this.#rules = rules;
@@ -69,7 +69,7 @@ export class TokenRights implements Rights {
     return this.staleAtMs === Infinity || this.#clock.timers.now < this.staleAtMs;
   }
 
-  /** It also covers the rules for other datacenters, whose answers this agent may cache. */
+  /** Identifies these rights. It includes the rules for other datacenters, since this agent may cache their answers. */
   get fingerprint(): string {
     if (this.#fingerprint === "") {
       const records = JSON.stringify(this.token?.records ?? null, DECIDING_FIELDS);

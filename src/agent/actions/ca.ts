@@ -70,7 +70,7 @@ export const caIntroduce: AgentAction<Introduction, Welcome> = {
   run: ({ certificates }, introduction) => certificates.enrolment.welcome(introduction),
 };
 
-/** A service's certificate and key from this agent's cache. It blocks while the index is the request's. */
+/** Returns a service's certificate and key from this agent's cache. Blocks while their index equals the request's. */
 export const caLeaf: AgentAction<string, { leaf: LeafCertificate; isCached: boolean }> = {
   ...LOCAL_READ,
   name: "ca.leaf",
@@ -78,7 +78,7 @@ export const caLeaf: AgentAction<string, { leaf: LeafCertificate; isCached: bool
   run: ({ certificates }, service, request) => certificates.services.get(service, request, request.read),
 };
 
-/** Reads the roots, and has the authority created first if there is none. */
+/** Reads the roots. If there is no authority yet, asks the leader to create one first. */
 export async function readRoots(
   { route, config }: Pick<Agent, "route" | "config">,
   origin: Origin,

@@ -12,7 +12,7 @@ import { localServiceNeeds } from "./services.ts";
 
 type ShownCheck = ReturnType<typeof agentChecks>[string];
 
-/** An unknown ID needs nothing: every asker gets "not found". */
+/** An unknown ID needs no permission: every asker gets "not found". */
 function writesCheck(id: string, { local }: Agent): Need[] {
   const record = local.state.checks.get(id);
   return record === undefined ? [] : [checkOwner(record.check)];

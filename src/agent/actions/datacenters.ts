@@ -8,7 +8,7 @@ import { type AgentAction, LOCAL_READ } from "./action.ts";
 
 /** The datacenters that a server knows. */
 export interface DatacenterList {
-  /** The server's own, then the others, nearest first. */
+  /** The server's own datacenter, then the others, nearest first. */
   readonly names: readonly string[];
   readonly coordinates: readonly DatacenterCoordinates[];
 }

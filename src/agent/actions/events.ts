@@ -15,18 +15,18 @@ export const eventFire: AgentAction<Omit<ReceivedEvent, "LTime">, void> = {
   name: "event.fire",
   needs: ({ Name }) => [toWrite("event", Name)],
   denied() {
-    // Consul names no permission here.
+    // Consul's error does not name the missing permission here.
     throw new OperationalError("permission-denied", "Permission denied");
   },
   run({ lan }, event) {
-    // The event may come from another agent.
+    // Validate the event, because it may come from another agent.
     const checked = decodeEvent(encode(event), 0);
     if (checked === null) throw new OperationalError("invalid-request", "an event between agents is malformed");
     return lan.pool.fire(USER_EVENT, encodeEvent(checked), false);
   },
 };
 
-/** Lists the events that this agent has seen, all of them for an empty name. It blocks while the list has `index`. */
+/** Lists the events that this agent has seen. An empty name matches all. Blocks while the list's index is `index`. */
 export const eventList: AgentAction<{ name: string; index: string }, Listing<ReceivedEvent> & { index: string }> = {
   ...LOCAL_READ,
   name: "event.list",

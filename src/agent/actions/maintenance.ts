@@ -1,5 +1,6 @@
-// Maintenance mode at another agent. A server passes the request on with the asker's token, and both of them decide:
-// the agent because it cannot tell who calls it, and the server because the agent may have ACLs off.
+// Sets maintenance mode on another agent. A server forwards the request with the asker's token, and both check the
+// permissions. The agent checks because it cannot tell who is calling. The server checks because the agent may have
+// ACLs off.
 import { type Need, toWrite } from "../../acl/rights.ts";
 import { callAction } from "../../rpc/call.ts";
 import { malformedCall } from "../../rpc/legacy-calls.ts";
@@ -59,7 +60,7 @@ function checked(args: Maintenance): Maintenance {
 }
 
 function needOf({ node, id }: Maintenance, { server, lan }: Agent): Need {
-  // Rules distinguish case and the pool's lookup does not, so the member's own spelling counts.
+  // ACL rules are case-sensitive but the pool's lookup is not, so check the name as the member spells it.
   if (id === "") return toWrite("node", lan.pool.members.find(({ name }) => fold(name) === fold(node))?.name ?? node);
   const service = server.state.nodeServices(node).value?.Services.find(({ ID }) => ID === id);
   // An instance that is not in the catalog yet could belong to any service.
@@ -78,7 +79,7 @@ function peerOf({ lan, datacenter }: Agent, node: string): Peer {
   return { id: member.tags.id ?? "", address: member.address };
 }
 
-/** Transport errors get another code. Otherwise a forwarding agent would take this server for the one that failed. */
+/** Gives transport errors a different code. Otherwise a forwarding agent would conclude that this server had failed. */
 function explained(node: string, error: OperationalError): OperationalError {
   if (error.code === "unsupported") return notPassedOn(node, error.message, 501);
   if (error.code === "unreachable") return notPassedOn(node, error.message, 502);

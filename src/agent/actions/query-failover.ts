@@ -21,7 +21,10 @@ export const queryFailover: AgentAction<FailoverArgs, FailoverResult> = {
       : failOverStored(agent, args.idOrName, args, asker),
 };
 
-/** A query's token reveals only what executing that query reveals, so nothing is taken from the caller's copy. */
+/**
+ * Looks the query up again instead of trusting the caller's copy. The query's token must reveal only what the stored
+ * query returns.
+ */
 async function failOverStored(
   { route, serverRole, datacenter }: Agent,
   idOrName: string,

@@ -1,5 +1,6 @@
 // The permissions for registering services and checks with the agent. Taking over an ID needs write access to its
-// present owner. The catalog ignores case, and the agent deregisters with its own token, so IDs are compared that way too.
+// current owner. IDs are compared case-insensitively, because the catalog ignores case and the agent deregisters with
+// its own token.
 import { type Asker, type Need, toWrite } from "../../acl/rights.ts";
 import { nodeMaintenanceId, serviceMaintenanceId } from "../../check/status.ts";
 import { serviceChecks, type ServiceDefinition } from "../../config/definitions/service-definition.ts";
@@ -21,7 +22,7 @@ function withId<T>(records: ReadonlyMap<string, T>, id: string): T[] {
 const serviceIdNeeds = ({ local }: Agent, id: string): Need[] =>
   withId(local.state.services, id).map(({ service }) => toWrite("service", service.Service));
 
-/** The needs of using a check ID. */
+/** The permissions needed to use a check ID. */
 export function checkIdNeeds(agent: Agent, id: string): Need[] {
   const maintenance = serviceMaintenanceId("");
   return [
@@ -31,7 +32,7 @@ export function checkIdNeeds(agent: Agent, id: string): Need[] {
   ];
 }
 
-/** The needs of registering a service with its checks, but without its sidecar. */
+/** The permissions needed to register a service with its checks, but without its sidecar. */
 export function definitionNeeds(agent: Agent, definition: ServiceDefinition): Need[] {
   const { id, name, kind, proxy } = definition;
   return [
@@ -42,9 +43,9 @@ export function definitionNeeds(agent: Agent, definition: ServiceDefinition): Ne
   ];
 }
 
-/** The needs of registering a service's sidecar. */
+/** The permissions needed to register a service's sidecar. */
 export function sidecarNeeds(agent: Agent, definition: ServiceDefinition): Need[] {
-  // The port does not affect the needs.
+  // The port does not affect the permissions.
   const sidecar = sidecarDefinition(definition, { pick: () => 1 });
   return sidecar === null ? [] : definitionNeeds(agent, sidecar);
 }

@@ -39,7 +39,7 @@ export const callableEndpoints: ReadonlyMap<string, AnyEndpoint> = new Map<strin
   ...FORWARDED_ACTIONS.map((action) => [action.name, action] as const),
 ]);
 
-/** A caller at the gateway of `own` reaches the gossip keys of that datacenter only. */
+/** A call through the gateway of the datacenter `own` may access only that datacenter's gossip keys. */
 export function isAllowedAtGateway({ endpoint, datacenter }: AnyRequest, own: string): boolean {
   if (endpoint === caIntroduce) return false;
   return endpoint === keyringInLanPool ? datacenter === "" || datacenter === own : endpoint !== keyringInAllPools;

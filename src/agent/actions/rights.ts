@@ -70,7 +70,7 @@ export const rightsCheck: AgentAction<readonly Need[], boolean[]> = {
   },
 };
 
-/** The rules of the token with an accessor. Null if there is none. */
+/** Returns the rules of the token with the given accessor, or null if there is no such token. */
 export const tokenRules: AgentAction<string, ResolvedToken | null> = {
   ...AT_SERVER,
   name: "acl.token-rules",
@@ -87,7 +87,7 @@ export const tokenRules: AgentAction<string, ResolvedToken | null> = {
   },
 };
 
-/** Which rule decides each need: for the asker, or for the token with an accessor. */
+/** Reports which rule grants or denies each permission, for the asker or for the token with the given accessor. */
 export const rightsExplain: AgentAction<{ accessor: string; needs: readonly Need[] }, Explanation[]> = {
   ...AT_SERVER,
   name: "acl.explain",

@@ -15,7 +15,7 @@ type ShownService = ReturnType<typeof agentServices>[string];
 type HashedService = ReturnType<typeof hashedAgentService>;
 type InstancesHealth = ReturnType<typeof serviceHealthByName>;
 
-/** The needs of access to the local service with this ID. An unknown ID needs nothing: every asker gets "not found". */
+/** The permissions needed to access a local service. An unknown ID needs none: every asker gets "not found". */
 export function localServiceNeeds({ local }: Agent, id: string, access: Access): Need[] {
   const record = local.state.services.get(id);
   return record === undefined ? [] : [{ resource: "service", name: record.service.Service, access }];
@@ -78,7 +78,7 @@ const registerWithSidecar: AgentAction<Registering, void> = {
   run: ({ local }, { definition, replaceChecks }) => local.registerService(definition, replaceChecks),
 };
 
-/** Registers a service with its checks. They are synced with the asker's token. A sidecar can have its own. */
+/** Registers a service with its checks. They are synced with the asker's token. A sidecar can have its own token. */
 export const localServiceRegister: AgentAction<Registering, void> = {
   ...LOCAL_WRITE,
   name: "agent.service-register",

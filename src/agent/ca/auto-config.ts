@@ -22,13 +22,13 @@ export interface AutoConfigHost {
   readonly blobs: Blobs;
   /** Must use TLS and verify the servers. */
   readonly peers: Peers;
-  /** @throws OperationalError if there is none. */
+  /** @throws OperationalError if there is no intro token. */
   introToken(): string;
   /** Reports a failed attempt, and waits before the next one. */
   retry(error: unknown, failures: number): Promise<void>;
 }
 
-/** Returns the saved settings, or asks the servers until they give some. The agent's own files override them. */
+/** Returns the saved settings, or keeps asking the servers for them. The agent's own files override these settings. */
 export async function autoConfigSource(config: AgentConfig, host: AutoConfigHost): Promise<ConfigSource> {
   const saved = await host.blobs.read(BLOB);
   return { name: BLOB, format: "json", text: saved === null ? await fetchSettings(config, host) : text(saved) };

@@ -1,4 +1,4 @@
-// Connects an agent's automatic certificates. See docs/operating/certificates.md.
+// Wires up the parts that manage an agent's automatic certificates. See docs/operating/certificates.md.
 import type { PeerClient, PeerDoor } from "../../rpc/peer-door.ts";
 import { OperationalError } from "../../types/error.ts";
 import { assert } from "../../util/assert.ts";
@@ -52,7 +52,7 @@ export class AgentCertificates {
     return body === null || this.#server === null ? null : this.#server.enrolment.answer(body, from);
   }
 
-  /** Gets the agent's own certificate. It must come before the pool starts, because gossip may need it. */
+  /** Gets the agent's own certificate. Call this before the pool starts, because gossip may need the certificate. */
   async load(): Promise<void> {
     await this.#own?.load();
   }

@@ -1,5 +1,5 @@
-// A client agent's own certificate under auto_encrypt or auto_config. The agent follows the roots, and renews the
-// certificate before it ends and after a rotation. If the servers no longer accept it, the agent enrols again.
+// A client agent's own certificate under auto_encrypt or auto_config. The agent watches the roots, and renews the
+// certificate before it expires and after a rotation. If the servers no longer accept it, the agent enrols again.
 import { decode, encode } from "../../codec/value.ts";
 import { certificateTime } from "../../endpoint/ca.ts";
 import type { Timer } from "../../host/timers.ts";
@@ -83,7 +83,8 @@ export class ClientCertificate {
   async #step(): Promise<void> {
     const { platform, route, tokens } = this.#agent;
     const held = this.#held;
-    // While failures last, both ways are tried in turn, because an intro token may have expired long ago.
+    // After repeated failures, alternate between renewing and enrolling. Enrolling alone is not enough, because the
+    // intro token may have expired long ago.
     const mayBeRejected = this.#failures > 0 && this.#failures % FAILURES_BEFORE_ENROLLING === 0;
     try {
       if (held === null || mayBeRejected) await this.#obtain((request) => this.#enrol(request));
@@ -93,7 +94,7 @@ export class ClientCertificate {
           await this.#obtain(async (request) => route.act(newRequest(caSign, request, askedBy(tokens.agent))));
         this.#failures = 0;
       }
-      // An enrolment does not show that ordinary calls work, so the pauses keep growing until one does.
+      // A successful enrolment does not prove that ordinary calls work, so keep backing off until one succeeds.
       if (mayBeRejected) this.#failures++;
     } catch (error) {
       this.#failed(error);
@@ -114,7 +115,7 @@ export class ClientCertificate {
     const { index, shared } = await readRoots(this.#agent, askedBy(""), read);
     const { Roots, ActiveRootID } = shared.read.value;
     this.#rootsIndex = index;
-    // Each change makes the agent reconnect, so a cross-signed root waits for the renewal that follows.
+    // Each TLS change makes the agent reconnect, so a cross-signed root is installed only with the next renewal.
     const isCrossSigned = Roots.some(({ Active, IntermediateCerts }) => Active && IntermediateCerts !== null);
     if (ActiveRootID === rootId || !isCrossSigned || this.#failures > 0)
       this.#options.tls.setRoots(Roots.map(({ RootCert }) => RootCert));

@@ -56,7 +56,7 @@ export function agentSigningRequest({
   });
 }
 
-/** Where the configuration says that servers are. Join addresses have the gossip port, so `ports.server` replaces it. */
+/** The configured server addresses. Join addresses carry the gossip port, which is replaced with `ports.server`. */
 export function configuredServers({ enrolment, retryJoin, ports }: AgentConfig): string[] {
   const given =
     enrolment.mode === "auto_config"
@@ -65,7 +65,7 @@ export function configuredServers({ enrolment, retryJoin, ports }: AgentConfig):
   return given.map((address) => withPort(address, ports.server));
 }
 
-/** Tries each server until one succeeds. @throws OperationalError with the reason of each. */
+/** Tries each server until one succeeds. @throws OperationalError that lists why each server failed. */
 export async function askInTurn<T>(addresses: readonly string[], ask: (address: string) => Promise<T>): Promise<T> {
   const reasons: string[] = [];
   for (const address of new Set(addresses)) {

@@ -32,7 +32,7 @@ export interface Enrolment {
 const enrolmentForm = record<Enrolment>({ token: text, node: text, csr: text });
 const introductionForm = record<Introduction>({ jwt: text, node: text, csr: text, wantsSettings: flag });
 
-/** The name becomes part of assertions, so it must not contain their syntax or a pattern's (CVE-2021-41803). */
+/** The node name is inserted into assertions, so it must not contain assertion or pattern syntax (CVE-2021-41803). */
 const NODE_NAME = /^[A-Za-z\d][A-Za-z\d-]{0,255}$/;
 
 const denied = (why: string): OperationalError =>
@@ -149,7 +149,7 @@ export class EnrolmentServer {
         tokens: { agent: token },
       },
       tls: {
-        // As defaults, they cannot weaken what the client agent has set in either block.
+        // Sent as defaults, so they cannot weaken the client agent's own `tls.defaults` or `tls.internal_rpc`.
         defaults: {
           verify_server_hostname: tls.internalRpc.verifyServerHostname,
           ...(tls.internalRpc.minVersion === "TLSv1_3" && { tls_min_version: "TLSv1_3" }),
@@ -165,7 +165,7 @@ const disabled = (): OperationalError =>
 
 const methodOf = (Config: UserMap<unknown>): MethodDefinition => ({ Type: "jwt", Config });
 
-/** An assertion has the language and the treatment of missing claims of a binding rule's selector. */
+/** Converts an assertion to a binding rule, whose selector has the same syntax and treats missing claims alike. */
 function asRule(assertion: string, node: string): Binding {
   const values = new Map([
     ["node", node],

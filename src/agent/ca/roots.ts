@@ -7,7 +7,7 @@ import type { CaRecord, StoredRoot } from "../../types/ca.ts";
 import { OperationalError } from "../../types/error.ts";
 import { hex } from "../../util/bytes.ts";
 
-/** Certificates start this much in the past, because clocks differ. */
+/** Certificates are backdated by this much, because clocks differ. */
 const CLOCK_SKEW_MS = 60_000;
 const RENEW_AFTER_FRACTION = 0.8;
 
@@ -36,9 +36,9 @@ export async function newRoot(
     settings.rootCert ||
     (await pki.createAuthority(key, {
       ...termsUntil(source, source.wall() + settings.rootTtlMs),
-      // The API shows it as a JSON number.
+      // The serial must be small, because the API shows it as a JSON number.
       serial: BigInt(`0x01${tag}`),
-      // TLS libraries look issuers up by name, so each root has its own.
+      // TLS libraries look issuers up by name, so each root has a unique name.
       commonName: `pri-${tag}.consul.ca.${clusterId.slice(0, 8)}.consul`,
       uris: [`spiffe://${trustDomain(clusterId)}`],
     }));
@@ -80,7 +80,7 @@ export async function rotated(
   };
 }
 
-/** Drops the roots whose overlap has ended, and with the previous root its cross-signature. */
+/** Drops the roots whose overlap has ended. The cross-signature is dropped together with the previous root. */
 export function pruned(ca: CaRecord, wallMs: number): CaRecord {
   const Retired = ca.Retired.filter(({ PruneAtMs }) => PruneAtMs > wallMs);
   if (Retired.length === ca.Retired.length) return ca;

@@ -34,7 +34,7 @@ export class CaSecrets {
     door.serve(SECRET_PATH, (from, body) => this.#handOver(from.id, text(body)));
   }
 
-  /** True if the configuration asks for another secret than the one that encrypts this key. */
+  /** True if the configured secret differs from the one that encrypts this key. */
   isOutdated({ SecretID }: WrappedKey): boolean {
     const [first] = this.#configured;
     return first !== undefined && idOf(first) !== SecretID;
@@ -52,7 +52,10 @@ export class CaSecrets {
     return text(await (await loadPki()).unwrap(await this.obtain(Key), Active.ID, Key.Bytes));
   }
 
-  /** Finds a key's secret, and asks the other servers if necessary. @throws OperationalError that says how to recover. */
+  /**
+   * Finds a key's secret, and asks the other servers if necessary.
+   * @throws OperationalError that says how to recover.
+   */
   async obtain({ SecretID: id }: WrappedKey): Promise<Uint8Array> {
     const secret =
       this.#configured.find((each) => idOf(each) === id) ?? (await this.#read(id)) ?? (await this.#fetch(id));

@@ -81,7 +81,7 @@ export class ServerCa {
     return this.#record ?? this.#change(async (ca) => ca ?? this.#create(caSettings(caProvider, caConfig)));
   }
 
-  /** Stores new settings, and rotates the root if they describe another one. */
+  /** Stores new settings, and rotates the root if they describe a different root. */
   async configure({ provider, config, rotate, force }: CaChange): Promise<void> {
     requireAuthority(this.#agent.config);
     const settings = caSettings(provider, config);
@@ -101,7 +101,7 @@ export class ServerCa {
   async sign(request: SigningRequest): Promise<Issued> {
     const { platform, config } = this.#agent;
     let ca = await this.ensure();
-    // A server that was asleep has had no upkeep.
+    // The root may be overdue for renewal if this server was asleep.
     if (renewalTime(ca.Active) <= platform.wall()) ca = await this.#maintain();
     const settings = settingsOf(ca);
     this.#admit(settings);
@@ -124,7 +124,10 @@ export class ServerCa {
     return this.#agent.server.state.ca().value;
   }
 
-  /** Accepts client agents with certificates of this authority. It runs while an entry is applied, so it must not throw. */
+  /**
+   * Makes TLS accept client agents whose certificates this authority signed. This runs while an entry is applied, so it
+   * must not throw.
+   */
   #trustRoots(): void {
     const { config, platform, log } = this.#agent;
     const ca = this.#record;

@@ -1,5 +1,5 @@
-// The certificates that an agent holds for services. Keys are generated here and kept in memory only. Requests drive the
-// renewals, each with its own token, so an idle agent does no work.
+// The certificates that an agent holds for services. Keys are generated here and kept in memory only. Requests drive
+// the renewals, each with its own token, so an idle agent does no work.
 // https://developer.hashicorp.com/consul/api-docs/agent/connect#service-leaf-certificate
 import { certificateTime } from "../../endpoint/ca.ts";
 import { type Answer, ANY_AGE, type QueryOptions } from "../../rpc/answer.ts";
@@ -26,7 +26,7 @@ interface Entry {
   readonly leaf: LeafCertificate;
   readonly rootId: string;
   readonly notAfterMs: number;
-  /** The index of the roots when it was last compared with them. */
+  /** The index of the roots that this certificate was last checked against. */
   rootsIndex: number;
   renewAtMs: number;
 }
@@ -105,7 +105,7 @@ export class ServiceCertificates {
     const { platform, random, datacenter } = this.#agent;
     const { key, request } = await newSigningRequest({ kind: "service", name: service }, datacenter);
     const issued = await this.#sign(request, origin);
-    // Signing writes nothing to the log. The time gives an index that also rises across restarts.
+    // Signing writes nothing to the log, so the time serves as the index. It keeps rising across restarts.
     const index = Math.max(Math.floor(platform.wall()), (this.#entries.get(service)?.leaf.ModifyIndex ?? 0) + 1);
     const leaf: LeafCertificate = {
       SerialNumber: issued.serial.replaceAll(/..(?!$)/g, "$&:"),

@@ -23,7 +23,7 @@ export function dnsSource(
   { route, platform, timers, tokens, config }: DnsAgent,
   options: () => QueryOptions,
 ): DnsSource {
-  /** A cached DNS reply is valid while the data, the DNS token and its rights stay the same. */
+  /** A cached DNS reply is valid while the data, the DNS token and that token's rights stay the same. */
   const freshness = (shared: SharedRead<unknown>, asker: Asker) => (): boolean =>
     shared.fresh && route.readable && tokens.dns === asker;
   const inTime = <T>(answer: Promise<T>): Promise<T> =>

@@ -128,7 +128,7 @@ export class Keyring {
   }
 }
 
-/** A report for a datacenter that did not send one. */
+/** Builds a placeholder report for a datacenter that sent none. */
 const without = (Datacenter: string, Error: string, message: string): KeyringReport => ({
   WAN: false,
   Datacenter,

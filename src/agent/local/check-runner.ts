@@ -249,14 +249,14 @@ export class CheckRunner {
     const { aliasRights = () => ALL_RIGHTS } = this.#options;
     const rights = aliasRights(id);
     if (!(rights instanceof Promise)) return this.#showAlias(id, target, rights);
-    // The status must not wait for a server.
+    // Update the status now, without waiting for a server to resolve the token.
     this.#showAlias(id, target, null);
     void rights.then((loaded) => {
       if (this.#localAliases.get(id) === target) this.#showAlias(id, target, loaded);
     });
   }
 
-  /** As in Consul, a local alias needs no permission to follow a status. It needs one to quote a check. */
+  /** As in Consul, a local alias needs no permission to mirror a check's status. Quoting its text needs permission. */
   #showAlias(id: string, target: AliasTarget, rights: Rights | null): void {
     const { local } = this.#options;
     const records = target.serviceId === "" ? [] : local.checksOf(target.serviceId);

@@ -24,7 +24,7 @@ export type SyncInput =
   | { type: "changed" }
   /** A server appeared. Earlier updates may have been lost with the servers that received them. */
   | { type: "server-up" }
-  /** What ACLs have refused may be allowed now. */
+  /** A token changed, so requests that ACLs refused may be allowed now. */
   | { type: "token-changed" }
   | { type: "cluster-size"; nodes: number }
   /** The sync finished. `ok` is false if any request failed, and `refused` is true if all failures were refusals. */
@@ -51,8 +51,9 @@ export class SyncSchedule {
   /** When the next full sync is due; null before the start. */
   #fullAt: number | null = null;
   /**
-   * Suppresses partial syncs after a failed full sync, since no server is replying. Not set by a refusal, which can
-   * last as long as the refused record exists, or by a failed partial sync, which may be one lost message.
+   * Suppresses partial syncs after a failed full sync, since no server is replying. A refusal does not set this flag,
+   * because it can recur for as long as the refused record exists. Nor does a failed partial sync, which may be just
+   * one lost message.
    */
   #retrying = false;
 

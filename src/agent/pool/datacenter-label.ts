@@ -40,7 +40,7 @@ export function queryHead(scope: PoolScope): Uint8Array {
 /** Returns a query's payload, an error message if it is not for this pool, or null if it is not a query. */
 export function openQuery(bytes: Uint8Array, own: PoolScope): Uint8Array | string | null {
   if (bytes[0] !== VERSION || ((bytes[1] ?? 0) & QUERY) === 0) return null;
-  // The `slice` of a Node Buffer is no copy, and more than one handler looks at a query.
+  // Copy the bytes, because several handlers read the same query. `slice` would not copy a Node Buffer.
   const request = new Uint8Array(bytes);
   request[1] = (request[1] as number) & ~QUERY;
   return openRequest(request, own) ?? "malformed query";

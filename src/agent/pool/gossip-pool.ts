@@ -109,7 +109,7 @@ export class GossipPool {
   #lastId = 0;
   #isStarted = false;
   #isLeaving = false;
-  /** Rejoining with a saved event clock, so events missed since then must not be ignored as old. */
+  /** True when rejoining with a saved event clock. Events missed since the save must not be ignored as old. */
   #isBack = false;
   /** Saved members not yet heard of in this run. A LAN pool drops them as soon as it finds any member. */
   #remembered: PoolMemory["members"] = [];

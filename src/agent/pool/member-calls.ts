@@ -9,7 +9,7 @@ import type { Encryption } from "../keys/encryption.ts";
 import { openAnswer, openQuery, queryHead, sealAnswer } from "./datacenter-label.ts";
 import { LAN_PATH } from "./lan-pool.ts";
 
-/** Starts a call and its reply. No encoded value starts with this byte, so version 0.1.0 refuses the query. */
+/** The first byte of a call and of its reply. No encoded value starts with it, so version 0.1.0 refuses the query. */
 const MARK = 0xc1;
 const marked = (bytes: Uint8Array): Uint8Array => concat([Uint8Array.of(MARK), bytes]);
 
@@ -23,7 +23,7 @@ export const memberPeers = (encryption: Encryption, datacenter: string): Peers =
   },
 });
 
-/** Returns a handler that passes such calls to `door`, and returns null for all others. */
+/** Returns a handler that passes calls from `memberPeers` to `door`. The handler returns null for any other call. */
 export function memberHandler(
   door: PeerDoor,
   datacenter: string,

@@ -18,7 +18,7 @@ export interface OpenBackup {
   readonly lastContactMs: number;
   /** The uncompressed archive. It can be read once. */
   archive(): AsyncGenerator<Uint8Array>;
-  /** Deletes what was staged. Call it however the reading ends. */
+  /** Deletes the staged data. Always call it, even if reading fails. */
   discard(): Promise<void>;
 }
 
@@ -56,7 +56,7 @@ export class Backups {
     this.#options = options;
   }
 
-  /** Serves the agents that pull. */
+  /** Registers the handler through which other agents pull a backup. */
   serve(door: PeerDoor): void {
     door.serve(BACKUP_PART_PATH, (_from, body) => this.#part((decode(body) as { id: string }).id));
   }

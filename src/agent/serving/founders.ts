@@ -1,6 +1,6 @@
-// Records the servers that this one saw empty while it was empty itself. The record is written next to the log before
-// it is reported to other servers, and deleted once the log has entries. A server that restarts during bootstrap can
-// therefore tell that it lost no data. A server that lost its disk has no such record.
+// Records which other servers had an empty log while this server's log was empty too. The record is written next to the
+// log before it is reported to other servers, and deleted once the log has entries. A server that restarts during
+// bootstrap can therefore tell that it lost no data. A server that lost its disk has no such record.
 import type { Blobs } from "../../platform.ts";
 import { text, utf8 } from "../../util/bytes.ts";
 

@@ -1,5 +1,5 @@
-// Raises the group's level (`LEVELS` in version.ts) to what the leader's configuration needs, once every server supports
-// it. The level rises through a log entry. After that, older servers can no longer take part.
+// Raises the group's level (`LEVELS` in version.ts) to what the leader's configuration needs, once every server
+// supports it. The level rises through a log entry. After that, older servers can no longer take part.
 import type { AgentConfig } from "../../config/config-types.ts";
 import type { Server } from "../../server/server.ts";
 import { type Levels, LEVELS } from "../../version.ts";
@@ -31,7 +31,7 @@ export class GroupLevel {
   #wanted: number;
   readonly #life: string;
   readonly #log: (message: string, fields: Record<string, unknown>) => void;
-  /** The run in which each server answered the last round. */
+  /** The run id that each server reported in the last round of polling. */
   #lives: ReadonlyMap<string, string> = new Map();
   /** The highest level proposed. A joining server must support it, even if it is not applied yet. */
   #proposed = 1;
@@ -48,7 +48,7 @@ export class GroupLevel {
     this.#log = log;
   }
 
-  /** Aims for a level that a feature needs on its first use. */
+  /** Raises the target level. Called when a feature that needs this level is first used. */
   want(level: number): void {
     this.#wanted = Math.max(this.#wanted, level);
   }
@@ -69,8 +69,8 @@ export class GroupLevel {
   }
 
   /**
-   * Takes the reports of one round. The level rises when every server has reported the higher level twice within one
-   * run. That proves that they all supported it at the same moment.
+   * Handles the reports from one round of polling. The level rises once every server has reported the higher level
+   * twice without restarting in between. This proves that they all supported it at the same moment.
    */
   async heard(answers: ReadonlyMap<string, SpokenLevels>): Promise<void> {
     const before = this.#lives;

@@ -36,7 +36,7 @@ export function executeQuery(route: Route, request: ExecuteRequest, from: string
     return route.cached(request, {
       key,
       isSimple: true,
-      // Only the servers know the query's own token, so only they can tell when it ends.
+      // Only the servers know the query's own token, so only they can tell when that token stops being valid.
       mustRevalidate: ({ query }: QueryExecution) => query.Token === "<hidden>",
       ask: (read) => executeQuery(route, { ...request, read }, from),
     });
@@ -68,7 +68,10 @@ async function nearAddress(
   return { ...answer, shared: unshared(answer.shared.read, answer.shared.isFiltered) };
 }
 
-/** The answer with another datacenter's instances. It is not shared, because changes there are not reported here. */
+/**
+ * Returns the answer with another datacenter's instances. The result is not shared, because this agent is not notified
+ * when they change.
+ */
 function withResult(answer: Execution, { nodes, datacenter, failovers }: FailoverResult): Execution {
   const { read, isFiltered } = answer.shared;
   const value: QueryExecution = { ...read.value, nodes, sorted: false, elsewhere: { datacenter, failovers } };

@@ -1,9 +1,9 @@
 // Moves the primary to another datacenter (docs/operating/replication.md). Any agent can make the plan and carry it
-// out. The old primary steps down in its log. The new one learns of that, copies its data and takes over. In between
-// there is no primary.
+// out. The old primary records in its log that it steps down. The new primary sees this, copies the old primary's data
+// and takes over. In between there is no primary.
 //
-// If the old primary is unreachable, the move must be forced. The new primary then has a higher epoch, so the old one
-// yields when it learns of it, and loses the writes that it took in the meantime.
+// If the old primary is unreachable, the move must be forced. The new primary then has a higher epoch. When the old
+// primary learns of that epoch, it steps down and loses the writes that it accepted in the meantime.
 import type { Asker } from "../../acl/rights.ts";
 import { configEntryList } from "../../endpoint/config-entry.ts";
 import {
@@ -39,9 +39,9 @@ export interface PrimaryPlan {
   seen: SeenDatacenter[];
   /** How many configuration entries differ between the primary and the target. Null if that is unknown. */
   behind: number | null;
-  /** Objections that force overrides. */
+  /** Objections that a forced move overrides. */
   refusals: string[];
-  /** An objection that force does not override. */
+  /** An objection that even a forced move does not override. */
   impossible: string;
 }
 
@@ -138,7 +138,7 @@ export async function planPrimaryMove(agent: Mover, to: string): Promise<Primary
 
 function aclRefusals({ datacenter, acl }: FederationStatus, target: FederationStatus): string[] {
   if (acl === undefined) return [];
-  // The target takes over only after a last copy, which needs the same permissions as its links.
+  // Before it takes over, the target makes a final copy. That needs the same permissions as its replication links.
   const refusals = target.links
     .filter(({ kind, state }) => (kind === "acl" || kind === "config-entries") && state === "failing")
     .map(({ kind, lastError }) => `${kind} replication to ${target.datacenter} is failing: ${lastError}`);

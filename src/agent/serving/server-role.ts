@@ -296,7 +296,8 @@ export class ServerRole {
 
   /** Handles a change in the LAN pool. The leader updates the catalog. */
   memberChanged(event: MemberEventKind, view: MemberView): void {
-    // A failed member that is reaped has left for good. The name of one that had left may have been reused by now.
+    // A failed member that is reaped is gone for good. Ignore the reaping of a member that had already left, because
+    // its name may have been reused by now.
     if (event === "reap" && view.status !== "failed") return;
     const member: Member = event === "reap" ? { ...catalogMember(view), status: "left" } : catalogMember(view);
     if (this.server.leading) this.#reconciler.reconcile(member);

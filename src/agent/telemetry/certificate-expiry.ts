@@ -34,7 +34,9 @@ export class ExpiryMonitor {
     }
   };
 
-  /** Checks after this turn, when a reload has taken effect, and then every hour. */
+  /**
+   * Checks every hour. The first check waits for the next turn of the event loop, so that a reload has taken effect.
+   */
   start(): void {
     this.stop();
     if (this.#platform.tls !== undefined) this.#timer = this.#timers.after(0, () => this.#check());

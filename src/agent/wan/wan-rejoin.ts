@@ -1,7 +1,7 @@
-// Keeps rejoining missing datacenters. Each `retry_join_wan` address, and each saved member not heard of in this run,
-// is retried until it or another server of its datacenter is alive in the pool. This finds a datacenter that the join
-// peer had already reaped, and reconnects two that reaped each other. An address is logged once when it fails and once
-// when it is back.
+// Keeps rejoining missing datacenters. It retries each `retry_join_wan` address, and each saved member not seen in this
+// run, until a server of that datacenter is alive in the pool. This finds a datacenter even if the server that we
+// joined through had already reaped it. It also reconnects two datacenters that reaped each other. An address is logged
+// once when it fails and once when it is back.
 import type { MemberView } from "../../gossip/types.ts";
 import type { Timer, Timers } from "../../host/timers.ts";
 import { OperationalError } from "../../types/error.ts";
