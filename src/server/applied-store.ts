@@ -12,20 +12,23 @@ import type { ServerInstruments } from "./server-metrics.ts";
 import { type LoggedCommand, type RestorePart, RestoreReader } from "./snapshots/restore-through-log.ts";
 import { startingState, StoredState } from "./stored-state.ts";
 
-/** Longer than an ordinary election, which should not cost a server its journal. */
+/**
+ * A server counts as away after this long without contact with a leader. It is longer than an ordinary election, so
+ * that an election does not cost the server its journal.
+ */
 const AWAY_MS = 15_000;
 
 /** A write of this server that waits for its entry to be applied. */
 export type OwnWrite = PendingWrite<LoggedCommand, CommandResult>;
 
-/** The server around the store. */
+/** What `AppliedStore` needs from the server. */
 export interface AppliedStoreHost {
   readonly platform: Platform;
   readonly instruments: ServerInstruments;
   pointAt(logIndex: number): SnapshotPoint;
   /** A command has changed rows. `index` is the store's index. */
   changed(changes: readonly Change[], topics: readonly string[], index: number): void;
-  /** An entry has been applied to the same store as the one before it. */
+  /** An entry has been applied without replacing the store. */
   applied(logIndex: number): void;
   /** A command of this size has been applied and answered. */
   commandDone(bytes: number): void;
@@ -140,7 +143,7 @@ export class AppliedStore {
     host.commandDone(entry.data.length);
   }
 
-  /** At level 1 an entry has no time. This server's clock stands in for it, unless the entry is applied late. */
+  /** At level 1 an entry has no timestamp. This server's clock is used instead, unless the entry is applied late. */
   #record(index: number, { atMs, by }: Command, changes: readonly Change[]): void {
     const { journal } = this.#state;
     if (atMs === undefined && this.#applied <= this.#lateUntil) journal.restart(index, this.#host.platform.wall());

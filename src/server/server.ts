@@ -1,5 +1,5 @@
-// A server: connects the log, the store, reads, writes and the leader's duties, and is their face to the agent.
-// See DESIGN.md.
+// A server: connects the log, the store, reads, writes and the leader's duties. The agent reaches them all through this
+// class. See DESIGN.md.
 import type { Timers } from "../host/timers.ts";
 import { findServer } from "../raft/configuration.ts";
 import type { Raft } from "../raft/raft.ts";

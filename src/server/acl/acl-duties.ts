@@ -10,7 +10,7 @@ import type { ServerOptions } from "../server-options.ts";
 
 /** The level that introduced ACLs. */
 export const ACL_LEVEL = 2;
-/** How long a new leader holds requests for the set-up. It ends sooner unless a server is old or down. */
+/** The longest that a new leader holds requests while it sets up ACLs. Reached only if a server is outdated or down. */
 const HOLD_MS = 3000;
 const RETRY_MS = 1000;
 const REAPED_AT_ONCE = 4096;
@@ -63,7 +63,7 @@ export class AclDuties {
     this.#release();
   }
 
-  /** Called after every command, because a rise of the level changes no row. */
+  /** Called after every command, because raising the group's level changes no row that could be watched. */
   applied(): void {
     if (this.#isSetUpDue) this.#next();
   }
@@ -106,7 +106,7 @@ export class AclDuties {
     const { server, timers, log } = this.#host;
     this.#isWriting = true;
     try {
-      // The caller may be in the middle of applying an entry.
+      // Yield first, because the caller may be in the middle of applying an entry.
       await Promise.resolve();
       await server.write(command, command.type === "acl.token-reap" ? "token expired" : "ACLs set up");
     } catch (error) {

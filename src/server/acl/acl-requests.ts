@@ -76,7 +76,7 @@ export class AclRequests implements AclView {
     return Number(digits);
   }
 
-  /** A follower may not have applied the rise of the level yet. */
+  /** A follower may not yet have applied the entry that raised the group's level. */
   async #afterCatchingUp<A, R>(request: QueryRequest<A, R>): Promise<Answer<R>> {
     const { server } = this.#host;
     if (!(await server.reads.isCurrent(request.read.consistency))) throw noLeader();

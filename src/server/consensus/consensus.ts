@@ -64,7 +64,7 @@ export interface ConsensusOptions extends Pick<RaftOptions, "id" | "seed" | "sna
 
 /** How long a proposal waits for its outcome after leadership is lost. */
 const FATE_MS = 2000;
-/** The retry delay for a compaction on a full disk. Shorter than for entries, so that it is written without them. */
+/** The retry delay for a compaction on a full disk. Entries wait longer, so the compaction is written on its own. */
 const COMPACT_AGAIN_MS = 100;
 
 /** One server's Raft instance. */
@@ -430,8 +430,8 @@ export class Consensus {
   }
 
   /**
-   * A failed compaction is safe: the log just stays longer. But compaction frees space, and a full disk may have
-   * refused it only because of the entries written before it, so it is retried until it succeeds.
+   * A failed compaction is safe: the log just stays longer. It is still retried until it succeeds, because it frees
+   * space. A full disk may have refused it only because of the entries written before it.
    */
   #compact(index: number, term: number): void {
     this.#write(

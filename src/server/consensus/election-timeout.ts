@@ -5,7 +5,7 @@ import type { RaftTimings } from "../../raft/types.ts";
 
 /**
  * The election timeout for each unit of `performance.raft_multiplier`. A multiplier below Consul's default counts as
- * the default. docs/differences.md explains why it is a tenth of Consul's.
+ * the default. docs/differences.md explains why the timeout is a tenth of Consul's.
  */
 const ELECTION_TIMEOUT_MS = 100;
 const MULTIPLIER_MIN = 5;

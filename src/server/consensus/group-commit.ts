@@ -6,7 +6,7 @@ import type { Timer, Timers } from "../../host/timers.ts";
 
 /** A batch is submitted as soon as it exceeds this size. */
 const GATHERED_BYTES_MAX = 1024 * 1024;
-/** The longest a batch waits, for when every turn brings more proposals or the followers are far away. */
+/** The longest that a batch waits. This limit matters if proposals keep arriving or the followers are far away. */
 const GATHERED_MS_MAX = 4;
 
 /** A proposal in the Raft machine's format. */

@@ -173,7 +173,8 @@ export class RaftTransport {
   refused(index: number): void {
     this.#stores.delete(index);
     const { blobs } = this.#options.platform;
-    // A local snapshot may have the same name, and compaction may be about to rely on it. If so, only prune.
+    // If the index is already committed here, only prune. A local snapshot may have the same name, and compaction may
+    // be about to rely on it.
     const isBehind = index <= (this.#options.consensus()?.raft.commitIndex ?? 0);
     void this.#tidy(() => (isBehind ? pruneSnapshots(blobs) : deleteSnapshot(blobs, index)));
   }

@@ -24,7 +24,9 @@ export function aclLinkOptions(
   };
 }
 
-/** Copies the final ACL records of a primary that has stepped down. That includes the tokens, whatever is configured. */
+/**
+ * Copies the final ACL records of a primary that has stepped down. Tokens are copied even if their replication is off.
+ */
 export async function copyAcls(host: AclLinkHost, from: Primary): Promise<void> {
   const { kind, write } = aclLinkOptions(host, from, true);
   for (let next = "ask"; next === "ask";) {

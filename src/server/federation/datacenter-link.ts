@@ -32,8 +32,8 @@ export interface LinkOptions<B> {
   readonly name: Pick<LinkStatus, "kind" | "source" | "prefix" | "toPrefix" | "mode">;
   readonly kind: Kind<Question, QuestionAnswer, B>;
   /**
-   * True if either datacenter sleeps when idle. The link then polls only on `hurry()`, and `caughtUp`, if given,
-   * persists when it last caught up.
+   * True if either datacenter sleeps when idle. Such a link "rests": it polls only on `hurry()`. If `caughtUp` is
+   * given, it stores the time at which the link last caught up.
    */
   readonly rests: boolean;
   readonly caughtUp?: { get(): number | null; set(at: number): void };

@@ -209,7 +209,10 @@ export class Federation implements FederationView {
     this.#resting = timers.at(at, ring, true);
   }
 
-  /** Expires two-way deletions after a week. A datacenter that is offline longer may resurrect those keys. */
+  /**
+   * Forgets deletions in two-way replication after a week. A datacenter that is offline for longer may resurrect those
+   * keys.
+   */
   #forgetLater(): void {
     const { timers, server, platform } = this.#host;
     timers.cancel(this.#forgetting);
@@ -361,8 +364,8 @@ export class Federation implements FederationView {
   }
 
   /**
-   * Returns a check that the named primary has taken over. Until then it may lack entries of the old primary, which
-   * would lose them by replicating from it. The check runs at the start and after failures.
+   * Returns a check that the named primary has taken over. Until then, the new primary may lack some entries, and the
+   * old primary would lose them if it replicated from the new one. The check runs at the start and after failures.
    */
   #confirming({ Datacenter: source, Epoch }: Primary): (isFailing: boolean) => Promise<void> {
     let isConfirmed = Epoch === 0;
@@ -384,7 +387,7 @@ export class Federation implements FederationView {
     const rests = this.#rests(rule.From);
     const kind = new KVKind({ datacenter, rests, state: () => server.state }, rule);
     const { From: source, Prefix: prefix, ToPrefix: toPrefix, Mode: mode } = rule;
-    /** Whether the source is known to have given its store's history an id. */
+    /** True once we know that the source's store has a history id. */
     let isNamed = false;
     return new DatacenterLink(host, {
       name: { kind: "kv", source, prefix, toPrefix, mode },

@@ -10,8 +10,8 @@ import type { ConfigurationChange } from "../../raft/types.ts";
 const UNKNOWN_MS = 60_000;
 
 /**
- * A failed voter is removed only if this many remain. Two voters tolerate no more failures than three with one dead,
- * and the dead one may come back. Its replacement is promoted first.
+ * A failed voter is removed only if this many voters remain. Going from three voters to two gains no fault tolerance,
+ * and the failed voter may come back. So its replacement is promoted first.
  */
 const VOTERS_MIN = 3;
 
@@ -30,8 +30,8 @@ export function nextChange({ servers: all }: GroupHealth, settings: CareSettings
 }
 
 /**
- * A witness is the third voter for two servers. With any other number it is only one more voter that can fail. With
- * more than two it stays while a voter is unhealthy, because that voter may be removed.
+ * A witness is the third voter for two servers. With any other number of servers, it is only one more voter that can
+ * fail. With more than two servers, the witness stays while a voter is unhealthy, because that voter may be removed.
  */
 function changeOfWitness(
   servers: readonly ServerHealth[],

@@ -1,5 +1,5 @@
-// Brings the catalog in line with a member of the LAN pool: pure, (member, store) → command or nothing. Only this file
-// turns a gossip member into a catalog node (Consul: leader reconciliation, `serfHealth`).
+// Pure functions that compare a member of the LAN pool with the store, and return a command if the catalog must change.
+// Only this file turns a gossip member into a catalog node (Consul: leader reconciliation, `serfHealth`).
 import type { CatalogRegister, Command } from "../../state/command.ts";
 import type { StateStore } from "../../state/store.ts";
 import type { UserMap } from "../../types/records.ts";

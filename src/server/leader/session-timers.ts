@@ -10,7 +10,10 @@ import { parseDuration } from "../../util/duration.ts";
 
 const NANOSECONDS_PER_MS = 1e6;
 const TTL_FACTOR = 2;
-/** Persist a renewal only if it moves the deadline by more than this fraction of the TTL. A sleep loses no more. */
+/**
+ * A renewal is persisted only if it moves the deadline by more than this fraction of the TTL. So a session loses at
+ * most that much time when the server sleeps.
+ */
 const WRITTEN_SHARE = 0.5;
 /** The first retry delay for a failed expiry, and how often it doubles. The locks stay held until it succeeds. */
 const RETRY_MS = 10_000;

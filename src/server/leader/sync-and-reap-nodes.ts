@@ -28,7 +28,7 @@ export class MemberReconciler {
   readonly #server: MemberReconcilerOptions["server"];
   /** The latest state of each member for which a write is in progress, by name. */
   readonly #writing = new Map<string, Member>();
-  /** When this leader first missed each catalog node in the pool. */
+  /** When this leader first noticed that each catalog node was missing from the pool. */
   #absentSinceMs = new Map<string, number>();
   #timer: Timer | null = null;
 

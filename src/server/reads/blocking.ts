@@ -16,13 +16,13 @@ import type { ReadCache } from "./read-cache.ts";
 /** Up to a sixteenth of the wait is added at random, so that clients that arrive together do not return together. */
 const JITTER_DIVISOR = 16;
 /**
- * How long to hold a query whose index is higher than this store has ever had. The client got it from another store, such
- * as a rebuilt cluster. With the full wait it would miss changes. With no wait it might poll in a tight loop.
+ * How long to hold a query whose index is higher than this store has ever had. The client got it from another store,
+ * such as a rebuilt cluster. With the full wait it would miss changes. With no wait it might poll in a tight loop.
  */
 const FOREIGN_INDEX_WAIT_MS = 1000;
 /**
  * How many woken queries are answered in one turn of the event loop, so that heartbeats are not delayed. A large answer
- * counts by its weight, because every client's connection has to take its bytes.
+ * counts as several (see `answerWeight`), because its bytes must be written to every client's connection.
  */
 const ANSWERS_A_TURN = 256;
 
@@ -101,7 +101,7 @@ interface WaitingRoom {
 }
 
 interface Waiting {
-  /** Answers if there is something new, or else keeps waiting. Returns its cost, in answers. */
+  /** Answers if there is something new, or else keeps waiting. Returns how much of `ANSWERS_A_TURN` it used. */
   check(): number;
   finish(isReplaced?: boolean): void;
   abandon(): void;
@@ -164,7 +164,7 @@ class BlockedQuery<A, R> implements Waiting {
     const isNews = shared.read.index > this.#request.read.index || shared.fingerprint !== this.#fingerprint;
     if (isNews) this.#answer(shared, false);
     else this.wait(shared);
-    // An uncached answer is read and encoded for one client alone, which can fill a turn.
+    // An uncached answer is read and encoded for each client separately, which can use up the whole turn's budget.
     if (!shared.fresh) return ANSWERS_A_TURN;
     return isNews ? Math.max(1, Math.floor(shared.weight ?? 1)) : 1;
   }

@@ -8,7 +8,10 @@ import type { StateStore } from "../../state/store.ts";
 import type { Watches, WatchHandle } from "../../state/watch.ts";
 import { TwoGenerationCache } from "../../util/two-generation-cache.ts";
 
-/** A key counts too, because an asker without rights can make it as long as a request. */
+/**
+ * Key characters per unit of weight. Keys count toward the cache's size, because even an asker without rights can make
+ * a key as long as a whole request.
+ */
 const KEY_CHARS_AN_ANSWER = 1024;
 
 class CachedRead<R> implements SharedRead<R> {
@@ -48,7 +51,7 @@ export class ReadCache {
   /** Returns the cached answer if it is fresh, or else runs the query. */
   run<A, R>(state: StateStore, endpoint: QueryEndpoint<A, R>, args: A): SharedRead<R> {
     const key = endpoint.key(args);
-    // Nothing watches its topics, so it must not be reused.
+    // Without a key the answer is not watched for changes, so it must not be reused.
     if (key === null) return unshared(endpoint.run(state, args));
     const found = this.#kept.get(key) as CachedRead<R> | undefined;
     if (found?.fresh) return found;

@@ -112,7 +112,7 @@ export class Reads {
   /** Whether the store here can answer a read of this consistency. False if that is not certain. Never rejects. */
   isCurrent(consistency: Consistency): boolean | Promise<boolean> {
     const { server, platform } = this.#host;
-    // Without a leader, a stale answer needs other headers.
+    // Without a leader, a stale answer needs different headers, so it cannot be reused.
     if (consistency === "stale") return server.leader !== null;
     if (!server.readable || (consistency === "consistent" && !server.alone)) return this.#becomesCurrent(consistency);
     if (consistency === "consistent") platform.barrier?.();

@@ -127,7 +127,10 @@ export class RestoreWriter {
     }
   }
 
-  /** Cancels a restore. Retries, since a full disk may refuse this too, and only a snapshot can then free space. */
+  /**
+   * Cancels a restore. A full disk may refuse the cancellation too, so it is retried: only a snapshot can free space,
+   * and an open restore blocks snapshots.
+   */
   async #callOff(restore: symbol): Promise<void> {
     while (this.#host.leading && this.#open === restore) {
       try {

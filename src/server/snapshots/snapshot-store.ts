@@ -89,7 +89,7 @@ export async function loadSnapshot(
     try {
       return await decodeSnapshot(chunks);
     } catch (error) {
-      // An older snapshot would not help: the newer version also wrote the log after this one.
+      // A newer version wrote this snapshot and the log after it, so falling back to an older snapshot would not help.
       if ((error as OperationalError).code === "unsupported") throw error;
       damaged(name, error);
     }

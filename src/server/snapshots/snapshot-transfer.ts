@@ -256,7 +256,7 @@ export class SnapshotReceiver<Store> {
 
   async #take(from: string, bytes: Uint8Array): Promise<number> {
     const { name, term, toVoter, offset, isLast, checksum, data } = readPart(bytes);
-    // The disk was lost during the transfer. Accepting would let this server vote again without its earlier votes.
+    // The disk was lost during the transfer. Accepting would let this server vote with no record of its past votes.
     if (toVoter && this.#options.isEmpty())
       throw new OperationalError(
         "refused",

@@ -53,7 +53,10 @@ interface Identity {
 
 const BLOB = "witness";
 const NOTHING = encode(true);
-/** The shortest timings that servers use (agent/serving/server-role.ts). A leader's lease announces longer ones. */
+/**
+ * The election timeout is the shortest that servers use (consensus/election-timeout.ts). A leader with longer timings
+ * announces them through its lease.
+ */
 const TIMINGS = { heartbeatMs: 100, electionTimeoutMs: 500, leaseMs: 0, commitNotifyMs: 0 };
 /** The host has little memory. */
 const LIMITS = { maxInflight: 4, maxInflightBytes: 4 * 1024 * 1024, trailingBytes: 4 * 1024 * 1024 };
