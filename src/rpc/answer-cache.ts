@@ -1,5 +1,5 @@
 // An agent's cache of answers from the servers, for reads that accept an older answer (`?cached`,
-// `dns_config.use_cache`). The servers have filtered them, so the key of a question includes its asker.
+// `dns_config.use_cache`). The servers filter each answer for its asker, so the cache key includes the asker.
 import type { Timer, Timers } from "../host/timers.ts";
 import { type Answer, ANY_AGE, type QueryOptions } from "./answer.ts";
 import { KeptAnswer, type Question } from "./kept-answer.ts";

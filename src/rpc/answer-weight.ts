@@ -1,7 +1,7 @@
 // Estimates the memory use of an answer, so that caches can limit their size.
 import type { KVEntry } from "../types/records.ts";
 
-/** Bytes per unit of weight. An answer is also cached as text. */
+/** Bytes per unit of weight. This allows for each answer also being cached as text. */
 const BYTES_AN_ANSWER = 16 * 1024;
 /** The approximate size of a record, excluding a KV value. */
 const RECORD_BYTES = 1024;
@@ -9,7 +9,7 @@ const RECORD_BYTES = 1024;
 const bytesOf = (record: unknown): number =>
   RECORD_BYTES + ((record as Partial<KVEntry> | null | undefined)?.Value?.length ?? 0);
 
-/** The size of an answer, measured in small answers. At least 1. */
+/** The weight of an answer: its size in units of one small answer. At least 1. */
 export function answerWeight(value: unknown): number {
   if (value instanceof Map) return 1 + (value.size * RECORD_BYTES) / BYTES_AN_ANSWER;
   if (!Array.isArray(value)) return 1 + bytesOf(value) / BYTES_AN_ANSWER;

@@ -40,7 +40,7 @@ export interface SharedRead<R> {
   readonly read: Read<R>;
   /** True while it may be reused for the same request by the same asker. */
   readonly fresh: boolean;
-  /** Its approximate size, in small answers. The default is 1. */
+  /** Its approximate size, in the units of `answerWeight`. The default is 1. */
   readonly weight?: number;
   /** Its encodings by form, such as `pretty`. Each is made once, on first use. */
   readonly encodings: Map<string, unknown>;

@@ -5,7 +5,10 @@ import { OperationalError } from "../types/error.ts";
 
 /** How long to wait for the writes in flight. */
 const DRAIN_MS_MAX = 3000;
-/** Connections then stay open this long, so that the last replies arrive and busy callers move to another server. */
+/**
+ * After the drain, connections stay open this long, so that the last replies arrive and busy callers move to another
+ * server.
+ */
 const LINGER_MS = 200;
 
 /** Counts the forwarded writes in flight on one server. */

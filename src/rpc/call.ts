@@ -20,7 +20,7 @@ export const PING_PATH = "/rpc/1/ping";
 
 /** How long a query may take, in addition to its wait and to the time that a server may hold it. */
 const QUERY_TIMEOUT_MS = 10_000;
-/** A leader that cannot commit reports that long before this timeout. */
+/** A leader that cannot commit returns an error well before this timeout. */
 const COMMAND_TIMEOUT_MS = 15_000;
 /** A blocking query waits up to a sixteenth longer than requested. */
 const JITTER_SHARE = 1 / 16;
@@ -89,7 +89,7 @@ export async function callQuery<A, R>(target: CallTarget, request: QueryRequest<
   });
 }
 
-/** Has another server run a command. One without a write name only reads. @throws as `PeerClient.call`. */
+/** Has another server run a command. A command without a write name only reads. @throws as `PeerClient.call`. */
 export async function callCommand<A, R>(target: CallTarget, request: CommandRequest<A, R>): Promise<R> {
   const call = onWire(target, request);
   if (request.write === null) call.local = true;
@@ -115,7 +115,7 @@ export type BatchOutcome = { readonly value: unknown } | Uint8Array | null;
 export const batchItem = ({ endpoint, args, asker, write, source }: AnyRequest): Uint8Array =>
   encode([endpoint.name, args, asker, write, source?.remoteAddress ?? null, source?.agentName ?? null]);
 
-/** Has the leader run several writes. Returns null if it knows no batches. @throws as `PeerClient.call`. */
+/** Has the leader run several writes. Returns null if it does not support batches. @throws as `PeerClient.call`. */
 export async function callBatch(target: CallTarget, items: readonly Uint8Array[]): Promise<BatchOutcome[] | null> {
   const call: WireRequest = { name: BATCH, args: items, id: target.client.requestIds.next() };
   try {
@@ -154,7 +154,9 @@ export async function callAction<A, R>(target: CallTarget, request: ActionReques
   return wire === undefined ? (value as R) : readable(() => wire.unpack(value, target));
 }
 
-/** The reply to a call whose endpoint this agent lacks. Callers match on the text, which is the same in version 0.1.0. */
+/**
+ * The reply to a call whose endpoint this agent lacks. Callers match on the text, which is the same in version 0.1.0.
+ */
 export const unknownEndpoint = (name: string): OperationalError =>
   new OperationalError("unsupported", `servers of this version know no ${name}`);
 

@@ -1,5 +1,5 @@
-// Delivers a server's requests to other datacenters. An error that a server there returns is final. If there is no reply,
-// another server is tried, but a write is retried only if it certainly did not arrive.
+// Delivers a server's requests to other datacenters. An error that a server there returns is final. If there is no
+// reply, another server is tried, but a write is retried only if it certainly did not arrive.
 // https://developer.hashicorp.com/consul/docs/architecture/control-plane#cross-datacenter-requests
 import type { Timers } from "../host/timers.ts";
 import { type ErrorCode, OperationalError } from "../types/error.ts";
@@ -76,7 +76,8 @@ export class DatacenterRouter implements Topology {
 
   /**
    * Delivers a request to one of the datacenter's servers.
-   * @throws OperationalError `no-path-to-datacenter`, `datacenter-unreachable`, `outcome-unknown`, or that server's own.
+   * @throws OperationalError `no-path-to-datacenter`, `datacenter-unreachable`, `outcome-unknown`, or that server's
+   * own.
    */
   deliver<T>(datacenter: string, delivery: Delivery<T>): Promise<T> {
     const { now } = this.#options;

@@ -1,5 +1,6 @@
-// The one place where requests are authorized. The agent that runs an endpoint checks the declared needs against the
-// asker's rights first, and filters the result afterwards. An agent that only forwards a request lends no rights.
+// The one place where requests are authorized. The agent that runs an endpoint first checks the declared permissions
+// against the asker's rights, and afterwards filters the result. An agent that forwards a request does not add its own
+// rights to it.
 import { ALL_RIGHTS, type Asker, type Need, type Rights } from "../acl/rights.ts";
 import { type Guarded, noToken, type QueryEndpoint } from "../endpoint/endpoint.ts";
 import type { Read } from "../state/read.ts";
@@ -17,7 +18,7 @@ export type RightsUse = "decision" | "linearizable" | "cached";
 
 /** Turns tokens into rights. */
 export interface RightsResolver {
-  /** The store of a server whose group is below the level of ACLs, or else null. */
+  /** This server's store while its group's level is too low for ACLs. Otherwise null. */
   readonly storeWithoutAcls: StateStore | null;
   /** Fetches the asker's rights from another agent if necessary. Null if `rightsOf` can answer now. */
   load(asker: Asker, use: RightsUse): Promise<void> | null;
@@ -27,11 +28,11 @@ export interface RightsResolver {
   peek(asker: Asker): Rights | null;
   /** Calls `changed` once when these rights stop being current. Returns a function that cancels this. */
   watch(rights: Rights, changed: () => void): () => void;
-  /** Ends all rights that came from the server's previous store. */
+  /** Invalidates all rights that came from the server's previous store. */
   storeReplaced(): void;
 }
 
-/** How many filtered copies of one answer are cached. Answers with nothing hidden are not copies. */
+/** How many filtered copies of one answer are cached. An answer with nothing hidden needs no copy. */
 const FILTERED_COPIES_MAX = 16;
 
 /** The authorization of one agent. */
@@ -83,7 +84,9 @@ export class Gate {
     this.#resolver?.storeReplaced();
   }
 
-  /** The request with the token whose rights apply to it. That is the asker's, unless the endpoint has a stored one. */
+  /**
+   * Returns the request with the token that applies: the endpoint's stored token if it has one, or else the asker's.
+   */
   effective<A, R>(request: QueryRequest<A, R>, state: StateStore): QueryRequest<A, R> {
     const asker = this.#resolver === null ? "" : (request.endpoint.storedToken?.(request.args, state) ?? "");
     return asker === "" ? request : { ...request, asker };
@@ -138,7 +141,7 @@ export class Gate {
       const forget = request.read.waitMs > 0 ? this.follow(request, subject, reject) : undefined;
       result.then(resolve, reject).finally(forget);
     });
-    // Decide again even if the rights are the same, because the needs may have changed.
+    // Authorize again even if the rights are the same, because the required permissions may have changed.
     return waited.then(async (value) => {
       await this.#resolver?.load(asker, "decision");
       return this.run(request, subject, () => value);
@@ -146,8 +149,8 @@ export class Gate {
   }
 
   /**
-   * Forwards a server's command or action to its leader, which normally decides. In a group below the level of ACLs the
-   * leader may let everybody in, so this server decides first.
+   * Forwards a server's command or action to its leader, which normally authorizes it. If the group's level is too low
+   * for ACLs, the leader may allow everything, so this server authorizes the request first.
    */
   toLeader<T>(request: AnyRequest, agent: unknown, forward: () => Promise<T>): T | Promise<T> {
     const resolver = this.#resolver;
@@ -212,7 +215,7 @@ function missingNeed<A, R, S>(
   subject: S,
 ): Need | undefined {
   const needs = endpoint.needs(args, subject);
-  // A forwarded `["key"]` would match no rule for `key`, but would find that key's cached answer.
+  // Names must be strings. A forwarded `["key"]` would bypass the rules for `key` but still find its cached answer.
   if (needs.some(({ name }) => typeof name !== "string")) throw malformedCall();
   return needs.find((need) => !rights.meets(need));
 }
@@ -234,7 +237,7 @@ interface Views {
   copies: number;
 }
 
-/** A cached answer as one asker sees it. If nothing is hidden, it shares the value and its encodings with all others. */
+/** A cached answer as one asker sees it. Views that hide nothing share the same value and encodings. */
 class AskerView<R> implements SharedRead<R> {
   readonly read: Read<R>;
   readonly encodings: Map<string, unknown>;

@@ -171,7 +171,7 @@ export class KeptAnswer<R> {
       throw error;
     } finally {
       this.#asked = null;
-      // Follow even if the fetch failed, so that the next request does not have to wait.
+      // Start the blocking query even if the fetch failed, so that the next request does not have to wait.
       if (this.#canFollow && !this.#isFollowed && !this.#isDropped && this.#answer !== null) void this.#follow();
     }
   }

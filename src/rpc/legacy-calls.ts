@@ -1,5 +1,5 @@
-// Version 0.1.0 has a path and an encoding of its own for each action. This table translates both ways: a call to one of
-// these paths becomes an anonymous request, and an action that the peer does not know is sent again in the old form.
+// Version 0.1.0 has a path and an encoding of its own for each action. This table translates both ways: a call to one
+// of these paths becomes an anonymous request, and an action that the peer does not know is sent again in the old form.
 import { decode, encode } from "../codec/value.ts";
 import { OperationalError } from "../types/error.ts";
 import { concat, isUtf8, text, utf8 } from "../util/bytes.ts";

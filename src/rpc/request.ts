@@ -15,7 +15,7 @@ export interface Origin {
   readonly source?: Source | undefined;
 }
 
-/** Where a request started, for the journal. Other agents report it, so nothing may be decided by it. */
+/** Where a request started, for the journal. It is reported by other agents, so no decision may depend on it. */
 export interface Source {
   /** The address of the HTTP client, or "". */
   readonly remoteAddress: string;
@@ -27,7 +27,7 @@ export interface Source {
 export interface RpcRequest<E, A> extends Origin {
   readonly endpoint: E;
   readonly args: A;
-  /** How often it has been forwarded to another datacenter. */
+  /** How many times it has been forwarded to another datacenter. */
   readonly hops: number;
   /** How to read. With `stale`, any server answers a command that needs no log entry. */
   readonly read: QueryOptions;
@@ -67,7 +67,7 @@ export function newRequest<E, A>(
   return { endpoint, args, asker, datacenter, source, hops: 0, read, write: null };
 }
 
-/** The `onGone` of a request that an abort signal ends. */
+/** Builds an `onGone` callback from an abort signal. */
 export function onAbort(signal: AbortSignal | undefined): (gone: () => void) => () => void {
   return (gone) => {
     signal?.addEventListener("abort", gone, { once: true });

@@ -1,5 +1,6 @@
-// The one retry loop. A request is tried until a server answers, a retry would be unsafe, or `rpc_hold_timeout` is over.
-// A link supplies the servers: `upstream-link.ts` those of this datacenter, `datacenter-router.ts` those of another.
+// The one retry loop. A request is tried until a server answers, a retry would be unsafe, or `rpc_hold_timeout` is
+// over. A link supplies the servers to try: `upstream-link.ts` for this datacenter, and `datacenter-router.ts` for
+// other datacenters.
 import { OperationalError } from "../types/error.ts";
 import type { Peer } from "./peer-door.ts";
 
@@ -16,7 +17,7 @@ export interface Delivery<T> {
 
 /** The servers that one delivery can try. */
 export interface RetryLink<T> {
-  /** True if a server there reports "no leader" only after it has waited for one itself. */
+  /** True if these servers wait for a leader themselves before they report "no leader". */
   readonly waitsForLeader: boolean;
   /** Makes one attempt. Returns `NO_SERVER` if there is no server to try. */
   attempt(): T | Promise<T> | typeof NO_SERVER;
@@ -45,7 +46,8 @@ export async function retry<T>(link: RetryLink<T>, { isBlocking, holdMs }: Deliv
       link.failed(error);
       failure = error;
     }
-    // Time that a query spent blocking does not count. A timeout does, or the request would be retried forever.
+    // Time spent blocking does not count toward `holdMs`, unless the call timed out. Without that exception, the
+    // request would be retried forever.
     const hasBlocked = isBlocking && failure?.code !== "timeout" && now() - startedMs > holdMs;
     if (link.waitsForLeader && failure?.code === "no-leader") until ??= startedMs + holdMs;
     else if (until === null || hasBlocked) until = now() + holdMs;

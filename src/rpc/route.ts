@@ -1,6 +1,6 @@
-// Every request passes through here, whether it comes from HTTP, DNS, the agent itself or another agent. The route picks
-// the datacenter and the agent that run the endpoint. A server answers queries itself and sends commands to its leader.
-// A client agent sends both to a server. See DESIGN.md.
+// Every request passes through here, whether it comes from HTTP, DNS, the agent itself or another agent. The route
+// picks the datacenter and the agent that run the endpoint. A server answers queries itself and sends commands to its
+// leader. A client agent sends both to a server. See DESIGN.md.
 import { keyOf } from "../endpoint/endpoint.ts";
 import type { ForPrimary } from "../endpoint/federation.ts";
 import { type ErrorCode, OperationalError } from "../types/error.ts";
@@ -34,7 +34,10 @@ export interface RouteOptions extends UpstreamHost {
   readonly holdMs: number;
 }
 
-/** Away from the leader, a query blocks this long at a time. That exposes a server that no longer gets updates. */
+/**
+ * Except on the leader, a query blocks for at most this long at a time. Repeating the query detects a server that no
+ * longer gets updates.
+ */
 const SLICE_MS = 30_000;
 /** The pause between attempts while the primary moves. */
 const PRIMARY_RETRY_MS = 250;
@@ -51,7 +54,7 @@ interface Handling<Q, T> {
   call(target: CallTarget, request: Q): Promise<T>;
 }
 
-/** Routes the requests of one agent. A result that is at hand is returned without a promise. */
+/** Routes the requests of one agent. A result that is available immediately is returned without a promise. */
 export class Route {
   readonly #options: RouteOptions;
   readonly #server: Authority | null;
@@ -112,7 +115,7 @@ export class Route {
     const { cache: _cache, ...options } = read;
     if (this.#server === null || this.#isRemote(request))
       return andThen(this.#options.gate.identify(asker), (rights) => {
-        // Only the agent that answers can refuse the token: it may be local to another datacenter.
+        // The token may be local to another datacenter, so only the agent that answers can refuse it.
         if (rights === null) return question.ask(options);
         // Another agent has filtered the answer, so it is valid only for this asker with these rights.
         return this.#cache.ask({ ...question, key: keyOf(asker, rights.fingerprint, question.key), datacenter }, read);
@@ -228,7 +231,7 @@ export class Route {
     }
   }
 
-  /** A follower sends no source while its leader would not log it. */
+  /** A follower omits the request's source if the leader would not log it. */
   #sourceFor({ leaderOnly }: CallTarget, { source }: Origin): Source | undefined {
     if (leaderOnly && this.#server?.logsAuthors === false) return undefined;
     return { remoteAddress: source?.remoteAddress ?? "", agentName: source?.agentName ?? this.#options.nodeName };
@@ -272,8 +275,8 @@ export class Route {
       if (server !== null && endpoint.kind === "query") return here(server);
       const holdMs = server !== null ? 0 : options.holdMs * (isRemote ? REMOTE_HOLDS : 1);
       const reply = call({ client, peer, leaderOnly: server !== null, holdMs }, request);
-      // A server's batcher watches the leader itself. An action such as a restore can keep a healthy server busy for
-      // so long that it seems lost.
+      // Two cases skip `whileUpstream`. On a server, the batcher already watches the leader. And an action such as a
+      // restore can keep a healthy server busy for so long that it seems lost.
       return server !== null || endpoint.kind === "action" ? reply : whileUpstream(options, peer, isWrite, reply);
     };
     const delivery = { isWrite, isBlocking: read.index > 0, holdMs: read.holdMs ?? options.holdMs, send };

@@ -1,9 +1,9 @@
-// Decides what another agent may do, given what it proved in the TLS handshake. The runtime asks for every call, also
-// for each call on a stream.
+// Decides what another agent may do, given what it proved in the TLS handshake. The runtime checks this policy for
+// every call, including each call on a stream.
 // https://developer.hashicorp.com/consul/docs/reference/agent/configuration-file/tls
 import type { AgentConfig } from "../config/config-types.ts";
 
-/** Where a client agent asks for its certificate. It is the only call that needs none, and it always needs TLS. */
+/** Where a client agent asks for its certificate. Only this call needs no certificate, but it always needs TLS. */
 export const ENROLL_PATH = "/rpc/1/enroll";
 
 /** The HTTP status of a call that this policy refuses. The body says why. nginx uses the same status. */

@@ -16,7 +16,10 @@ const REGAINED_MS = 1000;
 /** If a server has not replied after this long, check that it is alive. */
 const DOUBT_MS = 1000;
 
-/** After these errors a request certainly was not carried out. A client agent's server waits for a leader itself. */
+/**
+ * After these errors a request certainly was not carried out. A client agent leaves it to its server to wait for a
+ * leader.
+ */
 const UNDONE_BY_LEADER: ReadonlySet<ErrorCode> = new Set(["not-leader", "no-leader", "unreachable"]);
 const UNDONE_BY_SERVER: ReadonlySet<ErrorCode> = new Set(["unreachable"]);
 /** These errors mean that there was no reply. A read can be retried. */
@@ -66,7 +69,7 @@ export class UpstreamLink<T> implements RetryLink<T> {
   async pause(leftMs: number, hasFailed: boolean): Promise<void> {
     const { upstream } = this.#host;
     await upstream.untilChange(hasFailed ? Math.min(leftMs, this.#backoffMs) : leftMs);
-    // A new leader is ready in a moment, so the backoff starts over.
+    // A new leader will be ready shortly, so reset the backoff.
     const isNew = upstream.peer?.id !== this.#peer?.id;
     this.#backoffMs = isNew ? BACKOFF_MIN_MS : Math.min(this.#backoffMs * 2, BACKOFF_MAX_MS);
   }
@@ -99,7 +102,7 @@ export function whileUpstream<T>(
         isWrite ? "outcome-unknown" : "unreachable",
         "leadership lost while waiting for an answer",
       );
-      // A leader that handed over still reports its writes. A read is simply retried.
+      // A former leader still reports the results of its writes, so wait for them. A read is simply retried.
       if (isWrite) timer = timers.after(isRegained ? REGAINED_MS : STEPPED_DOWN_MS, () => giveUp(error));
       else giveUp(error);
     });

@@ -1,5 +1,6 @@
-// A follower forwards the writes of one turn of the event loop to its leader in one call. Each write keeps its own
-// name, asker and result. A leader of version 0.1.0 knows no batches, and gets the writes one by one.
+// A follower collects the writes from one turn of the event loop and forwards them to its leader in one call. Each
+// write keeps its own name, asker and result. A leader of version 0.1.0 does not support batches, so it gets the writes
+// one by one.
 import { batchItem, type BatchOutcome, batchResult, callBatch, callCommand, type CallTarget } from "./call.ts";
 import { notLeader } from "./errors.ts";
 import type { CommandRequest } from "./request.ts";
