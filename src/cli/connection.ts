@@ -100,7 +100,7 @@ export const connectionFlags: readonly FlagSpec[] = [
   },
 ];
 
-/** How to reach an agent. Each setting overrides the environment variable named with it. */
+/** How to reach an agent. Each setting overrides the environment variable that its comment names. */
 export interface ConnectionSettings {
   /** `host:port`, or a URL with `http://`, `https://` or `unix://`. CONSUL_HTTP_ADDR. */
   address?: string;

@@ -1,6 +1,6 @@
-// What `proconsul ui` serves: the web page, and the agent's API through the command's own connection. The token and
-// certificates stay in this process. The browser trades a one-time code for a pass, which it sends with each request,
-// so other users of the machine and other web pages cannot use the port.
+// The server behind `proconsul ui`. It serves the web page, and proxies the agent's API through the command's own
+// connection, so the token and certificates stay in this process. The browser exchanges a one-time code for a secret
+// (the pass) and sends that with each request. This keeps other local users and other web pages from using the port.
 import type { ClientOptions } from "../client/edge.ts";
 import { pageFile } from "../http/page-files.ts";
 import { toResponse } from "../http/reply.ts";

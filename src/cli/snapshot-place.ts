@@ -26,7 +26,7 @@ export async function writePlace(io: CliIo, url: string, content: ReadableStream
   const { storage, name } = await open(io, url);
   const bytes = new Uint8Array(await new Response(content as BodyInit).arrayBuffer());
   await storage.set(name, bytes);
-  // A presigned URL allows only one method, so it cannot be read back.
+  // A presigned URL allows only one HTTP method, so the snapshot cannot be read back.
   if (isPresigned(url)) return;
   const stored = await storage.get(name);
   if (!stored) throw new Error(`${shown(url)}: not found after writing: check that the bucket exists`);

@@ -69,7 +69,10 @@ export interface AclArea {
   /** Deletes the request's token, which must come from `login`. */
   logout(options?: RequestOptions): Promise<void>;
   replication(options?: ReadOptions): Promise<Read<AclReplication>>;
-  /** Says which rule decides each need, for the request's token or the one with `accessorId`. Consul lacks this. */
+  /**
+   * Says which rule decides each permission in `needs`, for the request's token or the token with `accessorId`.
+   * Proconsul only.
+   */
   explain(needs: readonly AclNeed[], options?: RequestOptions & { accessorId?: string }): Promise<AclExplanation[]>;
 }
 

@@ -53,7 +53,8 @@ export function agentAdminArea(transport: Transport): AgentAdminArea {
     members: (options) => transport.read("agent/members", options, { wan: options?.wan, segment: options?.segment }),
     maintenance: (enable, reason, options) => put("maintenance", options, { enable: String(enable), reason }),
     async maintenanceAt(node, enable, { serviceId, reason, ...options } = {}) {
-      // Older agents and Consul ignore `node` and would change their own mode. Only newer agents refuse an empty one.
+      // Older agents and Consul ignore `node` and would change their own mode. To detect them, first send an empty
+      // `node`, which only newer agents refuse.
       const probe = await transport.send({
         method: "PUT",
         path: "agent/maintenance",

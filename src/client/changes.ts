@@ -8,13 +8,13 @@ export interface WatchMessage<T = unknown> {
   Event: "state" | "change" | "progress" | "compacted" | "failed";
   /** If it is not empty, pass it as `since` to resume after this message. */
   ID: string;
-  /** The watch that sent it, in a stream of several. */
+  /** In a stream of several watches, the watch that sent this message. */
   Of?: string;
   Index?: number;
   Part?: number;
   More?: boolean;
   Changes?: { Op: "put" | "delete"; Key: string; Index: number; Value?: T }[];
-  /** In the journal's state: it has every matching row after this point. */
+  /** Set in the journal's `state` message. The state includes every matching row after this point. */
   Begins?: { Index: number; Time: string };
   Filtered?: boolean;
   Status?: number;
@@ -29,7 +29,7 @@ export interface JournalOptions extends ReadOptions {
   limit?: number;
 }
 
-/** The streams end quietly when their signal aborts. If one breaks it throws, and can be resumed with `since`. */
+/** A stream ends without an error when its signal aborts. A broken stream throws; resume it with `since`. */
 export interface ChangesArea {
   /** The most recent rows of the journal, oldest first. */
   recent(options?: JournalOptions): Promise<JournalRow[]>;

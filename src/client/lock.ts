@@ -12,7 +12,7 @@ import type { KeyValue, TxnOperation } from "./types.ts";
 /** The flags that mark a key as a lock; the same in every client. */
 export const lockFlags = 0x2ddccbc058a50c18n;
 
-/** The wait of a blocking read, and the retry delay when a free key is refused because of a lock delay. */
+/** How long a blocking read waits, and how long to pause when a lock delay keeps us from taking a free key. */
 const POLL_WAIT_MS = 15_000;
 const LOCK_DELAY_RETRY_MS = 5_000;
 /** Shorter than the timeouts of common `fetch` implementations. */
@@ -31,7 +31,7 @@ export interface LockOptions extends Partial<Timing> {
   /** How many consecutive read failures to tolerate while the lock is held, and the delay between retries. */
   monitorRetries?: number;
   monitorRetryMs?: number;
-  /** Cancels the attempt. Once the lock is held, it stops the monitoring. */
+  /** Cancels the attempt. Once the lock is held, aborting stops the monitoring of the lock. */
   signal?: AbortSignal;
 }
 

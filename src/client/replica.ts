@@ -1,8 +1,9 @@
 // An in-memory copy of an API answer. Lookups take microseconds and report the value's age. On errors, the last value
-// is served indefinitely. In a long-running process, a watch keeps it current.
+// is served indefinitely. In a long-running process, a watch keeps the value current.
 //
-// On runtimes where nothing runs between requests, such as Workers, lookups revalidate it. A fresh value is served as
-// is, and a young one is served during a refresh. An old one waits for the refresh, but is served if that fails.
+// On runtimes where nothing runs between requests, such as Workers, lookups trigger the refresh. A value younger than
+// `freshMs` is served as is. Up to `youngMs`, it is served while a refresh runs. After that, the caller waits for the
+// refresh, and gets the old value only if the refresh fails.
 import type { Uint64 } from "../types/records.ts";
 import type { Clock } from "./clock.ts";
 import { backoffMs, within } from "./clock.ts";
@@ -12,7 +13,10 @@ import { kept } from "./storage.ts";
 import type { Read } from "./transport.ts";
 import type { Watched, WatchSource, WatchTarget } from "./watch.ts";
 
-/** The wait of a watch query (±10% jitter), and the grace period on top of that and Consul's 1/16 jitter. */
+/**
+ * How long a watch query blocks (±10% jitter), and a grace period for its reply. The grace period starts after the wait
+ * and the 1/16 jitter that Consul adds.
+ */
 const WAIT_MS = 60_000;
 const WAIT_GRACE_MS = 10_000;
 /** Minimum time between queries, for values that change constantly. */
@@ -26,7 +30,10 @@ export interface ReplicaOptions {
   background?: boolean;
   /** Without a watch: values up to this age are served without a refresh. Default: 5 s. */
   freshMs?: number;
-  /** Without a watch: values up to this age are served during a refresh. Older ones wait for it. Default: 60 s. */
+  /**
+   * Without a watch: values up to this age are served while a refresh runs. For older values, the caller waits for the
+   * refresh. Default: 60 s.
+   */
   youngMs?: number;
   /** How long a lookup waits for a server. Default: 5 s. */
   timeoutMs?: number;

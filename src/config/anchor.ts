@@ -6,7 +6,7 @@ import type { AgentConfig } from "./config-types.ts";
 const ORIGIN = /^(https?):\/\/([^/?#@\s]+)\/?$/i;
 const SCHEME = /^https?:/i;
 const LOOPBACK = /^(?:localhost|127(?:\.\d{1,3}){3}|\[::1\])(?::\d+)?$/i;
-/** Sync rarely: a leaf makes its own catalog changes, and every sync wakes its datacenter. */
+/** Full syncs are rare, because only the leaf itself changes its catalog entries and each sync wakes the datacenter. */
 const ANTI_ENTROPY_MS = 900_000;
 
 /** Returns the anchor in `retry_join` as `https://host[:port]`, or "" if the list has no URL. */

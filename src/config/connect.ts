@@ -6,12 +6,15 @@ import { plainObject, type RawObject } from "./syntax/raw-value.ts";
 
 /** The `connect` block. */
 export interface ConnectConfig {
-  /** True under `-dev`, when it is set, or when the server hands out certificates to client agents. */
+  /** True under `-dev`, when `connect.enabled` is set, or when the server issues certificates to client agents. */
   enabled: boolean;
-  /** With `caConfig`, it applies when the authority is created. Later changes go through the API. */
+  /** This and `caConfig` apply only when the authority is created. Later changes go through the API. */
   caProvider: string;
   caConfig: RawObject;
-  /** Secrets that decrypt the authority's key. The first one encrypts it. If empty, the servers generate one. */
+  /**
+   * Secrets that decrypt the authority's key. The first is also used for encryption. If the list is empty, the servers
+   * generate a secret.
+   */
   caSecrets: string[];
 }
 
@@ -37,7 +40,8 @@ export function connectRules(
   try {
     if (enabled) caSettings(caProvider, caConfig);
   } catch (error) {
-    // Version 0.1.0 started with such settings, so only the requests that need the authority are refused.
+    // Version 0.1.0 accepted such settings, so the agent must still start. Only requests that need the authority are
+    // refused.
     warnings.push(`connect: no certificate authority can be created: ${(error as Error).message}`);
   }
 }

@@ -6,7 +6,7 @@ import { quote } from "../util/quote.ts";
 import type { AgentConfig } from "./config-types.ts";
 import type { SettingReader } from "./setting-reader.ts";
 
-/** Both blocks. */
+/** The settings of `auto_encrypt` and `auto_config`. */
 export interface EnrolmentConfig {
   /** How this client agent gets its first certificate. Null if it asks for none. */
   mode: "auto_encrypt" | "auto_config" | null;
@@ -22,7 +22,7 @@ export interface EnrolmentConfig {
   authorization: { method: UserMap<unknown>; assertions: string[] } | null;
 }
 
-/** Reads both blocks. */
+/** Reads `auto_encrypt` and `auto_config`. */
 export function enrolmentConfig(reader: SettingReader): EnrolmentConfig {
   const isAutoConfig = reader.bool("auto_config.enabled");
   return {
@@ -60,7 +60,7 @@ function authorizationOf(reader: SettingReader): EnrolmentConfig["authorization"
   };
 }
 
-/** Checks that each setting has what it needs. */
+/** Checks that each setting comes with the other settings that it requires. */
 export function enrolmentRules(config: AgentConfig, errors: string[], warnings: string[]): void {
   const { mode, ipAddresses, serverAddresses, authorization } = config.enrolment;
   const { caFile, caPath, certFile, verifyOutgoing } = config.tls.internalRpc;

@@ -6,7 +6,8 @@ const NEWLINE = 0x0a;
 /** @throws Error naming the line that cannot be decoded, and how to fix it. */
 export function fileText(bytes: Uint8Array): string {
   const [first, second] = bytes;
-  // Files begin with an ASCII character, so its zero byte reveals the byte order even without a mark.
+  // Files begin with an ASCII character. In UTF-16, the position of its zero byte reveals the byte order even without a
+  // byte order mark.
   if ((first === 0xff && second === 0xfe) || (first && second === 0)) return cleaned(utf16(bytes, 0));
   if ((first === 0xfe && second === 0xff) || (first === 0 && second)) return cleaned(utf16(bytes, 1));
   if (isUtf8(bytes)) return cleaned(text(bytes));

@@ -22,7 +22,10 @@ export interface FlagSpec {
   placeholder?: string;
   /** Makes this an alias for another flag of the same type. Used for old names and shared lists. */
   sameAs?: string;
-  /** Splits a `string-map` pair. A missing value is empty with ":", and an error with "=" (the default). */
+  /**
+   * Separates key and value in a `string-map` flag. With ":", a missing value counts as empty. With "=" (the default),
+   * it is an error.
+   */
   separator?: ":" | "=";
 }
 

@@ -90,7 +90,7 @@ add("supported", "ports.", "int", {
   server: { default: 8300 },
   serf_lan: { default: 8301 },
   serf_wan: { default: 8302 },
-  // Not in Consul, nor are `remote_datacenters`, `witness` and `gateway_token`.
+  // Consul has no gateway port. It also lacks `remote_datacenters`, `witness` and `gateway_token`.
   gateway: { default: -1 },
   dns_tls: { default: -1 },
 });

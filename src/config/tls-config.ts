@@ -65,7 +65,7 @@ export function tlsSettingInUse({ ports, tls, anchor }: AgentConfig): string | n
   return tls.enrols ? "auto_encrypt.tls or auto_config.enabled" : null;
 }
 
-/** Checks that each TLS setting has what it needs. The runtime checks the files themselves. */
+/** Checks that each TLS setting comes with the settings that it requires. The runtime validates the files. */
 export function tlsRules(config: AgentConfig, errors: string[], warnings: string[]): void {
   const { tls, ports, anchor } = config;
   const { internalRpc: rpc, https } = tls;

@@ -159,8 +159,8 @@ class FilterParser {
   }
 
   /**
-   * Parses the first matching keyword operator. Each word needs space before it; `spaceAfter` requires it at the end
-   * too.
+   * Parses the first matching keyword operator. Each word needs white space before it. With `spaceAfter`, white space
+   * must also follow the last word.
    */
   #word(operators: readonly Words[], spaceAfter: boolean): MatchOperator | null {
     const start = this.#at;
@@ -273,7 +273,7 @@ class FilterParser {
     return "";
   }
 
-  /** Skips white space and returns whether there was any. Records that more could have followed. */
+  /** Skips white space and returns whether there was any. Adds white space to the expected tokens for errors. */
   #space(): boolean {
     const start = this.#at;
     for (;;) {

@@ -1,9 +1,10 @@
-// User-supplied regular expressions, in the RE2 syntax that Go users know. RE2's cost is linear in the pattern with its
-// repetitions expanded, which can be large even for a short one like `(.{1000})`. We check that size before compiling.
+// User-supplied regular expressions, in the RE2 syntax that Go users know. RE2's cost is linear in the size of the
+// pattern after its repetitions are expanded. That size can be large even for a short pattern like `(.{1000})`, so we
+// check it before compiling.
 import { RE2JS } from "re2js";
 
 const CHARS_MAX = 1024;
-/** The limit on the total expanded size of one request's patterns. It costs on the order of ten milliseconds. */
+/** The limit on the total expanded size of one request's patterns. Patterns of this size take roughly 10 ms. */
 const SIZE_MAX = 10_000;
 
 /** Matches an escape, quoted text, a class, a repetition or any other character. */
@@ -20,7 +21,7 @@ export function checkPatterns(patterns: readonly string[]): void {
 
 /** Returns a pattern's length with repetitions expanded. It may overestimate slightly. */
 function sizeOf(pattern: string): number {
-  /** The size that precedes each open group. */
+  /** For each open group, the size of the pattern before it. */
   const before: number[] = [];
   let size = 0;
   /** The size of the last repeatable item. */

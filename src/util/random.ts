@@ -1,5 +1,6 @@
-// Seeded random numbers for machines and tests: sfc32 (Chris Doty-Humphrey, PractRand), its state filled by splitmix32.
-// Only 32-bit integer operations, so every engine gives the same stream for the same seed. Not for secrets or ids.
+// Seeded random numbers for state machines and tests. The generator is sfc32 (Chris Doty-Humphrey, PractRand), seeded
+// by splitmix32. It uses only 32-bit integer operations, so every engine gives the same stream for the same seed. Do
+// not use it for secrets or ids.
 
 const TWO_32 = 0x1_0000_0000;
 const TWO_53 = 0x20_0000_0000_0000;

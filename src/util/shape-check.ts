@@ -5,8 +5,9 @@
 //   point({ x: 1, y: "2" })      // "y"
 
 /**
- * Returns the dotted path of the first invalid field, "" for the value itself, or null if it is valid. Parameters are
- * contravariant, so the compiler rejects a form narrower than its field, such as `text` for an optional one.
+ * A validator. It returns the dotted path of the first invalid field, "" if the value itself is invalid, or null if the
+ * value is valid. Because parameters are contravariant, the compiler rejects a form that is narrower than its field's
+ * type, such as `text` for an optional string.
  */
 export type Form<T> = (value: T) => string | null;
 

@@ -102,7 +102,7 @@ async function servicesOf(call: Invocation): Promise<RawObject[]> {
   return services;
 }
 
-/** Reads the services of a file, or of a directory's .json and .hcl files. Some of those may define none. */
+/** Reads the services of a file, or of a directory's .json and .hcl files. Files in a directory need not define any. */
 async function servicesAt(call: Invocation, path: string): Promise<RawObject[]> {
   const isFolder = path !== "-" && (await call.io.stat(path))?.isDirectory === true;
   if (!isFolder) return fileServices(path, await readText(call, path));

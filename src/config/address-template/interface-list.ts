@@ -38,7 +38,7 @@ export class InterfaceList {
     return new InterfaceList(this.items.map(change), this.#order);
   }
 
-  /** @throws AddressTemplateError if the order across `start` or `end` is ambiguous. */
+  /** @throws AddressTemplateError if `start` or `end` falls between items whose order is ambiguous. */
   slice(start: number, end: number = this.items.length): InterfaceList {
     for (const border of [start, end])
       for (const a of this.items.slice(0, border)) for (const b of this.items.slice(border)) this.#decide(a, b);

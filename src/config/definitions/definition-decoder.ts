@@ -45,7 +45,7 @@ function faultIn(raw: unknown, { path, value }: DecodeError): DefinitionError["a
       if (fold(key) !== fold(name)) continue;
       const found = rest.length === 0 ? null : seek(inner, rest);
       if (found !== null) return found;
-      // Paths have no list indexes, but the first item with this value is the one that failed.
+      // Error paths have no list indexes, so search by value: the first item with this value is the one that failed.
       const isIt = inner === value || (Array.isArray(inner) && inner.includes(value));
       if (rest.length === 0 && isIt) return { object: within, key };
     }

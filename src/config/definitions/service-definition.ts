@@ -216,7 +216,7 @@ function judge(service: ServiceDefinition, options: DefinitionOptions): void {
   if (sidecarMeta !== null) throw invalid(`Invalid SidecarService: ${sidecarMeta}`);
 }
 
-/** Files pass a null prefix, so that the error names the check. */
+/** Validates a service's checks. For files, `prefix` is null and the error names the check instead. */
 function judgeChecks(checks: readonly CheckDefinition[], prefix: string | null): void {
   for (const check of checks) {
     const fault = checkFault(check);

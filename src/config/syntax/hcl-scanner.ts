@@ -186,8 +186,8 @@ export class HclScanner {
   }
 
   /**
-   * Scans from `<<EOF` to a line that holds only the anchor. `<<-EOF` also strips the anchor's indentation, provided
-   * that every line has it.
+   * Scans from `<<EOF` to a line that holds only the delimiter. `<<-EOF` also strips the closing delimiter's
+   * indentation from all lines, provided that every line has it.
    */
   #heredoc(): string {
     const start = this.#at;

@@ -27,9 +27,9 @@ interface Action<Result> extends Omit<Command, "run" | "http"> {
 
 const formatFlag: FlagSpec = { name: "format", type: "string", usage: '"pretty" (the default) or "json".' };
 
-/** The flag that `View.lines` follows. */
+/** The -meta flag, whose value is passed to `View.lines`. */
 export const metaFlag: FlagSpec = { name: "meta", type: "bool", usage: "Also show hashes and Raft indexes." };
-/** The flag that `kept` follows. */
+/** The -no-merge flag, which `kept` reads. */
 export const noMergeFlag: FlagSpec = {
   name: "no-merge",
   type: "bool",
@@ -60,7 +60,7 @@ export function formatted({ act, flags = [], ...command }: Action<View>): Comman
     ...command,
     flags: [...flags, formatFlag],
     async act(call, acl) {
-      // Checked first, or a typo would lose the secret of a token that was just created.
+      // Validate the format before acting. Otherwise a typo would create a token and never print its secret.
       const format = call.flags.string("format", "pretty");
       if (format !== "pretty" && format !== "json")
         throw new UsageError(`Unknown format "${format}": use "pretty" or "json"`);

@@ -124,7 +124,7 @@ async function readConfig(call: Invocation, type: string, base: Config): Promise
   }
 }
 
-/** A method without `Config` is an entry of a list. */
+/** Shows an auth method. List entries have no `Config`. */
 function methodView(method: Omit<AclAuthMethod, "Config"> & { Config?: Config }): View {
   const { Name, Type, DisplayName, Description = "", MaxTokenTTL, TokenLocality, Config } = method;
   return {

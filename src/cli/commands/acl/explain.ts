@@ -46,7 +46,9 @@ Exits with 0 if all are allowed, 2 if any is denied, and 1 on an error.
   },
 });
 
-/** The name comes last, because it may contain colons. The server checks the resource. */
+/**
+ * Parses `resource:access:name`. The name comes last because it may contain colons. The server validates the resource.
+ */
 function parseNeed(text: string): AclNeed {
   const [, Resource, Access, Segment = ""] = /^(\w+):(read|list|write)(?::(.*))?$/s.exec(text) ?? [];
   if (!Resource || !Access)

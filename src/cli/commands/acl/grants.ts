@@ -16,7 +16,7 @@ import { CliError, UsageError } from "../../command.ts";
 import { readText } from "../../config-files.ts";
 import { fullId } from "./lookup.ts";
 
-/** All the lists of a token. A role's `Roles` is always absent. */
+/** The lists that grant rights to a token or role. A role never has `Roles`. */
 export type Grants = Pick<
   AclTokenInput,
   "Policies" | "Roles" | "ServiceIdentities" | "NodeIdentities" | "TemplatedPolicies"

@@ -51,7 +51,7 @@ acl.enable_token_persistence is on. TOKEN is a secret, "@path" for a file,
     const [type, operand] = call.args;
     if (type === undefined || operand === undefined) throw new UsageError("Missing TYPE or TOKEN argument");
     const isRecovery = type === "recovery" || type === "master";
-    // The type is not quoted, because it is the secret if the operands were swapped.
+    // The error does not repeat the type: if the user swapped the operands, it would print the secret.
     if (!isRecovery && !AGENT_TOKENS.includes(type))
       throw new UsageError(`Unknown token type: use one of ${AGENT_TOKENS.join(", ")}`);
     const token = text(await call.readOperand(operand)).trim();

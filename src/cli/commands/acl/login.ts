@@ -63,7 +63,7 @@ a file that only its owner can read. "logout" deletes the token.
     try {
       await call.writeFile(sink, utf8(token), 0o600);
     } catch (error) {
-      // Nobody has the secret, so nobody could log out later.
+      // The secret could not be saved, so delete the token now. Nobody could log out with it later.
       await acl.logout({ token }).catch(() => call.warn("The unused token could not be deleted."));
       throw error;
     }

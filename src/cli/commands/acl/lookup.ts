@@ -21,7 +21,7 @@ export const idFlag: FlagSpec = { name: "id", type: "string", usage: "The ID, or
 export async function fullId(call: Invocation, kind: Kind, prefix: string): Promise<string> {
   const known = isUuid(prefix) ? prefix : BUILT_IN.get(`${kind} ${prefix}`);
   if (known !== undefined) return known;
-  // An unset shell variable must not select the only record.
+  // An empty prefix, as from an unset shell variable, would select a record if only one exists.
   if (prefix === "") throw new UsageError(`The ${kind} ID is empty`);
   const [id, other] = (await allIds(call, kind)).filter((each) => each.startsWith(prefix));
   if (id === undefined) throw new CliError(`No ${kind} ID starts with "${prefix}"`);

@@ -82,7 +82,7 @@ async function readPolicy(call: Invocation, base?: AclPolicy): Promise<AclPolicy
   };
 }
 
-/** Shows a policy. One without `Rules` is an entry of a list. */
+/** Shows a policy. List entries have no `Rules`. */
 export function policyView(policy: Omit<AclPolicy, "Rules"> & { Rules?: string }): View {
   const { ID, Name, Description, Rules, Datacenters = null } = policy;
   return {
