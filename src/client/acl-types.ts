@@ -66,7 +66,7 @@ export type AclAuthMethodInput = Input<AclAuthMethod, "Name" | "Type">;
 /** A binding rule to write. */
 export type AclBindingRuleInput = Input<stored.AclBindingRule, "AuthMethod" | "BindType" | "BindName">;
 
-/** Selects tokens. `policy` and `role` are IDs. */
+/** Selects tokens by one of these fields. `policy` and `role` are IDs. */
 export interface AclTokenFilters {
   policy?: string;
   role?: string;
