@@ -276,12 +276,12 @@ test("words: no path of somebody's machine and no host of a package registry is 
     ["regis", "try.yarnpkg"],
     ["jsr", ".io/@"],
   ].map((parts) => parts.join(""));
-  const folders = ["src", "runtimes", "test", "bench", "docs", "examples", "scripts"].filter((folder) =>
+  const folders = ["page", "src", "runtimes", "test", "bench", "docs", "examples", "scripts"].filter((folder) =>
     existsSync(join(root, folder)),
   );
   const loose = readdirSync(root).filter((name) => /\.(?:md|ts|json|toml)$/.test(name));
   const text = [
-    ...folders.flatMap(filesIn).filter((path) => /\.(?:ts|mjs|js|json|md|txt|html|sh|toml)$/.test(path)),
+    ...folders.flatMap(filesIn).filter((path) => /\.(?:tsx?|mjs|js|json|md|txt|html|sh|toml)$/.test(path)),
     ...loose,
     ".ci/run",
   ];

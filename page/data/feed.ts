@@ -1,18 +1,25 @@
 // A list that the server keeps up to date, by the shared stream or by blocking queries.
-import { signal } from "@preact/signals";
-import type { Query } from "../../src/client/transport.ts";
+import { batch, signal } from "@preact/signals";
+import { ClientError, type Query } from "../../src/client/transport.ts";
 import type { Uint64 } from "../../src/types/records.ts";
 import { agent, api, isRefusal } from "./agent.ts";
 import { pause, report } from "./connection.ts";
 
 export interface FeedSource<T> {
   /** The path below /v1/watch/, with its query. Absent if there is no such watch. */
-  readonly of?: string;
+  of?: string;
   /** The blocking query to use without a stream, and how to key the items of its answer. */
   readonly poll?: { readonly path: string; readonly query?: Query; rows(item: never): [string, T][] };
   /** Applies changes in place of the default, which keeps them in `rows`. */
-  apply?(changes: readonly FeedChange<T>[], isWhole: boolean): void;
+  apply?(changes: readonly FeedChange<T>[], whole?: StateFields): void;
+  /** Keeps the rows current after a read at `index`, in place of blocking. Resolves when they must be read again. */
+  follow?(feed: Feed<T>, index: Uint64, stop: AbortSignal): Promise<void> | undefined;
   changed?(before: T | undefined, after: T | undefined): void;
+}
+
+/** What comes with a whole state. */
+export interface StateFields {
+  Begins?: { Time: string };
 }
 
 /** A deletion has no value. */
@@ -33,10 +40,15 @@ const REFUSED_RETRY_MS = 30_000;
 /** A busy Consul would otherwise send the whole list as fast as the page can read it. */
 const POLL_GAP_MS = 500;
 
+/** One write often changes several feeds. Gathering them draws once, and bounds the work in a busy datacenter. */
+const GATHER_MS = 60;
+const unpublished = new Set<Feed<unknown>>();
+
 export class Feed<T> {
   readonly source: FeedSource<T>;
   readonly #rows = new Map<string, T>();
-  readonly state = signal<FeedState<T>>({ rows: this.#rows, isLoaded: false });
+  #latest: FeedState<T> = { rows: this.#rows, isLoaded: false };
+  readonly state = signal(this.#latest);
   /** Where the stream resumes. */
   id = "";
 
@@ -44,13 +56,14 @@ export class Feed<T> {
     this.source = source;
   }
 
-  receive(changes: readonly FeedChange<T>[], isWhole: boolean): void {
-    if (this.source.apply) this.source.apply(changes, isWhole);
+  /** With `whole`, the changes replace all rows. */
+  receive(changes: readonly FeedChange<T>[], whole?: StateFields): void {
+    if (this.source.apply) this.source.apply(changes, whole);
     else {
-      if (isWhole) for (const key of this.#rows.keys()) this.#set(key, undefined);
+      if (whole) for (const key of this.#rows.keys()) this.#set(key, undefined);
       for (const { Key, Value } of changes) this.#set(Key, Value);
     }
-    this.state.value = { rows: this.#rows, isLoaded: true };
+    this.#publish({ rows: this.#rows, isLoaded: true }, whole ? 0 : GATHER_MS);
   }
 
   #set(key: string, value: T | undefined): void {
@@ -63,15 +76,29 @@ export class Feed<T> {
   fail(error: unknown): void {
     if (isRefusal(error)) {
       this.id = "";
-      this.receive([], true);
-    } else if (this.state.peek().isLoaded) return;
-    this.state.value = { rows: this.#rows, isLoaded: false, error };
+      this.receive([], {});
+    } else if (this.#latest.isLoaded) return;
+    this.#publish({ rows: this.#rows, isLoaded: false, error }, 0);
+  }
+
+  #publish(state: FeedState<T>, delayMs: number): void {
+    this.#latest = state;
+    if (unpublished.size === 0)
+      setTimeout(
+        () =>
+          batch(() => {
+            for (const feed of unpublished) feed.state.value = feed.#latest;
+            unpublished.clear();
+          }),
+        delayMs,
+      );
+    unpublished.add(this);
   }
 
   /** Repeats the blocking query until `stop` aborts. */
   async poll(stop: AbortSignal): Promise<void> {
     const { poll } = this.source;
-    if (poll === undefined) return;
+    if (poll === undefined) return this.fail(new ClientError(404, "This needs a stream."));
     const consistency = agent.peek()?.Sleeps ? "default" : "stale";
     let index: Uint64 | undefined;
     this.id = "";
@@ -88,10 +115,13 @@ export class Feed<T> {
         if (read.index !== index)
           this.receive(
             (read.value ?? []).flatMap(poll.rows).map(([Key, Value]) => ({ Key, Value })),
-            true,
+            {},
           );
         index = read.index || 1;
         report(stop, false);
+        const following = this.source.follow?.(this, index, stop);
+        if (following) index = undefined;
+        await following;
         await pause(POLL_GAP_MS);
       } catch (error) {
         if (stop.aborted) return;

@@ -2,11 +2,14 @@
 import { signal } from "@preact/signals";
 import { useMemo } from "preact/hooks";
 import { decodeBase64, parseJson, stringifyJson } from "../../src/client/json.ts";
+import type { Uint64 } from "../../src/types/records.ts";
+import type { JournalRow } from "../model/changes.ts";
 import { batchesOf, isFolder, type KeyEdit, type KeyEntry, TRANSACTION_CHARS_MAX } from "../model/keys.ts";
 import { api, get, inTime, isRefusal, messageOf, statusOf } from "./agent.ts";
 import { Feed, type FeedState } from "./feed.ts";
 import { useFeed } from "./live.ts";
 import { notify, progress } from "./notices.ts";
+import { journal } from "./store.ts";
 
 /** Slashes are encoded only where a browser or the agent would otherwise rewrite the path to another key's. */
 const pathOf = (key: string): string =>
@@ -18,7 +21,40 @@ const NAMES_MAX = 50_000;
 const namesBelow = (prefix: string, separator?: string): Feed<unknown> =>
   new Feed({
     poll: { path: pathOf(prefix), query: { keys: true, separator }, rows: (name: string) => [[name, true]] },
+    follow: (feed, index, stop) => followNames(prefix, index, stop, separator ? null : feed),
   });
+
+/**
+ * Applies the journal's created and deleted keys to `feed`, which saves a connection and a download for each write.
+ * Without a feed, it resolves at the first such key. Returns undefined if there is no journal.
+ */
+function followNames(
+  prefix: string,
+  index: Uint64,
+  stop: AbortSignal,
+  feed: Feed<unknown> | null,
+): Promise<void> | undefined {
+  if (journal.peek().error !== undefined || stop.aborted) return undefined;
+  let rows: readonly JournalRow[] | undefined;
+  let seen = 0;
+  let unsubscribe: () => void;
+  return new Promise<void>((resolve) => {
+    stop.addEventListener("abort", () => resolve());
+    unsubscribe = journal.subscribe(({ history, isLoaded, error }) => {
+      if (!isLoaded && error === undefined) return;
+      rows ??= history.rows;
+      const fresh = rows
+        .slice(seen)
+        .filter(
+          (row) => row.Index > index && row.Kind === "kv" && row.Key.startsWith(prefix) && !(row.Before && row.After),
+        );
+      seen = rows.length;
+      if (!isLoaded || rows !== history.rows || fresh.some((row) => row.Incomplete || feed === null)) resolve();
+      else if (fresh.length > 0)
+        feed?.receive(fresh.map(({ Key, After }) => ({ Key, Value: After ? true : undefined })));
+    });
+  }).finally(() => unsubscribe());
+}
 
 const allNames = namesBelow("");
 /** A token may also be allowed to list its own folder but not the root. */

@@ -4,10 +4,13 @@ import { useLayoutEffect } from "preact/hooks";
 import { agent } from "./agent.ts";
 import { isSeen } from "./connection.ts";
 import type { Feed, FeedState } from "./feed.ts";
+import { stream } from "./stream.ts";
 
 const users = new Map<Feed<unknown>, number>();
 const polls = new Map<Feed<unknown>, AbortController>();
 let timer = 0;
+let canStream = true;
+let open: { feeds: Feed<unknown>[]; stop: AbortController } | undefined;
 
 /** Follows a feed while the component is shown. */
 export function useFeed<T>(feed: Feed<T>, isWanted = true): FeedState<T> {
@@ -33,7 +36,34 @@ function schedule(): void {
 
 function reconnect(): void {
   const wanted = agent.value !== null && isSeen.value ? [...users.keys()] : [];
-  const polled = wanted;
+  const streamed = canStream && !agent.value?.isConsul ? wanted.filter(({ source }) => source.of) : [];
+  keepStreaming(streamed);
+  keepPolling(wanted.filter((feed) => !streamed.includes(feed)));
+}
+
+function keepStreaming(feeds: Feed<unknown>[]): void {
+  if (feeds.length === open?.feeds.length && feeds.every((feed) => open?.feeds.includes(feed))) return;
+  open?.stop.abort();
+  const stop = new AbortController();
+  open = { feeds, stop };
+  if (feeds.length === 0) return;
+  void stream(feeds, stop.signal).then(() => {
+    if (stop.signal.aborted) return;
+    canStream = false;
+    schedule();
+  });
+}
+
+/** Makes a feed follow another watch. */
+export function retarget(feed: Feed<unknown>, of: string): void {
+  open?.stop.abort();
+  open = undefined;
+  feed.source.of = of;
+  feed.id = "";
+  schedule();
+}
+
+function keepPolling(polled: Feed<unknown>[]): void {
   for (const [feed, stop] of polls) {
     if (polled.includes(feed)) continue;
     stop.abort();

@@ -1,6 +1,7 @@
 // The current address as a signal, and navigation without reloading.
-import { signal } from "@preact/signals";
+import { computed, type ReadonlySignal, signal } from "@preact/signals";
 import { addressOf, type Place, placeOf } from "../model/address.ts";
+import { entry } from "../model/catalog.ts";
 
 /** The page's root as the browser sees it, including a proxy's prefix. */
 export const root = new URL(".", import.meta.url).pathname;
@@ -17,7 +18,10 @@ export const hasDraft = signal(false);
 export const href = (view: string, name = "", query: Record<string, string> = {}, dc = datacenter.value): string =>
   root + addressOf(dc, view, name, onlyLooks ? { ...query, look: "" } : query);
 
-export const parameter = (name: string): string => place.value.query.get(name) ?? "";
+const parameters = new Map<string, ReadonlySignal<string>>();
+/** A component that reads one parameter is not drawn again when another one changes. */
+export const parameter = (name: string): string =>
+  entry(parameters, name, () => computed(() => place.value.query.get(name) ?? "")).value;
 
 let shown = location.href;
 const mayLeave = (): boolean => !hasDraft.value || confirm("Discard your unsaved changes?");

@@ -1,5 +1,5 @@
 // The live data that several views share.
-import { computed } from "@preact/signals";
+import { computed, effect } from "@preact/signals";
 import {
   CatalogBuilder,
   type CatalogRow,
@@ -11,12 +11,13 @@ import {
 import { History, type JournalRow } from "../model/changes.ts";
 import { problemsOf } from "../model/problems.ts";
 import { Feed } from "./feed.ts";
+import { retarget, use } from "./live.ts";
 
 type NodeDump = NodeRow & { Services: ServiceRow[] | null; Checks: CheckRow[] | null };
 
 const builder = new CatalogBuilder();
-export const catalogFeed = new Feed<CatalogRow>({
-  of: "internal/ui/catalog",
+const catalogFeed = new Feed<CatalogRow>({
+  of: "internal/ui/nodes?flat",
   poll: {
     path: "internal/ui/nodes",
     rows: ({ Services, Checks, ...node }: NodeDump) =>
@@ -30,23 +31,51 @@ export const catalog = computed(() => ({ ...catalogFeed.state.value, ...builder.
 export const services = computed(() => worstFirst(catalog.value.services.values()));
 export const nodes = computed(() => worstFirst(catalog.value.nodes.values()));
 
+/** How many rows of the journal to read. The first view takes few, because the network may be bad. */
+const DEPTHS = [400, 2000, 10_000];
+let depth = 0;
+let isCut = false;
+const journalPath = (): string => `changes?limit=${DEPTHS[depth]}`;
+
 const history = new History();
-export const journalFeed = new Feed<JournalRow>({
-  of: "changes",
-  apply(changes, isWhole) {
-    if (isWhole) history.reset();
-    for (const row of changes) history.add(row as JournalRow);
+const journalFeed = new Feed<JournalRow>({
+  of: journalPath(),
+  apply(changes, whole) {
+    if (whole) {
+      history.reset(Date.parse(whole.Begins?.Time ?? ""));
+      isCut = changes.length === DEPTHS[depth];
+    }
+    for (const { Value } of changes) history.add(Value!);
   },
 });
+
+/** Whether the server may have older rows than the page has read. */
+export const hasOlderChanges = (): boolean => isCut && depth + 1 < DEPTHS.length;
+
+export function readOlderChanges(): void {
+  if (!hasOlderChanges()) return;
+  depth++;
+  isCut = false;
+  retarget(journalFeed, journalPath());
+}
+
 /** Never loaded from a Consul, which keeps no journal. */
 export const journal = computed(() => ({ ...journalFeed.state.value, history }));
 export const hasJournal = computed(() => journal.value.isLoaded);
 export const lastChangeMs = (kind: string, name: string): number | undefined =>
   journal.value.history.lastMs(kind, name);
 
-export const problems = computed(() =>
-  problemsOf(catalog.value, ({ Node, CheckID }) => lastChangeMs("check", `${Node}/${CheckID}`)),
-);
+/** The server remembers when a check began to fail for longer than it keeps the row. */
+const sinceFeed = new Feed<{ Status: string; Since: string | null }>({ of: "health/since" });
+
+export function statusSinceMs({ Node, CheckID, Status }: CheckRow): number | undefined {
+  const key = `${Node}/${CheckID}`;
+  if (Status === "passing") return lastChangeMs("check", key);
+  const row = sinceFeed.state.value.rows.get(key);
+  return row?.Since && row.Status === Status ? Date.parse(row.Since) : undefined;
+}
+
+export const problems = computed(() => problemsOf(catalog.value, statusSinceMs));
 /** Maintenance is listed with the problems, but is not one. */
 export const openProblems = computed(() => problems.value.filter(({ status }) => status !== "maintenance"));
 
@@ -61,3 +90,18 @@ export const sessionFeed = new Feed<Session>({
   of: "session/list",
   poll: { path: "session/list", rows: (session: Session) => [[session.ID, session]] },
 });
+
+const RECENT_MS = 3_600_000;
+
+/** Starts the feeds that every view needs. */
+export function followDatacenter(): void {
+  for (const feed of [catalogFeed, sinceFeed, journalFeed]) use(feed, 1);
+  // Read further back if a recent problem is older than the first rows, to find what changed before it.
+  effect(() => {
+    const { beginsMs } = journal.value.history;
+    const isBeyond = openProblems.value.some(
+      ({ sinceMs = 0 }) => sinceMs > Date.now() - RECENT_MS && sinceMs < beginsMs,
+    );
+    if (depth === 0 && isBeyond) readOlderChanges();
+  });
+}

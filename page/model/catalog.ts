@@ -1,5 +1,5 @@
 // Joins nodes, instances and checks. A change rebuilds only its node and that node's services.
-import { byName } from "./words.ts";
+import { byName, compare, sortKeyOf } from "./words.ts";
 
 /** `hit` is an instance that is out only because its node is critical. */
 export type Status = "critical" | "warning" | "maintenance" | "hit" | "passing";
@@ -41,6 +41,8 @@ export interface Instance {
   readonly tags: readonly string[];
   readonly meta: Meta;
   readonly status: Status;
+  /** Sorts by status, then by name. */
+  readonly order: string;
   /** Its own checks, without the node's. */
   readonly checks: readonly CheckRow[];
 }
@@ -49,6 +51,8 @@ export interface Instance {
 export interface Group {
   readonly name: string;
   readonly status: Status;
+  /** Sorts by status, then by name. */
+  readonly order: string;
   readonly instances: readonly Instance[];
   readonly counts: Counts;
 }
@@ -71,10 +75,10 @@ export function statusOfCheck({ CheckID, Status }: Pick<CheckRow, "CheckID" | "S
 
 /** Maintenance comes first, because checks are expected to fail during it. */
 const PRECEDENCE = ["maintenance", "critical", "warning"] as const;
-export const statusOfChecks = (checks: readonly CheckRow[]): Status =>
+const statusOfChecks = (checks: readonly CheckRow[]): Status =>
   PRECEDENCE.find((status) => checks.some((check) => statusOfCheck(check) === status)) ?? "passing";
 
-export function statusOnNode(own: Status, node: Status): Status {
+function statusOnNode(own: Status, node: Status): Status {
   if (own === "maintenance" || node === "maintenance") return "maintenance";
   if (node === "critical") return "hit";
   return own === "passing" ? node : own;
@@ -84,8 +88,8 @@ export function statusOnNode(own: Status, node: Status): Status {
 export const outOf = ({ counts }: Group): number => counts.critical + counts.hit + counts.maintenance;
 
 export const worstFirst = <T extends Group | Instance>(items: Iterable<T>): T[] =>
-  [...items].sort((a, b) => STATUSES.indexOf(a.status) - STATUSES.indexOf(b.status) || byName(nameOf(a), nameOf(b)));
-const nameOf = (item: Group | Instance): string => ("id" in item ? item.id : item.name);
+  [...items].sort((a, b) => compare(a.order, b.order));
+const orderOf = (status: Status, name: string): string => sortKeyOf(`${"abcde"[STATUSES.indexOf(status)]}${name}`);
 
 export const tagsOf = ({ instances }: Group): string[] =>
   [...new Set(instances.flatMap(({ tags }) => tags))].sort(byName);
@@ -129,12 +133,13 @@ export class CatalogBuilder {
     this.#changed.clear();
     for (const [name, fresh] of added) {
       const kept = this.#services.get(name)?.instances.filter((instance) => !removed.has(instance)) ?? [];
-      const instances = kept.concat(fresh);
+      const instances = worstFirst(kept.concat(fresh));
       const counts = countsOf(instances);
       const worst = STATUSES.find((status) => counts[status] > 0);
       const isDown = counts.hit > 0 && counts.passing + counts.warning === 0;
-      if (worst === undefined) this.#services.delete(name);
-      else this.#services.set(name, { name, instances, counts, status: isDown ? "critical" : worst });
+      const status = isDown ? "critical" : worst;
+      if (status === undefined) this.#services.delete(name);
+      else this.#services.set(name, { name, instances, counts, status, order: orderOf(status, name) });
     }
     return { nodes: this.#nodes, services: this.#services };
   }
@@ -154,6 +159,7 @@ function nodeOf(rows: Iterable<CatalogRow>): CatalogNode | null {
   const status = statusOfChecks(checks.get("") ?? []);
   const instances = services.map(({ ID, Service, Address, Port, Tags, Meta }): Instance => {
     const own = checks.get(ID) ?? [];
+    const state = statusOnNode(statusOfChecks(own), status);
     const host = Address || address;
     return {
       key: `${name}/${ID}`,
@@ -164,10 +170,20 @@ function nodeOf(rows: Iterable<CatalogRow>): CatalogNode | null {
       tags: Tags ?? [],
       meta: Meta,
       checks: own,
-      status: statusOnNode(statusOfChecks(own), status),
+      status: state,
+      order: orderOf(state, `${ID} ${name}`),
     };
   });
-  return { name, address, meta, status, instances, checks: checks.get("") ?? [], counts: countsOf(instances) };
+  return {
+    name,
+    address,
+    meta,
+    status,
+    order: orderOf(status, name),
+    instances,
+    checks: checks.get("") ?? [],
+    counts: countsOf(instances),
+  };
 }
 
 function countsOf(instances: readonly Instance[]): Counts {

@@ -1,26 +1,24 @@
 // Turns the server's journal into lines for people, and answers "since when?".
+import type { JournalRow as ApiRow } from "../../src/types/journal.ts";
 import { type Catalog, type CheckRow, type ServiceRow, type Status, statusOfCheck } from "./catalog.ts";
 import { type KeyEntry, mentions } from "./keys.ts";
 import type { Problem } from "./problems.ts";
 import { firstLine } from "./words.ts";
 
-type Fields = Partial<KeyEntry & CheckRow & ServiceRow & { ServiceName: string; Truncated: boolean }>;
+type Fields = Partial<
+  KeyEntry & CheckRow & ServiceRow & { ServiceName: string; Description: string; Withheld: string }
+>;
 
-/** A row of /v1/watch/changes (docs/watching.md). */
-export interface JournalRow {
-  Index: number;
-  Time?: string | null;
-  By?: { Name?: string; Accessor?: string; Address?: string; Agent?: string; Reason?: string } | null;
-  Kind: string;
-  Key: string;
-  Before?: Fields | null;
-  After?: Fields | null;
+/** A row of /v1/watch/changes, with the fields that the page reads. */
+export interface JournalRow extends Omit<ApiRow, "Before" | "After"> {
+  Before: Fields | null;
+  After: Fields | null;
 }
 
 export interface Change {
   readonly row: JournalRow;
   readonly atMs: number;
-  readonly kind: "health" | "catalog" | "keys" | "locks" | "config";
+  readonly kind: "health" | "catalog" | "keys" | "locks" | "config" | "access";
   readonly mark: Status | "+" | "−" | "~" | "lock";
   readonly title: string;
   readonly text: string;
@@ -65,6 +63,16 @@ function changeOf(row: JournalRow): Change | null {
         title: ID,
         text: `${["added on", "changed on", "left"][step]} ${node}`,
       };
+    case "token":
+    case "policy":
+    case "role":
+      return {
+        ...common,
+        kind: "access",
+        view: "acls",
+        title: `${Kind} ${(After ?? Before)?.Name || (After ?? Before)?.Description || Key}`,
+        name: `${Kind === "policy" ? "policies" : `${Kind}s`}/${ID || Key}`,
+      };
     case "check":
       return healthChange(row);
     default:
@@ -95,7 +103,7 @@ function healthChange(row: JournalRow): Change | null {
 }
 
 const statusIn = (check: Fields | null | undefined): Status => (check ? statusOfCheck(check as CheckRow) : "passing");
-const timeOf = ({ Time }: JournalRow): number => Date.parse(Time ?? "");
+const timeOf = ({ Time }: JournalRow): number => Date.parse(Time);
 
 const ROWS_MAX = 10_000;
 const HINT_MS = 60_000;
@@ -103,14 +111,16 @@ const HINT_MS = 60_000;
 /** The rows received so far, oldest first. */
 export class History {
   changes: Change[] = [];
-  #rows: JournalRow[] = [];
+  /** A new array after each reset. */
+  rows: JournalRow[] = [];
+  /** Nothing is known before this time. */
+  beginsMs = 0;
   readonly #times = new Map<string, number>();
 
   add(row: JournalRow): void {
     const atMs = timeOf(row);
-    // Entries from an older server have no time.
-    if (!(atMs > 0)) return;
-    this.#rows.push(row);
+
+    this.rows.push(row);
     const { Node, CheckID, ServiceID, ID } = row.After ?? row.Before ?? {};
     if (row.Kind === "check" && row.Before?.Status !== row.After?.Status)
       this.#times.set(`check/${Node}/${CheckID}`, atMs);
@@ -121,12 +131,13 @@ export class History {
       if (change.view === "services") this.#times.set(`instance/${Node}/${ServiceID ?? ID}`, atMs);
       if (change.kind === "locks") this.#times.set(`lock/${change.name}`, atMs);
     }
-    if (this.#rows.length > 2 * ROWS_MAX) this.reset(this.#rows.slice(-ROWS_MAX));
+    if (this.rows.length > 2 * ROWS_MAX) this.reset(timeOf(this.rows.at(-ROWS_MAX)!), this.rows.slice(-ROWS_MAX));
   }
 
-  reset(rows: readonly JournalRow[] = []): void {
+  reset(beginsMs: number, rows: readonly JournalRow[] = []): void {
+    this.beginsMs = beginsMs;
     this.changes = [];
-    this.#rows = [];
+    this.rows = [];
     this.#times.clear();
     for (const row of rows) this.add(row);
   }
@@ -145,6 +156,7 @@ export class History {
         change.atMs >= sinceMs - HINT_MS &&
         change.kind !== "health" &&
         change.kind !== "locks" &&
+        change.kind !== "access" &&
         change.view !== "nodes" &&
         mentions(change.name, name),
     );
@@ -152,7 +164,7 @@ export class History {
 
   /**
    * How many of today's instances were out at the end of each minute, oldest first. It undoes the journal's rows one by
-   * one, and stops at an hour or at the oldest row.
+   * one, and stops at an hour or where the journal begins.
    */
   outByMinute({ nodes }: Catalog, nowMs: number): number[] {
     const critical = new Map<string, CheckRow>();
@@ -164,13 +176,13 @@ export class History {
       if (node.counts.passing < node.instances.length)
         for (const { checks } of [node, ...node.instances]) for (const check of checks) note(check, check.Status);
     const counts: number[] = [];
-    for (let at = this.#rows.length - 1; at >= 0 && counts.length < 60;) {
+    for (let at = this.rows.length - 1; counts.length < 60 && nowMs - counts.length * 60_000 >= this.beginsMs;) {
       const out = [...critical.values()].flatMap(({ Node, ServiceID }) =>
         ServiceID ? `${Node}/${ServiceID}` : (nodes.get(Node.toLowerCase())?.instances.map(({ key }) => key) ?? []),
       );
       counts.unshift(new Set(out).size);
-      for (; at >= 0 && timeOf(this.#rows[at]!) > nowMs - counts.length * 60_000; at--) {
-        const { Kind, Before, After } = this.#rows[at]!;
+      for (; at >= 0 && timeOf(this.rows[at]!) > nowMs - counts.length * 60_000; at--) {
+        const { Kind, Before, After } = this.rows[at]!;
         if (Kind === "check") note((Before ?? After) as CheckRow, Before?.Status);
       }
     }

@@ -76,7 +76,7 @@ function ofNode({ name, status, checks, instances }: CatalogNode, { services }: 
 
 function ofService(service: Group, since: Since): Problem[] {
   const causes = new Map<string, { instances: Instance[]; checks: CheckRow[] }>();
-  const failing = service.instances.filter(({ status }) => status !== "passing").sort((a, b) => byName(a.id, b.id));
+  const failing = service.instances.filter(({ status }) => status !== "passing");
   for (const instance of failing) {
     const check = instance.checks.find((each) => statusOfCheck(each) === instance.status);
     // Without a failing check of its own, it belongs to its node's problem.

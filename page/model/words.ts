@@ -20,8 +20,8 @@ export const size = (bytes: number): string => (bytes < 1024 ? `${bytes} B` : `$
 export const exactTime = (ms: number): string =>
   new Date(ms - new Date(ms).getTimezoneOffset() * 60_000).toISOString().slice(0, 19).replace("T", " ");
 
-/** "14:28", in the reader's zone. */
-export const clockTime = (ms: number): string => exactTime(ms).slice(11, 16);
+/** "14:28" in the reader's zone, with the date if that was more than 12 hours ago. */
+export const clockTime = (ms: number): string => exactTime(ms).slice(Date.now() - ms > 43_200_000 ? 0 : 11, 16);
 
 /** "cart, ledger, search and 6 more". */
 export const someOf = (names: readonly string[]): string =>
@@ -30,7 +30,12 @@ export const someOf = (names: readonly string[]): string =>
 export const firstLine = (text: string): string => /\S.{0,399}/.exec(text)?.[0] ?? "";
 
 /** Sorts "web-2" before "web-10". */
-export const byName: (a: string, b: string) => number = new Intl.Collator("en", { numeric: true }).compare;
+export const byName = (a: string, b: string): number => compare(sortKeyOf(a), sortKeyOf(b));
+
+/** Comparing these keys is several times faster than `Intl.Collator`. */
+export const sortKeyOf = (name: string): string =>
+  name.toLowerCase().replace(/\d+/g, (digits) => digits.padStart(10, "0"));
+export const compare = (a: string, b: string): number => (a < b ? -1 : +(a > b));
 
 /** Quotes a stored name for a command that the reader may paste into a shell. */
 export const shellWord = (word: string): string =>

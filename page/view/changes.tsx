@@ -1,13 +1,13 @@
 // The journal, newest first.
 import { useMemo, useState } from "preact/hooks";
 import { href, parameter, setParameter } from "../data/place.ts";
-import { journal } from "../data/store.ts";
+import { hasOlderChanges, journal, readOlderChanges } from "../data/store.ts";
 import { authorOf, type Change, type JournalRow } from "../model/changes.ts";
 import { entryText } from "../model/config.ts";
 import { type DiffLine, diffLines } from "../model/diff.ts";
 import { textOf } from "../model/keys.ts";
 import { clockTime, exactTime, firstLine } from "../model/words.ts";
-import { useHeld } from "./held.ts";
+import { release, useHeld } from "./held.ts";
 import { Icon } from "./marks.tsx";
 import { Age, Bar, Button, Diff, Secret } from "./parts.tsx";
 import { Waiting } from "./table.tsx";
@@ -19,6 +19,7 @@ const KINDS = {
   keys: "Keys",
   locks: "Locks",
   config: "Config",
+  access: "Access",
 };
 const PAGE = 25;
 
@@ -36,7 +37,11 @@ export function Changes({ about }: { about?: (change: Change) => boolean }) {
   );
   const { rows, waiting, classOf } = useHeld(newest, (change) => change);
   if (!state.isLoaded) return null;
-  const oldest = state.history.changes[0];
+  const showEarlier = (): void => {
+    release();
+    if (rows.length < most) readOlderChanges();
+    else setMost(most + 4 * PAGE);
+  };
   const minuteOf = (change?: Change): number => Math.floor((change?.atMs ?? 0) / 60_000);
   return (
     <section aria-label="Changes">
@@ -65,22 +70,18 @@ export function Changes({ about }: { about?: (change: Change) => boolean }) {
         ))}
       </div>
       <p class="foot">
-        {rows.length >= most ? (
-          <Button run={() => setMost(most + 4 * PAGE)}>Show earlier changes</Button>
-        ) : oldest ? (
-          `${rows.length === 0 ? "None. " : ""}Changes before ${clockTime(oldest.atMs)} are not known.`
-        ) : (
-          "The server knows of no recent changes."
-        )}
+        {rows.length < most &&
+          `${rows.length === 0 ? "None" : "That is all"} since ${clockTime(state.history.beginsMs)}${hasOlderChanges() ? "" : ", when the journal begins"}. `}
+        {(rows.length >= most || hasOlderChanges()) && <Button run={showEarlier}>Show earlier changes</Button>}
       </p>
     </section>
   );
 }
 
-/** The text of one side of a change. Null if it is binary, or too long for the journal. */
+/** The text of one side of a change. Null if it is binary, or the journal withholds it. */
 function contentOf({ Kind }: JournalRow, side: JournalRow["After"]): string | null {
   if (!side) return "";
-  if (side.Truncated) return null;
+  if (side.Withheld) return null;
   return Kind === "kv" ? textOf(side.Value ?? null) : entryText(side);
 }
 

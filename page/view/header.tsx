@@ -74,7 +74,8 @@ function Navigation() {
   };
   useEffect(() => {
     // On a phone the bar scrolls sideways.
-    document.querySelector("header [aria-current=page]")?.scrollIntoView({ block: "nearest", inline: "nearest" });
+    const link = document.querySelector<HTMLElement>("header [aria-current=page]");
+    link?.parentElement?.scrollTo(link.offsetLeft - innerWidth / 2, 0);
   }, [currentView.value]);
   return (
     <nav aria-label="Views">

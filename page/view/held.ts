@@ -44,7 +44,8 @@ const FRESH_MS = 2000;
 
 export function useHeld<T>(items: readonly T[], keyOf: (item: T) => unknown): Held<T> {
   const last = useRef({ rows: items, place: place.peek(), addedMs: new Map<unknown, number>() }).current;
-  if (last.place !== place.peek() || last.rows.length === 0) Object.assign(last, { rows: items, place: place.peek() });
+  if ((last.place !== place.peek() && !isHeld.peek()) || last.rows.length === 0)
+    Object.assign(last, { rows: items, place: place.peek() });
   let current: Map<unknown, T> | undefined;
   let waiting = 0;
   const holds = isHeld.value;

@@ -1,7 +1,7 @@
 // The instances of a service or of a node.
 import { useMemo } from "preact/hooks";
 import { href, parameter } from "../data/place.ts";
-import { catalog, lastChangeMs } from "../data/store.ts";
+import { catalog, statusSinceMs } from "../data/store.ts";
 import {
   type CheckRow,
   type Group,
@@ -51,11 +51,12 @@ export function Instances({ of, onNode = false }: { of: Group; onNode?: boolean 
         <Filter what="instances" hint="id, tag:, node:" />
       </Bar>
       <Table
+        isPure
         label="Instances"
         rows={rows}
         keyOf={({ key }) => key}
         empty={query ? undefined : <Empty>No service runs here.</Empty>}
-        age={{ title: "Since", kind: "instance" }}
+        age={{ title: "Since", kind: "instance", instancesOf: (row) => [row] }}
         columns={[
           {
             title: "Instance",
@@ -128,7 +129,7 @@ export function Checks({ of }: { of: readonly CheckRow[] }) {
             <p class="title">
               <b>{check.Name}</b> <span class="dim">{check.Notes || check.CheckID}</span>
             </p>
-            <Age ms={lastChangeMs("check", `${check.Node}/${check.CheckID}`)} before="for " />
+            <Age ms={statusSinceMs(check)} before="for " />
             {check.Output && <pre class="output">{check.Output}</pre>}
           </article>
         ))}

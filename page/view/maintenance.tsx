@@ -1,6 +1,7 @@
 // Starts and ends maintenance for a node or an instance, at the agent that owns it.
 import { agent, put } from "../data/agent.ts";
 import { notify } from "../data/notices.ts";
+import { datacenter } from "../data/place.ts";
 import { canWrite } from "../data/reads.ts";
 import { catalog } from "../data/store.ts";
 import { type CatalogNode, type Instance, statusOfCheck } from "../model/catalog.ts";
@@ -56,7 +57,7 @@ export function Maintenance({ of }: { of: Instance | CatalogNode }) {
       run: change,
     });
   // A Consul ignores `?node=`, and would put its own node into maintenance.
-  const canForward = false as boolean;
+  const canForward = !agent.value?.isConsul && datacenter.value === agent.value?.Datacenter;
   return (
     <Button shortcut="m" run={canForward ? (current ? change : start) : showCommand}>
       {current ? `End maintenance${canForward ? "" : "…"}` : "Maintenance…"}

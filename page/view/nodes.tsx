@@ -44,6 +44,7 @@ export function Nodes() {
             <Filter what="nodes" hint="name, meta.zone:" />
           </Bar>
           <Table
+            isPure
             label="Nodes"
             rows={rows}
             keyOf={({ name }) => name}

@@ -45,15 +45,15 @@ function Spark() {
   );
   const most = Math.max(...counts);
   if (counts.length < 2 || most === 0) return null;
-  const start = 240 - counts.length * 4;
-  const steps = counts.map((out) => `V${30 - (out / most) * 28}h4`).join("");
+
+  const steps = counts.map((out) => `V${30 - (out / most) * 28}h${240 / counts.length}`).join("");
   const span = counts.length === 60 ? "last hour" : `last ${counts.length} min`;
   return (
     <div class="spark wide">
       <svg width="240" height="32" role="img" aria-label={`Up to ${count(most, "instance")} out in the ${span}`}>
         <path class="axis" d="M0 30.5h240" />
-        <path class="area" d={`M${start} 30${steps}V30`} />
-        <path d={`M${start} 30${steps}`} />
+        <path class="area" d={`M0 30${steps}V30`} />
+        <path d={`M0 30${steps}`} />
       </svg>
       instances out, {span}
     </div>

@@ -69,10 +69,11 @@ export function ServiceTable({ title }: { title?: string }) {
       </Bar>
       {all.length > 0 && (
         <Table
+          isPure
           label="Services"
           rows={rows}
           keyOf={({ name }) => name}
-          age={{ title: "Changed", kind: "services" }}
+          age={{ title: "Changed", kind: "services", instancesOf: ({ instances }) => instances }}
           columns={[
             {
               title: "Service",

@@ -1,7 +1,9 @@
 // A table that draws only the rows near the window. All rows have the same height.
+import { computed } from "@preact/signals";
 import type { ComponentChildren } from "preact";
-import { useEffect, useRef, useState } from "preact/hooks";
+import { useEffect, useMemo, useRef, useState } from "preact/hooks";
 import { hasJournal, lastChangeMs } from "../data/store.ts";
+import type { Instance } from "../model/catalog.ts";
 import { count } from "../model/words.ts";
 import { release, useHeld } from "./held.ts";
 import { rowHash, selectRow } from "./keyboard.ts";
@@ -20,14 +22,16 @@ interface Props<T> {
   keyOf: (row: T) => string;
   columns: readonly Column<T>[];
   /** Adds a column of times from the journal, if there is one. `kind` and the row's key say what to look up. */
-  age?: { title: string; kind: string };
+  age?: { title: string; kind: string; instancesOf?(row: T): readonly Instance[] };
   empty?: ComponentChildren;
+  /** The cells depend on nothing but their row, so an unchanged row is not drawn again. */
+  isPure?: boolean;
 }
 
 /** Rows are drawn in blocks, so that most scroll events change nothing. */
-const BLOCK = 8;
+const BLOCK = 4;
 /** Shorter tables are drawn whole, so that the browser's own search finds every row. */
-const WHOLE_MAX = 48;
+const WHOLE_MAX = 40;
 /** Must match `--row` in the style sheet. */
 const tall = matchMedia("(pointer: coarse), (max-width: 760px)");
 const rowHeight = (): number => (tall.matches ? 36 : 28);
@@ -45,12 +49,13 @@ export function Table<T>({
   keyOf,
   columns: given,
   age,
+  isPure,
   empty = <Empty>Nothing matches the filter.</Empty>,
 }: Props<T>) {
   const { rows, waiting, classOf } = useHeld(items, keyOf);
   const box = useRef<HTMLDivElement>(null);
   const [first, setFirst] = useState(0);
-  const [visible, setVisible] = useState(32);
+  const [visible, setVisible] = useState(20);
   const isLong = rows.length > WHOLE_MAX;
   useEffect(() => {
     if (!isLong) return undefined;
@@ -76,7 +81,7 @@ export function Table<T>({
   if (rows.length === 0) return <>{empty}</>;
   const columns = [...given];
   if (age && hasJournal.value) {
-    const cell = (row: T) => <Age ms={lastChangeMs(age.kind, keyOf(row))} />;
+    const cell = (row: T) => <LastChange kind={age.kind} name={keyOf(row)} instances={age.instancesOf?.(row)} />;
     columns.splice(columns.findLastIndex((column) => !column.class?.includes("controls")) + 1, 0, {
       title: age.title,
       class: "xs end wide",
@@ -104,9 +109,7 @@ export function Table<T>({
           {spacer(from)}
           {rows.slice(from, from + drawn).map((row, at) => (
             <tr key={keyOf(row)} class={classOf(row)} data-row={keyOf(row)} aria-rowindex={from + at + 2}>
-              {columns.map((column) => (
-                <td class={column.class}>{column.cell(row)}</td>
-              ))}
+              <Cells row={row} columns={columns} version={isPure ? columns.length : columns} />
             </tr>
           ))}
           {spacer(rows.length - from - drawn)}
@@ -114,4 +117,28 @@ export function Table<T>({
       </table>
     </div>
   );
+}
+
+function Cells<T>({ row, columns, version }: { row: T; columns: readonly Column<T>[]; version: unknown }) {
+  return useMemo(
+    () => (
+      <>
+        {columns.map((column) => (
+          <td class={column.class}>{column.cell(row)}</td>
+        ))}
+      </>
+    ),
+    [row, version],
+  );
+}
+
+/** An instance that is out with its node changed when the node did. */
+function LastChange({ kind, name, instances }: { kind: string; name: string; instances?: readonly Instance[] }) {
+  const latest = useMemo(() => {
+    const lost = [...new Set(instances?.filter(({ status }) => status === "hit").map(({ node }) => node))];
+    return computed(() =>
+      Math.max(lastChangeMs(kind, name) ?? 0, ...lost.map((node) => lastChangeMs("nodes", node) ?? 0)),
+    );
+  }, [kind, name, instances]);
+  return <Age ms={latest.value || undefined} />;
 }

@@ -14,7 +14,7 @@ const FIRST_MS = 10_000;
 const REFUSALS_MAX = 3;
 
 /** One message of a stream. */
-interface Message {
+export interface Message {
   Event: "state" | "change" | "progress" | "compacted" | "end";
   ID: string;
   Index?: number | bigint;

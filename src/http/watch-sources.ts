@@ -18,6 +18,7 @@ import type { Context } from "./context.ts";
 import { healthArgs } from "./health.ts";
 import { checkKey, entryJson } from "./kv.ts";
 import { narrowingOf } from "./narrowing.ts";
+import { flatCatalog } from "./page-catalog.ts";
 import { instancesSeenFrom, nodesSeenFrom } from "./wan-addresses.ts";
 import { continues, ensureHistoryId, Querier } from "./watch-querier.ts";
 
@@ -92,12 +93,18 @@ function compared(before: Rows, after: Rows, index: number): readonly string[] {
  * Watches a list by diffing consecutive answers. Old answers are not stored, so a watch can resume from a position only
  * if the list has not changed since.
  */
-function list<A, R>(c: Context, endpoint: QueryEndpoint<A, R>, args: A, rowsOf: (value: R) => Row[]): Followed {
+function list<A, R>(
+  c: Context,
+  endpoint: QueryEndpoint<A, R>,
+  args: A,
+  rowsOf: (value: R) => Row[],
+  shape = "rows",
+): Followed {
   const querier = new Querier(c);
   let sent = NOTHING;
   const rows = ({ shared }: Answer<R>): Rows => {
     const { translateWanAddrs } = c.agent.config;
-    const form = translateWanAddrs ? "rows-wan" : "rows";
+    const form = translateWanAddrs ? `${shape}-wan` : shape;
     let made = shared.encodings.get(form) as Rows | undefined;
     if (made === undefined) shared.encodings.set(form, (made = new Map(rowsOf(shared.read.value))));
     return made;
@@ -195,6 +202,8 @@ export const serviceSummariesOf = (c: Context): Followed =>
 
 /** The nodes with their services and checks. */
 export const nodeSummariesOf = (c: Context): Followed =>
-  list(c, uiNodes, c.query.get("filter") ?? "", (nodes) =>
-    nodes.map((node): Row => [node.Node.Node, stringifyJson(nodeInfoShape(node), false)]),
-  );
+  c.query.has("flat")
+    ? list(c, uiNodes, c.query.get("filter") ?? "", flatCatalog, "flat-rows")
+    : list(c, uiNodes, c.query.get("filter") ?? "", (nodes) =>
+        nodes.map((node): Row => [node.Node.Node, stringifyJson(nodeInfoShape(node), false)]),
+      );

@@ -11,6 +11,7 @@ import type { Reply } from "./reply.ts";
 import type { RouteRow } from "./route-table.ts";
 import { decodeTail } from "./target.ts";
 import { FollowedJournal } from "./watch-journal.ts";
+import { caughtUp } from "./watch-once.ts";
 import {
   checksOf,
   failingChecksOf,
@@ -95,7 +96,7 @@ const WATCHES: readonly Watch[] = [
   },
   {
     path: "/v1/watch/internal/ui/nodes",
-    params: ["filter", ...PARAMS],
+    params: ["filter", "flat", ...PARAMS],
     summary: "Streams the nodes with their services and checks, followed by every change; not in Consul",
     follow: nodeSummariesOf,
   },
@@ -118,9 +119,9 @@ export const watchRoutes: readonly RouteRow[] = [
   {
     method: "GET",
     path: "/v1/watch",
-    params: ["of", ...PARAMS],
+    params: ["of", "once", ...PARAMS],
     summary: "Streams several watches in one reply; not in Consul",
-    handle: (c) => streamed(c, (since, signal) => mergedFeed(watchesOf(c), since, signal)),
+    handle: (c) => streamed(c, (since, signal) => mergedFeed(watchesOf(c), since, signal), c.query.has("once")),
   },
 ];
 
@@ -163,7 +164,11 @@ function namedWatch(c: Context, name: string): NamedWatch {
 }
 
 /** Waits for the first message before replying, so that an early failure becomes an ordinary HTTP error. */
-async function streamed(c: Context, open: (since: string, signal: AbortSignal) => Feed): Promise<Reply> {
+async function streamed(
+  c: Context,
+  open: (since: string, signal: AbortSignal) => Feed,
+  isOnce = false,
+): Promise<Reply> {
   const { query, request } = c;
   checkParams(query);
   const since = query.get("since") ?? request.header("last-event-id") ?? "";
@@ -184,5 +189,6 @@ async function streamed(c: Context, open: (since: string, signal: AbortSignal) =
       over.abort();
     }
   })();
+  if (isOnce) return caughtUp(rest, query.all("of").length);
   return eventStream(rest, () => over.abort());
 }

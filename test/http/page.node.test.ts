@@ -77,3 +77,17 @@ test("proconsul ui: the code works once, and only the pass reaches the agent", a
     [401, 401, "http://agent/v1/a?b secret"],
   );
 });
+
+test("page: ?once ends when every watch has caught up, even if a state has several parts", async (t) => {
+  const fetch = await start(t, {});
+  for (const name of "abc") await fetch("PUT", `/v1/kv/big/${name}`, "x".repeat(300_000));
+  await fetch("PUT", "/v1/catalog/register", { Node: "a/b", Address: "192.0.2.1", Service: { Service: "web" } });
+  const path = "/v1/watch?once&of=kv/big/&of=internal/ui/nodes%3Fflat";
+  const { text } = await fetch("GET", path);
+  for (const key of ["big/c", "service/a%2Fb/web"]) assert.ok(text.includes(`"Key":"${key}"`), key);
+  const since = [...text.matchAll(/^id: (.*)$/gm)].at(-1)?.[1];
+  assert.deepEqual((await fetch("GET", `${path}&since=${since}`)).text.match(/^event: .*/gm), [
+    "event: progress",
+    "event: progress",
+  ]);
+});

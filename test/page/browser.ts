@@ -4,6 +4,7 @@ import { existsSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import axe from "axe-core";
 import { type Browser, type BrowserContextOptions, chromium, type Locator, type Page } from "playwright-core";
+import { eventually } from "../support/eventually.ts";
 
 /** Generous, because tests wait for conditions and the machine may be busy. */
 export const PATIENCE_MS = 60_000;
@@ -66,7 +67,7 @@ export class Visitor {
 
   async #fail(what: string): Promise<never> {
     throw new Error(
-      `${what} at ${this.page.url()}:\n${(await this.page.innerText("body")).replaceAll(/\s+/g, " ").slice(0, 1500)}`,
+      `${what} at ${this.page.url()}:\n${(await this.page.innerText("main")).replaceAll(/\s+/g, " ").slice(0, 1500)}`,
     );
   }
 
@@ -85,10 +86,25 @@ export class Visitor {
     await this.page.mouse.move(0, 0);
   }
 
+  /** Opens a view without loading the page again, as the Back button does. */
+  async goTo(path: string): Promise<void> {
+    await this.page.evaluate((to) => {
+      history.pushState(null, "", `/ui/dc1/${to}`);
+      dispatchEvent(new PopStateEvent("popstate"));
+    }, path);
+  }
+
   async signIn(token: string): Promise<void> {
-    const field = this.page.getByLabel("Token", { exact: true }).last();
-    await field.fill(token);
-    await Promise.all([this.page.waitForEvent("load"), field.press("Enter")]);
+    // One step, because a form may be replaced while the view is still loading.
+    const submit = (text: string): boolean => {
+      const field = document.querySelector<HTMLInputElement>("input[type=password]");
+      if (field !== null) Object.assign(field, { value: text }).form?.requestSubmit();
+      return field !== null;
+    };
+    await Promise.all([
+      this.page.waitForEvent("load"),
+      eventually("a field for the token", () => this.page.evaluate(submit, token).catch(() => true), PATIENCE_MS),
+    ]);
   }
 
   clipboard(): Promise<string> {

@@ -1,0 +1,82 @@
+// Follows several feeds over one connection (docs/watching.md), because a browser allows only six to an agent.
+import { type Message, messagesOf } from "../../src/client/stream.ts";
+import { ClientError } from "../../src/client/transport.ts";
+import { agent, api, isRefusal } from "./agent.ts";
+import { lostSince, pause, report } from "./connection.ts";
+import { type Feed, type FeedChange, RETRY_MS, type StateFields } from "./feed.ts";
+
+/** The server sends something about every 25 s. */
+const SILENT_MS = 45_000;
+/** If the agent answers other requests but sends nothing here for this long, a proxy is buffering the stream. */
+const FIRST_MS = 20_000;
+const NO_ID = "-";
+
+type NamedMessage = Partial<Omit<Message, "Event">> & StateFields & { Event?: string; Of?: string; Status?: number };
+
+let hasWorked = false;
+
+/** Reconnects until `stop` aborts. Returns earlier only if streams cannot be used. */
+export async function stream(feeds: readonly Feed<unknown>[], stop: AbortSignal): Promise<void> {
+  while (!stop.aborted) {
+    const silence = new AbortController();
+    try {
+      // A stream cannot be compressed, so the states come in an ordinary reply first. A Worker holds only streams.
+      if (!agent.value?.Sleeps) await read(feeds, stop, silence, true);
+      await read(feeds, stop, silence, false);
+    } catch (error) {
+      if (stop.aborted) return;
+      const isBuffered = !hasWorked && silence.signal.aborted && lostSince.value === null && !agent.value?.Sleeps;
+      if (isRefusal(error) || isBuffered) return report(stream, false);
+      for (const feed of feeds) feed.fail(error);
+    } finally {
+      silence.abort();
+    }
+    if (stop.aborted) return;
+    report(stream, true);
+    await pause(RETRY_MS);
+  }
+}
+
+async function read(
+  feeds: readonly Feed<unknown>[],
+  stop: AbortSignal,
+  silence: AbortController,
+  once: boolean,
+): Promise<void> {
+  let timer = setTimeout(() => silence.abort(), FIRST_MS);
+  const names = feeds.map(({ source }) => source.of ?? "");
+  const { body } = await api.send({
+    method: "GET",
+    path: "watch",
+    // Stale reads keep the page working without a leader.
+    query: { of: names, once, since: feeds.map(({ id }) => id || NO_ID).join(), stale: !agent.value?.Sleeps },
+    options: { signal: AbortSignal.any([stop, silence.signal]) },
+  });
+  const reader = body!.getReader();
+  const next = (): Promise<ReadableStreamReadResult<Uint8Array>> => {
+    clearTimeout(timer);
+    timer = setTimeout(() => silence.abort(), hasWorked ? SILENT_MS : FIRST_MS);
+    return reader.read();
+  };
+  const parts: FeedChange<unknown>[][][] = [];
+  const unheard = new Set(feeds);
+  for await (const message of messagesOf(next) as AsyncIterable<NamedMessage>) {
+    const { Event, ID = "", Of = "", Part, More, Changes = [], Status = 0, Reason = "" } = message;
+    hasWorked ||= !once;
+    if (stop.aborted) return;
+    if (Event === "end") throw new Error(Reason);
+    const at = names.indexOf(Of);
+    const feed = feeds[at];
+    if (feed === undefined) continue;
+    feed.id = ID.split(",")[at] ?? "";
+    if (Part === 0) parts[at] = [];
+    if (Event === "state") parts[at]?.push(Changes);
+    if (More || Event === "compacted") continue;
+    if (Event === "state") feed.receive(parts[at]?.splice(0).flat() ?? [], message);
+    else if (Event === "change") feed.receive(Changes);
+    else if (Event === "failed") feed.fail(new ClientError(Status, Reason));
+    // The page is current again only once every feed has caught up.
+    if (unheard.delete(feed) && unheard.size === 0) report(stream, false);
+  }
+  clearTimeout(timer);
+}

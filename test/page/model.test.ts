@@ -1,0 +1,187 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { addressOf, placeOf } from "../../page/model/address.ts";
+import { CatalogBuilder, type CatalogRow, type CheckRow } from "../../page/model/catalog.ts";
+import { History, type JournalRow } from "../../page/model/changes.ts";
+import { diffLines, mergeLines } from "../../page/model/diff.ts";
+import { formatJson, jsonFault } from "../../page/model/json.ts";
+import { batchesOf, childrenOf, textOf, valueOf } from "../../page/model/keys.ts";
+import { problemsOf, trafficSummary } from "../../page/model/problems.ts";
+import { bestMatches, serviceFilter } from "../../page/model/search.ts";
+import { shellWord } from "../../page/model/words.ts";
+
+const check = (Node: string, ServiceID: string, Status: string, Output = "", CheckID = ServiceID): CheckRow => ({
+  Node,
+  ServiceID,
+  Status,
+  Output,
+  CheckID,
+  Name: CheckID,
+  Notes: "upgrade",
+});
+const deadNode = check("c", "", "critical", "", "serfHealth");
+
+function build(...checks: CheckRow[]): CatalogBuilder {
+  const builder = new CatalogBuilder();
+  const rows: CatalogRow[] = ["a", "b", "c"].flatMap((Node) => [
+    { Node, Address: "::1" },
+    ...["web", "db", ...(Node === "a" ? ["solo"] : [])].map((ID) => ({
+      Node,
+      ID,
+      Service: ID,
+      Port: 80,
+      Tags: [`in-${Node}`],
+      Meta: { version: `${ID}1` },
+    })),
+  ]);
+  for (const row of [...rows, ...checks]) builder.change(undefined, row);
+  return builder;
+}
+const summaries = (builder: CatalogBuilder): string[] =>
+  problemsOf(builder.read(), () => undefined).map(({ name, summary }) => `${name}: ${summary}`);
+
+test("page: a dead node is one problem, and hides those of its instances until it returns", () => {
+  const builder = build(deadNode, check("C", "web", "critical"));
+  assert.deepEqual(summaries(builder), ["c: node does not answer, and takes 2 instances with it: db, web"]);
+  builder.change(deadNode, { ...deadNode, Status: "passing" });
+  assert.deepEqual(summaries(builder), ["web: 1 of 3 instances critical"]);
+});
+
+test("page: problems are grouped by output, with outages first and maintenance last", () => {
+  const builder = build(
+    check("a", "db", "critical", "", "_service_maintenance:db"),
+    check("b", "db", "warning"),
+    check("a", "web", "critical", "dial 10.0.0.1:80: refused"),
+    check("b", "web", "critical", "dial [fe80::a]:81: refused"),
+    check("c", "db", "critical"),
+    check("a", "solo", "critical"),
+  );
+  assert.deepEqual(summaries(builder), [
+    "solo: 1 of 1 instance critical",
+    "db: 1 of 3 instances critical",
+    "web: 2 of 3 instances critical",
+    "db: 1 of 3 instances warns",
+    "db: 1 of 3 instances in maintenance: “upgrade”",
+  ]);
+  assert.equal(trafficSummary(builder.read()), "5 of 7 instances get no traffic. None is left of solo.");
+  assert.equal(
+    summaries(build(check("a", "web", "critical", "refused"), check("b", "web", "critical", "timeout"))).length,
+    2,
+  );
+});
+
+test("page: the hint is the last related change in the minute before a failure", () => {
+  const failing = check("a", "web", "critical");
+  const catalog = build(failing).read();
+  const history = new History();
+  const add = (seconds: number, Kind: JournalRow["Kind"], Key: string, Before = {}, After = {}): void =>
+    history.add({ Index: seconds, Time: new Date(seconds * 1000).toISOString(), Kind, Key, Before, After });
+  add(50, "kv", "config/web/db");
+  add(90, "kv", "config/website/db");
+  add(100, "check", "a/web", { ...failing, Status: "passing" }, failing);
+  add(120, "kv", "config/web/later");
+  const hintAt = (ms: number): string | undefined => history.hint(problemsOf(catalog, () => ms)[0]!)?.name;
+  assert.deepEqual([hintAt(100_000), hintAt(111_000)], ["config/web/db", undefined]);
+  assert.deepEqual(history.outByMinute(catalog, 200_000), [0, 0, 1, 1]);
+});
+
+test("page: all terms of a filter must hold for one instance", () => {
+  const services = [
+    ...build(check("a", "web", "critical"))
+      .read()
+      .services.values(),
+  ];
+  const cases = {
+    "status:critical": "web",
+    "status:critical node:b": "",
+    "tag:in-b": "web,db",
+    "meta.version:db1": "db",
+    "SO [::1]:80": "solo",
+  };
+  for (const [query, names] of Object.entries(cases))
+    assert.equal(
+      services
+        .filter(serviceFilter(query))
+        .map(({ name }) => name)
+        .join(),
+      names,
+      query,
+    );
+  const items = ["cobweb", "a/web", "db", "web-1", "web"].map((text) => ({ text }));
+  assert.deepEqual(
+    bestMatches(items, "Web", 3).map(({ text }) => text),
+    ["web", "web-1", "a/web"],
+  );
+});
+
+test("page: every name survives its address, and Consul's addresses are understood", () => {
+  for (const view of ["kv", "services"])
+    for (const name of [
+      "a/b/",
+      "create",
+      "edit",
+      "a/edit",
+      "..",
+      "a/../b",
+      "/a",
+      "a//b",
+      "50% #?&=",
+      "ü\n",
+      "a\\b",
+      "x?y#z",
+    ]) {
+      const { pathname, search } = new URL(addressOf("dc1", view, name), "http://agent/");
+      assert.equal(placeOf(pathname.slice(1), search).name, name);
+    }
+  const cases = {
+    "services/web/instances": "services web",
+    "kv/a/b/edit": "kv a/b",
+    "overview/server-status": "cluster ",
+    "nodes/n/health-checks": "nodes n",
+  };
+  for (const [path, expected] of Object.entries(cases)) {
+    const { view, name } = placeOf(`dc1/${path}`, "");
+    assert.equal(`${view} ${name}`, expected);
+  }
+});
+
+test("page: separate lines merge, and the same line conflicts", () => {
+  assert.deepEqual(mergeLines("0\na\nb\nc\n", "0\nA\nb\nc\n", "0\na\nb\nC\n").flat(), ["0", "A", "b", "C", ""]);
+  assert.deepEqual(mergeLines("a\nb", "a\nx", "a\ny").flat(), ["a", { base: ["b"], mine: ["x"], theirs: ["y"] }]);
+  assert.deepEqual(
+    diffLines("z\na\nconstructor", "z\na\n__proto__", 1).map(({ sign, text }) => sign + text),
+    [" a", "-constructor", "+__proto__"],
+  );
+});
+
+test("page: JSON errors have a position, and formatting changes only white space", () => {
+  const cases = {
+    '{"a": [1, {}]}': null,
+    '{\n "a": 1,\n}': "line 3, column 1",
+    "[1 2]": "line 1, column 4",
+    '{"a": tru}': "line 1, column 7",
+    "[": "line 1, column 2",
+  };
+  for (const [text, fault] of Object.entries(cases)) assert.equal(jsonFault(text), fault);
+  assert.equal(formatJson('{"b, {":18446744073709551615,"1":[]}'), '{\n  "b, {": 18446744073709551615,\n  "1": []\n}');
+});
+
+test("page: folders, bytes, batches and commands", () => {
+  assert.deepEqual(childrenOf(["t/", "t/a", "t/b/1", "t/b/2", "t2/c"], "t/"), [
+    { name: "t/b/", keys: 2 },
+    { name: "t/a", keys: 1 },
+  ]);
+  assert.deepEqual([textOf(valueOf("\ufeffü\r\n")), textOf("/w==")], ["\ufeffü\r\n", null]);
+  const sizes = (amount: number, Value: string): number[] =>
+    batchesOf(Array.from({ length: amount }, () => ({ key: "k", before: null, after: { Value, Flags: 0 } }))).map(
+      ({ length }) => length,
+    );
+  assert.deepEqual(
+    [sizes(130, ""), sizes(3, "A".repeat(200_000))],
+    [
+      [64, 64, 2],
+      [2, 1],
+    ],
+  );
+  assert.equal(shellWord("it's $x"), String.raw`'it'\''s $x'`);
+});
