@@ -72,6 +72,8 @@ async function proxyTo(port: number): Promise<{ HTTPS_PROXY: string }> {
 const { signal } = new AbortController();
 const tls = { tlsServerName: "localhost", tlsSkipVerify: false };
 const GET = { method: "GET", headers: [], body: "", followRedirects: false, signal, ...tls };
+/** A wrong name must not be what refuses the forgery. */
+const UNTRUSTED = /^(?!.*does not match).*(certificate|signature)/i;
 const POST = { method: "POST", body: "x" };
 const local = (port: number): string => `https://127.0.0.1:${port}/`;
 const platform = new NodePlatform({
@@ -99,7 +101,7 @@ for (const [name, send] of Object.entries(CLIENTS))
   test(`${name} sends nothing to a server with a forged version 1 certificate`, async () => {
     const { port, received } = await serve(forged, server.key);
     // A later attempt could resume the session of an earlier one.
-    for (let attempt = 0; attempt < 3; attempt++) await assert.rejects(send(port), /certificate|signature/i);
+    for (let attempt = 0; attempt < 3; attempt++) await assert.rejects(send(port), UNTRUSTED);
     const trusted = await serve(genuine.cert, genuine.key);
     for (let attempt = 0; attempt < 2; attempt++) await send(trusted.port);
     assert.deepEqual(received, []);
@@ -107,7 +109,7 @@ for (const [name, send] of Object.entries(CLIENTS))
 
 test("an HTTP/2 check refuses a forged version 1 certificate", async () => {
   const { port, received } = await serve(forged, server.key);
-  await assert.rejects(platform.http2.ping({ address: `127.0.0.1:${port}`, tls, signal }), /certificate|signature/i);
+  await assert.rejects(platform.http2.ping({ address: `127.0.0.1:${port}`, tls, signal }), UNTRUSTED);
   assert.deepEqual(received, []);
 });
 
