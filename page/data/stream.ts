@@ -20,8 +20,8 @@ export async function stream(feeds: readonly Feed<unknown>[], stop: AbortSignal)
   while (!stop.aborted) {
     const silence = new AbortController();
     try {
-      // A stream cannot be compressed, so the states come in an ordinary reply first. A Worker holds only streams.
-      if (!agent.value?.Sleeps) await read(feeds, stop, silence, true);
+      // A stream cannot be compressed, so the states come in an ordinary reply first.
+      await read(feeds, stop, silence, true);
       await read(feeds, stop, silence, false);
     } catch (error) {
       if (stop.aborted) return;
