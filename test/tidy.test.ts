@@ -264,6 +264,48 @@ test("comments: exports have one", () => {
   );
 });
 
+const comments = product.flatMap((path) =>
+  read(path)
+    .split("\n")
+    .flatMap((line) => (/^\s*(?:\/\/|\/?\*)/.test(line) ? [{ path, line }] : [])),
+);
+const commentsWhere = (isWrong: (line: string) => boolean) =>
+  comments.filter(({ line }) => isWrong(line)).map(({ path, line }) => `${path}: ${line.trim()}`);
+
+test("comments: they wrap at 120 columns, like code", () => {
+  assert.deepEqual(
+    commentsWhere((line) => line.length > 120 && !/^\W*https:\S+$/.test(line)),
+    [],
+  );
+});
+
+test("comments: the files that they name exist", () => {
+  const all = [...product, ...["test", "bench", "scripts"].flatMap(sourcesIn), ...readdirSync(root)].map(
+    (path) => `/${path}`,
+  );
+  const exists = (name: string) => all.some((path) => path.endsWith(`/${name}`));
+  assert.deepEqual(
+    commentsWhere((line) => !(line.match(/(?<![\w.*-])\w[\w/.-]*\.ts\b/g) ?? []).every(exists)),
+    [],
+  );
+});
+
+test("comments: they avoid phrases that are not plain English", () => {
+  const riddle = /\b(?:anew|(?:of|for|by|to) who|of before|how-manieth|what it works with)\b/i;
+  assert.deepEqual(
+    commentsWhere((line) => riddle.test(line)),
+    [],
+  );
+});
+
+test("names: no class name stands for two things", () => {
+  const names = product.flatMap((path) => read(path).match(/(?<=^(?:export )?(?:abstract )?class )\w+/gm) ?? []);
+  assert.deepEqual(
+    names.filter((name, at) => names.indexOf(name) !== at),
+    [],
+  );
+});
+
 test("words: no path of somebody's machine and no host of a package registry is written anywhere", () => {
   // Put together here, so that this file does not contain them.
   const forbidden = [

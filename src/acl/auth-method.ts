@@ -46,7 +46,7 @@ export interface KubernetesConfig extends Remote {
 export type MethodConfig = JwtConfig | KubernetesConfig;
 
 /** Only asymmetric algorithms: with a symmetric one, anybody who knows the public key could sign. */
-export const JWT_ALGORITHMS: readonly string[] = [
+const JWT_ALGORITHMS: readonly string[] = [
   "RS256",
   "RS384",
   "RS512",
