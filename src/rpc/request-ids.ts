@@ -40,7 +40,7 @@ export class RequestIds {
     this.#sender = encodeBase64(life.subarray(0, SENDER_BYTES));
   }
 
-  /** Separate ids for calls to client agents. Whoever knows the run id can use up the names of this process's writes. */
+  /** Separate ids for calls to client agents. With the run id, they could use up this process's write names. */
   forMembers(): RequestIds {
     return new RequestIds((length) => sha256(utf8(this.#life)).subarray(0, length));
   }
