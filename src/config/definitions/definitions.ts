@@ -54,6 +54,7 @@ function decodeAll<T>(reader: SettingReader, path: string, kind: string, decode:
 function nameOf(raw: RawObject): string {
   for (const wanted of ["name", "id", "checkid", "type"])
     for (const [key, value] of Object.entries(raw))
-      if (key.toLowerCase().replaceAll("_", "") === wanted && value !== "") return String(value);
+      if (key.toLowerCase().replaceAll("_", "") === wanted && value !== "" && typeof value !== "object")
+        return String(value);
   return "";
 }
