@@ -201,7 +201,10 @@ test("what is refused says why: another token, another datacenter, nobody there,
     });
     await leaf.end();
   };
-  await refused({ token: "not-the-token-of-it" }, /Failed to join http:[^ ]*: it answered 403: its gateway_token and/);
+  await refused(
+    { token: "not-the-token-of-it" },
+    /Failed to join http:[^ ]*: it answered 403: its gateway_token must match/,
+  );
   await refused({ dc: "elsewhere" }, /datacenter 'elsewhere' not found .*-datacenter to the anchor's datacenter/);
   await refused({ anchor: "http://127.0.0.1:1" }, /Failed to join http:\/\/127.0.0.1:1: .*(ECONNREFUSED|bad port)/);
   await refused({ anchor: "http://192.0.2.1" }, /plain http is only allowed on loopback, use https/);
