@@ -256,7 +256,7 @@ export class Context implements Origin {
       return encoding.encode(answer.shared.read.value, answerHeaders(this, answer, consistency, effective));
     const form = `${encoding.form}:${consistency === "default" ? "" : consistency}:${effective ? "e" : ""}`;
     const { encodings } = answer.shared;
-    // A whole reply can be shared only if its last contact is 0, as it always is for the leader's answers.
+    // Reuse the reply with its headers only if `lastContactMs` is 0. It is always 0 on the leader.
     if (answer.lastContactMs !== 0) {
       const aged = `${form}:aged`;
       const before = encodings.get(aged) as Reply | undefined;

@@ -315,7 +315,7 @@ export class Raft {
     return this.#core.dropped;
   }
 
-  /** The configuration as of `index` (at least `snapshotIndex`). A snapshot at that index must include it. */
+  /** The configuration to store in a snapshot taken at `index`. Requires `index >= snapshotIndex`. */
   configurationAt(index: number): PlacedConfiguration {
     return this.#core.members.at(index);
   }

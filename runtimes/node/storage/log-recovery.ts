@@ -42,10 +42,13 @@ export interface RecoveredLog {
   segments: SegmentFile[];
   file: OpenFile;
   key: RecordKey;
-  /** In order: the header's end, the next record's offset, the last record's checksum, and the end of the zeros. */
+  /** The offset just past the header. */
   bodyStart: number;
+  /** The offset at which the next record goes. */
   end: number;
+  /** The checksum of the last record. */
   chain: number;
+  /** The end of the space that is filled with zeros. */
   allocated: number;
 }
 

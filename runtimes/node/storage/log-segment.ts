@@ -46,9 +46,11 @@ export interface ReadSegment {
   bytes: Uint8Array<ArrayBuffer>;
   key: RecordKey;
   header: SegmentHeader;
-  /** In order: the end of the header record, and the start and end of the last record. */
+  /** The offset just past the header. */
   bodyStart: number;
+  /** The offset of the last record. */
   lastRecord: number;
+  /** The offset at which the next record goes. */
   end: number;
   /** Checksum of the last record. */
   chain: number;
@@ -130,9 +132,11 @@ function newerFormat(path: string, what: string): OperationalError {
 export interface NewSegment {
   path: string;
   key: RecordKey;
-  /** In order: the first record's offset, the header's checksum, and the end of the zeros. */
+  /** The offset at which the next record goes. */
   end: number;
+  /** The checksum of the last record. */
   chain: number;
+  /** The end of the space that is filled with zeros. */
   allocated: number;
 }
 

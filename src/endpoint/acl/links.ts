@@ -47,7 +47,7 @@ function resolve(
   return [...found.values()];
 }
 
-/** A copy of a token or role whose links are up to date. */
+/** Copies a token or role, and refreshes its links to policies and roles. */
 export function withCurrentLinks<T extends LinkedGrants>(state: StateStore, row: T): T {
   const copy = { ...row };
   for (const field of ["Policies", "Roles"] as const) {
