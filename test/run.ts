@@ -17,7 +17,7 @@ import { OTHERS, root, type Run, runUnder, runUnderNode } from "./support/runs.t
 
 const ONLY_NODE = /\.(?:node\.test|slow)\.ts$|^test\/e2e\//;
 const MOSTLY_WAITS =
-  /^test\/(?:runtimes\/cloudflare\/.*|release\/worker|e2e\/datacenters|package\/readme|wire\/watch-stream)\.node\.test\.ts$/;
+  /^test\/(?:runtimes\/cloudflare\/.*|package\/readme|wire\/watch-stream)\.node\.test\.ts$/;
 const LOG_LINES = 60;
 const SLOWEST = 5;
 /** A runtime that ended early has run thousands of tests less. */
