@@ -51,7 +51,7 @@ test("kubernetes: only an authenticated service account logs in", async () => {
   const cases: [object, RegExp][] = [
     [{ user: ACCEPTED.user }, /did not accept/],
     [{ ...ACCEPTED, error: `bad token ${JWT}` }, /did not accept/],
-    [{ ...ACCEPTED, user: { username: "ann" } }, /not belong to a service account/],
+    [{ ...ACCEPTED, user: { username: "ops" } }, /not belong to a service account/],
     [{ ...ACCEPTED, user: { username: "system:serviceaccount:..:web" } }, /not belong to a service account/],
   ];
   for (const [status, message] of cases) await cluster(status).world.refuses(method(), JWT, message);

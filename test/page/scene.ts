@@ -168,11 +168,11 @@ export async function startScene(pause: () => unknown = () => {}): Promise<Scene
   await put("session/create", { Name: "worker-2", TTL: "1h" });
   await put("acl/policy", { Name: "web-team", Description: "Owns config/web/", Rules: TEAM_RULES });
   await put("acl/role", { Name: "developers", Policies: [{ Name: "web-team" }] });
-  const team = JSON.parse(await put("acl/token", { Description: "jo", Roles: [{ Name: "developers" }] }));
+  const team = JSON.parse(await put("acl/token", { Description: "deploy", Roles: [{ Name: "developers" }] }));
   const own = JSON.parse(await send(server, "GET", "acl/token/self"));
-  await put(`acl/token/${own.AccessorID}`, { Description: "maria", Policies: own.Policies });
+  await put(`acl/token/${own.AccessorID}`, { Description: "on-call", Policies: own.Policies });
 
-  await send(client, "PUT", "agent/service/maintenance/search-1?enable=true&reason=reindex+(jo)");
+  await send(client, "PUT", "agent/service/maintenance/search-1?enable=true&reason=reindex+(deploy)");
   await pause();
   const report = async (id: string, Status: string, Output: string): Promise<void> => {
     await send(client, "PUT", `agent/check/update/${id}`, { Status, Output });

@@ -32,39 +32,39 @@ const fail = (Service: string, Node = "outside", Output = "down"): Promise<strin
 
 test("page: two editors of one key merge, and neither saving nor undoing overwrites", async () => {
   await put("kv/db.json?flags=18446744073709551615", database(1));
-  await using jo = await open("kv/db.json?edit");
-  await using maria = await open("kv/db.json?edit");
-  await maria.page.fill("textarea", database(2));
-  await jo.page.fill("textarea", database(1, "other"));
-  await jo.page.keyboard.press("Control+s");
-  await maria.sees("changed line 2 while you were editing");
-  await maria.click("button", "Merge");
-  await maria.click("button", "Save 1 line");
-  await maria.sees("Saved");
-  await jo.click("button", "Undo");
-  await jo.sees("db.json was changed by someone else. Nothing was written.");
+  await using visitor = await open("kv/db.json?edit");
+  await using onCall = await open("kv/db.json?edit");
+  await onCall.page.fill("textarea", database(2));
+  await visitor.page.fill("textarea", database(1, "other"));
+  await visitor.page.keyboard.press("Control+s");
+  await onCall.sees("changed line 2 while you were editing");
+  await onCall.click("button", "Merge");
+  await onCall.click("button", "Save 1 line");
+  await onCall.sees("Saved");
+  await visitor.click("button", "Undo");
+  await visitor.sees("db.json was changed by someone else. Nothing was written.");
   assert.equal(await read("kv/db.json?raw"), database(2, "other"));
   assert.match(await read("kv/db.json"), /"Flags": ?18446744073709551615/);
 
   // The other write lands after Save is pressed, so only the compare-and-set can catch it.
-  await maria.sees('"max": 2', ".code");
-  await maria.click("button", "Edit");
-  await maria.page.fill("textarea", database(3, "other"));
-  await maria.page.route(
+  await onCall.sees('"max": 2', ".code");
+  await onCall.click("button", "Edit");
+  await onCall.page.fill("textarea", database(3, "other"));
+  await onCall.page.route(
     "**/v1/txn*",
     (route) => put("kv/db.json", database(4, "other")).then(() => route.continue()),
     { times: 1 },
   );
-  await maria.click("button", "Save 1 line");
-  await maria.click("button", "Keep mine");
-  await maria.sees(/-\s+"max": 4\+\s+"max": 3/, ".diff");
-  await maria.page.fill("textarea", "{,");
-  await maria.sees("Invalid JSON at line 1, column 2");
-  await maria.click("button", /^Save \d+ lines/);
-  await maria.sees("Save invalid JSON");
+  await onCall.click("button", "Save 1 line");
+  await onCall.click("button", "Keep mine");
+  await onCall.sees(/-\s+"max": 4\+\s+"max": 3/, ".diff");
+  await onCall.page.fill("textarea", "{,");
+  await onCall.sees("Invalid JSON at line 1, column 2");
+  await onCall.click("button", /^Save \d+ lines/);
+  await onCall.sees("Save invalid JSON");
   // Playwright answers the question about unsaved changes with "no".
-  await maria.click("link", "Cluster");
-  assert.equal(await maria.page.inputValue("textarea"), "{,");
+  await onCall.click("link", "Cluster");
+  assert.equal(await onCall.page.inputValue("textarea"), "{,");
   assert.equal(await read("kv/db.json?raw"), database(4, "other"));
 });
 
@@ -73,36 +73,36 @@ test("page: a folder is moved, deleted and restored without touching its neighbo
   await put("kv/test2/9", "kept");
   const keys = await read("kv/?keys");
   const restored = () => eventually("the old keys", async () => (await read("kv/?keys")) === keys, PATIENCE_MS);
-  await using jo = await open("kv/test");
-  await jo.click("button", "Move…");
+  await using visitor = await open("kv/test");
+  await visitor.click("button", "Move…");
   for (const [name, outcome] of [
     ["test2", "test2/9 already exists"],
     ["moved", "Moved 70 keys"],
   ] as const) {
-    await jo.page.getByLabel("New name").fill(name);
-    await jo.click("button", "Move folder");
-    await jo.sees(outcome);
+    await visitor.page.getByLabel("New name").fill(name);
+    await visitor.click("button", "Move folder");
+    await visitor.sees(outcome);
   }
-  await jo.sees("moved/70 keys", ".head");
-  await jo.click("button", "Undo");
+  await visitor.sees("moved/70 keys", ".head");
+  await visitor.click("button", "Undo");
   await restored();
-  await jo.sees("There are no keys here");
-  await jo.click("link", "test/");
-  await jo.click("button", "Delete…");
-  await jo.click("button", "Delete 70 keys");
-  await jo.sees("Deleted 70 keys below test/");
+  await visitor.sees("There are no keys here");
+  await visitor.click("link", "test/");
+  await visitor.click("button", "Delete…");
+  await visitor.click("button", "Delete 70 keys");
+  await visitor.sees("Deleted 70 keys below test/");
   assert.deepEqual(JSON.parse(await read("kv/test?keys")), ["test2/9"]);
-  await jo.click("button", "Undo");
+  await visitor.click("button", "Undo");
   await restored();
 });
 
 test("page: a configuration entry is created, and undone", async () => {
-  await using jo = await open("config/service-defaults/api?edit");
-  await jo.click("button", "Create");
-  await jo.sees("Saved");
+  await using visitor = await open("config/service-defaults/api?edit");
+  await visitor.click("button", "Create");
+  await visitor.sees("Saved");
   assert.match(await read("config/service-defaults"), /api/);
-  await jo.click("button", "Undo");
-  await jo.sees("service-defaults/api deleted");
+  await visitor.click("button", "Undo");
+  await visitor.sees("service-defaults/api deleted");
 });
 
 test("page: stored text is never markup, secrets are hidden, and ?look has no controls that write", async () => {
@@ -110,33 +110,33 @@ test("page: stored text is never markup, secrets are hidden, and ?look has no co
   await fail(odd, "javascript:alert(1)", odd);
   await put(`kv/odd/${encodeURIComponent(odd)}`, odd);
   await put("kv/odd/password", "hunter2");
-  await using jo = await open("now?look");
-  await jo.click("link", odd);
-  await jo.sees(odd, "h1");
-  await jo.click("link", "javascript:alert(1)");
-  await jo.sees(odd, "table");
-  await jo.goTo("kv/odd/");
-  await jo.sees("••••");
-  assert.doesNotMatch(await jo.page.content(), /hunter2/);
-  await jo.click("button", "Show the hidden value");
-  await jo.sees("hunter2");
-  await jo.click("link", odd);
-  await jo.page.reload();
-  await jo.sees(odd, ".code");
-  assert.equal(await jo.page.locator('img, main a:not([href^="/ui/"])').count(), 0);
-  assert.deepEqual(await jo.page.locator(".head button").allInnerTexts(), ["Copy value"]);
+  await using visitor = await open("now?look");
+  await visitor.click("link", odd);
+  await visitor.sees(odd, "h1");
+  await visitor.click("link", "javascript:alert(1)");
+  await visitor.sees(odd, "table");
+  await visitor.goTo("kv/odd/");
+  await visitor.sees("••••");
+  assert.doesNotMatch(await visitor.page.content(), /hunter2/);
+  await visitor.click("button", "Show the hidden value");
+  await visitor.sees("hunter2");
+  await visitor.click("link", odd);
+  await visitor.page.reload();
+  await visitor.sees(odd, ".code");
+  assert.equal(await visitor.page.locator('img, main a:not([href^="/ui/"])').count(), 0);
+  assert.deepEqual(await visitor.page.locator(".head button").allInnerTexts(), ["Copy value"]);
 });
 
 test("page: no row moves under the pointer, and a hidden tab lets go of its one stream", async () => {
   await fail("first");
-  await using jo = await open("now");
-  const { page } = jo;
+  await using visitor = await open("now");
+  const { page } = visitor;
   await page.locator("article").first().hover();
   await fail("second");
-  await jo.sees("1 new problem", ".waiting");
+  await visitor.sees("1 new problem", ".waiting");
   assert.doesNotMatch(await page.innerText(".problems"), /second/);
   await page.mouse.move(0, 0);
-  await jo.sees("second", "article");
+  await visitor.sees("second", "article");
 
   const hide = (value: boolean) =>
     page.evaluate((hidden) => {
@@ -147,7 +147,7 @@ test("page: no row moves under the pointer, and a hidden tab lets go of its one 
   await eventually("the pause", async () => (await page.title()).includes("paused"), PATIENCE_MS);
   await fail("third");
   await Promise.all([page.waitForRequest(/\/v1\/watch\?.*since=\d/), hide(false)]);
-  await jo.sees("third", "article");
+  await visitor.sees("third", "article");
 });
 
 /** A proxy that serves the agent below `prefix`, and answers 404 for `missing`. */
@@ -165,13 +165,13 @@ const proxy = (prefix: string, missing: RegExp) =>
 test("page: works below a proxy's prefix, and from Consul's links", async (t) => {
   const server = await proxy("/ops/eu", /^$/);
   t.after(() => server.close());
-  await using jo = await Visitor.open(
+  await using visitor = await Visitor.open(
     browser,
     `http://127.0.0.1:${server.port}/ops/eu/ui/dc1/services/consul/instances`,
   );
-  await jo.click("link", "server-1");
-  await jo.sees("server-1", "h1");
-  assert.match(jo.page.url(), /\/ops\/eu\/ui\/dc1\/nodes\/server-1$/);
+  await visitor.click("link", "server-1");
+  await visitor.sees("server-1", "h1");
+  assert.match(visitor.page.url(), /\/ops\/eu\/ui\/dc1\/nodes\/server-1$/);
 });
 
 test("page: `proconsul ui` shows an agent that has only Consul's routes", async (t) => {
@@ -185,22 +185,22 @@ test("page: `proconsul ui` shows an agent that has only Consul's routes", async 
     server.close();
   });
   const [link] = await Promise.race([once(child.stdout, "data"), once(child, "exit")]);
-  await using jo = await Visitor.open(browser, `${link}`);
-  await jo.sees("consul.service.consul");
+  await using visitor = await Visitor.open(browser, `${link}`);
+  await visitor.sees("consul.service.consul");
   await fail("polled");
-  await jo.sees("polled", "article");
-  assert.match(jo.page.url(), /\/ui\/dc1\/now$/);
+  await visitor.sees("polled", "article");
+  assert.match(visitor.page.url(), /\/ui\/dc1\/now$/);
   child.kill("SIGINT");
   assert.deepEqual(await once(child, "exit"), [0, null]);
 });
 
 test("page: draws only the visible ones of 5,000 instances", async () => {
   await fillCatalog(agent, { big: 5000 }, 250);
-  await using jo = await open("services/big");
-  await jo.sees("5,000 instances passing");
-  assert.ok((await jo.page.locator("tr").count()) < 80);
-  await jo.page.evaluate(() => scrollTo(0, document.body.scrollHeight));
-  await jo.sees("big-5009", "tr");
-  await jo.page.getByLabel("Filter instances").fill("big-4321");
-  await jo.sees("Checks of big-4321");
+  await using visitor = await open("services/big");
+  await visitor.sees("5,000 instances passing");
+  assert.ok((await visitor.page.locator("tr").count()) < 80);
+  await visitor.page.evaluate(() => scrollTo(0, document.body.scrollHeight));
+  await visitor.sees("big-5009", "tr");
+  await visitor.page.getByLabel("Filter instances").fill("big-4321");
+  await visitor.sees("Checks of big-4321");
 });

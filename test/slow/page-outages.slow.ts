@@ -39,42 +39,42 @@ test("page: follows a new leader, and says when there is no leader or no agent",
   const write = (value: string) =>
     eventually("a write", () => send(watched, "PUT", "kv/color", value).catch(() => null), PATIENCE_MS);
   await write("blue");
-  await using jo = await Visitor.open(browser, `${watched.base}/ui/dc1/kv/color`);
-  await jo.sees("blue", ".code");
+  await using visitor = await Visitor.open(browser, `${watched.base}/ui/dc1/kv/color`);
+  await visitor.sees("blue", ".code");
 
   leader.kill();
   await write("green");
-  await jo.sees("green", ".code");
-  await jo.sees("Edit", ".head");
+  await visitor.sees("green", ".code");
+  await visitor.sees("Edit", ".head");
   third.kill();
-  await jo.sees("No leader since");
-  await jo.sees(/^Copy value$/, ".head .actions");
+  await visitor.sees("No leader since");
+  await visitor.sees(/^Copy value$/, ".head .actions");
   watched.kill();
-  await jo.sees(/lost, \d+ \w+ ago/, "header");
-  await jo.sees("green", ".code");
+  await visitor.sees(/lost, \d+ \w+ ago/, "header");
+  await visitor.sees("green", ".code");
 
   await watched.stop();
   const [dns = 0, server = 0, serfLan = 0, serfWan = 0] = await freePorts(4);
   const returned = await startAgent({ ports: { http: watched.ports.http as number, dns, server, serfLan, serfWan } });
   t.after(() => returned.stop());
   await write("red");
-  await jo.sees("red", ".code");
-  await jo.sees("Edit", ".head");
+  await visitor.sees("red", ".code");
+  await visitor.sees("Edit", ".head");
 });
 
 test("page: a Worker serves it without the secret, and then asks for it", async (t) => {
   const worker = await LocalWorker.start({ code: await bundle(), bindings: { PROCONSUL_TOKEN: ROOT_TOKEN } });
   t.after(() => worker.stop());
-  await using jo = await Visitor.open(browser, worker.base);
-  await jo.sees("Sign in", "h1");
-  await jo.signIn(ROOT_TOKEN);
-  await jo.sees(/No problems.*One Durable Object/);
-  await jo.click("link", "Keys");
-  await jo.sees("There are no keys here");
+  await using visitor = await Visitor.open(browser, worker.base);
+  await visitor.sees("Sign in", "h1");
+  await visitor.signIn(ROOT_TOKEN);
+  await visitor.sees(/No problems.*One Durable Object/);
+  await visitor.click("link", "Keys");
+  await visitor.sees("There are no keys here");
   await send(worker, "PUT", "kv/color", "blue");
-  await jo.click("link", "color");
-  await jo.click("button", "Edit");
-  await jo.page.fill("textarea", "green");
-  await jo.click("button", "Save 1 line");
-  await jo.sees("green", ".code [role=region]");
+  await visitor.click("link", "color");
+  await visitor.click("button", "Edit");
+  await visitor.page.fill("textarea", "green");
+  await visitor.click("button", "Save 1 line");
+  await visitor.sees("green", ".code [role=region]");
 });
