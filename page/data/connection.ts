@@ -12,6 +12,13 @@ export const isSeen = signal(true);
 export const noLeaderSince = signal<number | null>(null);
 export const leader = signal("");
 
+/** A Worker's datacenter sleeps after this long without a request. */
+const SLEEP_MS = 10_000;
+/** When the stream last brought a state or a change. */
+export const heardMs = signal(Date.now());
+/** Inferred from silence, because asking would wake the datacenter. */
+export const isAsleep = computed(() => agent.value?.Sleeps === true && now.value - heardMs.value > SLEEP_MS);
+
 /** When each failing connection first failed. */
 const failures = signal<ReadonlyMap<unknown, number>>(new Map());
 export const lostSince = computed(() => (failures.value.size === 0 ? null : Math.min(...failures.value.values())));

@@ -1,5 +1,5 @@
 // Reads and writes keys. Every write is a compare-and-set, and can be undone by another one.
-import { signal } from "@preact/signals";
+import { computed, signal } from "@preact/signals";
 import { useMemo } from "preact/hooks";
 import { decodeBase64, parseJson, stringifyJson } from "../../src/client/json.ts";
 import type { Uint64 } from "../../src/types/records.ts";
@@ -9,7 +9,7 @@ import { api, get, inTime, isRefusal, messageOf, statusOf } from "./agent.ts";
 import { Feed, type FeedState } from "./feed.ts";
 import { useFeed } from "./live.ts";
 import { notify, progress } from "./notices.ts";
-import { journal } from "./store.ts";
+import { hasJournal, journal } from "./store.ts";
 
 /** Slashes are encoded only where a browser or the agent would otherwise rewrite the path to another key's. */
 const pathOf = (key: string): string =>
@@ -69,6 +69,33 @@ export function useNames(folder: string): FeedState<unknown> & { isWhole: boolea
   const state = useFeed(useMemo(() => (isWhole ? allNames : namesBelow(folder, "/")), [isWhole, folder]));
   return useMemo(() => ({ ...state, isWhole }), [state]);
 }
+
+/** The number of keys, once a view has read their names. The journal then keeps it current at no cost. */
+export function useKeyCount(): number | undefined {
+  const isKnown = allNames.state.value.isLoaded && hasJournal.value && !byFolder.value;
+  const { rows } = useFeed(allNames, isKnown);
+  return isKnown ? rows.size : undefined;
+}
+
+const seenLocks = signal<{ keys: string[]; rows: readonly JournalRow[]; at: number } | null>(null);
+
+/** Records all locked keys, as the start for `lockCount`. */
+export function noteLocks(keys: string[]): void {
+  const { rows } = journal.peek().history;
+  seenLocks.value = { keys, rows, at: rows.length };
+}
+
+/** Undefined until Locks has been opened, and after a gap in the journal. */
+export const lockCount = computed(() => {
+  const seen = seenLocks.value;
+  if (!seen || !hasJournal.value || seen.rows !== journal.value.history.rows) return undefined;
+  const keys = new Set(seen.keys);
+  for (const { Kind, Key, After, Incomplete } of seen.rows.slice(seen.at)) {
+    if (Incomplete) return undefined;
+    if (Kind === "kv") keys[After?.Session ? "add" : "delete"](Key);
+  }
+  return keys.size;
+});
 
 /** Follows one key, or all keys below a folder. */
 export function useEntries(name: string, isWanted = true): FeedState<KeyEntry> {

@@ -2,7 +2,7 @@
 import { type Message, messagesOf } from "../../src/client/stream.ts";
 import { ClientError } from "../../src/client/transport.ts";
 import { agent, api, isRefusal } from "./agent.ts";
-import { lostSince, pause, report } from "./connection.ts";
+import { heardMs, lostSince, pause, report } from "./connection.ts";
 import { type Feed, type FeedChange, RETRY_MS, type StateFields } from "./feed.ts";
 
 /** The server sends something about every 25 s. */
@@ -69,6 +69,7 @@ async function read(
     const feed = feeds[at];
     if (feed === undefined) continue;
     feed.id = ID.split(",")[at] ?? "";
+    if (once || Changes.length > 0) heardMs.value = Date.now();
     if (Part === 0) parts[at] = [];
     if (Event === "state") parts[at]?.push(Changes);
     if (More || Event === "compacted") continue;

@@ -1,9 +1,24 @@
 // Configuration entries as text.
 import { stringifyJson } from "../../src/client/json.ts";
 import { formatJson } from "./json.ts";
+import { compare } from "./words.ts";
 
 /** An entry as indented JSON, without the fields that the server maintains. */
 export function entryText(config: object): string {
   const own = Object.entries(config).filter(([field]) => !["CreateIndex", "ModifyIndex", "Hash"].includes(field));
   return formatJson(stringifyJson(Object.fromEntries(own)));
+}
+
+/** Whether two entries say the same. Field order and empty top-level fields, which servers add or drop, do not count. */
+export const isSameEntry = (a: object, b: object): boolean => contentOf(a) === contentOf(b);
+
+function contentOf(config: object): string {
+  const fields = Object.entries(JSON.parse(entryText(config))).filter(
+    ([, value]) => value && !["{}", "[]"].includes(JSON.stringify(value)),
+  );
+  return JSON.stringify(Object.fromEntries(fields), (_, value) =>
+    value && typeof value === "object" && !Array.isArray(value)
+      ? Object.fromEntries(Object.entries(value).sort(([a], [b]) => compare(a, b)))
+      : value,
+  );
 }

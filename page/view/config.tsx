@@ -4,7 +4,7 @@ import { copy, notify } from "../data/notices.ts";
 import { datacenter, go, href, parameter, place } from "../data/place.ts";
 import { canWrite, isOnline, may, useRead, writes } from "../data/reads.ts";
 import { journal } from "../data/store.ts";
-import { entryText } from "../model/config.ts";
+import { entryText, isSameEntry } from "../model/config.ts";
 import { isJson } from "../model/json.ts";
 import { textFilter } from "../model/search.ts";
 import { count } from "../model/words.ts";
@@ -78,7 +78,11 @@ async function saveEntry(name: string, text: string | null, base: Version): Prom
   if (text !== null && (!isJson(text) || nameOf(JSON.parse(text) ?? {}) !== name))
     throw new Error(`The entry must be valid JSON, with the Kind and Name of ${name}.`);
   await writeEntry(name, text, base.index);
-  const index = text === null ? 0 : ((await readEntry(name))?.ModifyIndex ?? 0);
+  // The reply has no index. The one read afterwards is ours only if the content is ours too.
+  const stored = text === null ? null : await readEntry(name);
+  if (text !== null && !(stored && isSameEntry(stored, JSON.parse(text))))
+    return notify(`Saved ${name}. There is no Undo, because the server or someone else then changed it.`);
+  const index = stored?.ModifyIndex ?? 0;
   const done = `${text === null ? "Deleted" : "Saved"} ${name}`;
   notify(done, () =>
     writeEntry(name, base.index === 0 ? null : base.text, index).then(() => notify(`Undone: ${done}`)),

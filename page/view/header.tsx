@@ -2,7 +2,8 @@
 import { computed } from "@preact/signals";
 import { useEffect } from "preact/hooks";
 import { agent, get, token } from "../data/agent.ts";
-import { lostSince, noLeaderSince } from "../data/connection.ts";
+import { isAsleep, lostSince, noLeaderSince } from "../data/connection.ts";
+import { lockCount, useKeyCount } from "../data/keys.ts";
 import { datacenter, href, place, root } from "../data/place.ts";
 import { useRead, whyReadOnly } from "../data/reads.ts";
 import { shortcuts, theme, THEMES } from "../data/settings.ts";
@@ -71,6 +72,8 @@ function Navigation() {
     now: openProblems.value.length,
     services: catalog.value.services.size,
     nodes: catalog.value.nodes.size,
+    kv: useKeyCount(),
+    locks: lockCount.value,
   };
   useEffect(() => {
     // On a phone the bar scrolls sideways.
@@ -112,7 +115,13 @@ function Liveness() {
           : "Changes arrive as they happen"
       }
     >
-      live
+      {isAsleep.value ? (
+        <>
+          asleep<span class="wide">, wakes by itself</span>
+        </>
+      ) : (
+        "live"
+      )}
     </span>
   );
 }
@@ -122,8 +131,12 @@ function Account() {
   const own = useRead("token", async () => (hasAcls ? get<AclRecord>("acl/token/self") : null), null, 60_000).value;
   const name =
     own && !own.AccessorID?.endsWith("0000-000000000002") ? titleOf(own) : hasAcls && !token ? "Sign in" : "";
+  const readRights = async () =>
+    hasAcls && !agent.value?.isConsul ? get<{ TokenWrites: boolean }>("internal/ui/self", { rights: true }) : null;
+  const onlyReads = useRead("rights", readRights, null, 60_000).value?.TokenWrites === false && name !== "Sign in";
   const label =
-    [name, whyReadOnly.value ? "may read" : !hasAcls && "may write"].filter(Boolean).join(" · ") || "Settings";
+    [name, whyReadOnly.value || onlyReads ? "may read" : !hasAcls && "may write"].filter(Boolean).join(" · ") ||
+    "Settings";
   return (
     <button
       type="button"

@@ -1,7 +1,7 @@
 // The instances of a service or of a node.
 import { useMemo } from "preact/hooks";
 import { href, parameter } from "../data/place.ts";
-import { catalog, statusSinceMs } from "../data/store.ts";
+import { catalog, journal, statusSinceMs } from "../data/store.ts";
 import {
   type CheckRow,
   type Group,
@@ -11,11 +11,12 @@ import {
   versionOf,
   worstFirst,
 } from "../model/catalog.ts";
+import type { Change } from "../model/changes.ts";
 import { instanceFilter } from "../model/search.ts";
 import { byName } from "../model/words.ts";
 import { Maintenance } from "./maintenance.tsx";
 import { Icon } from "./marks.tsx";
-import { Age, Bar, Chip, Copy, Empty, Facts, Filter, NodeLink, Shown } from "./parts.tsx";
+import { Age, Bar, Chip, Copy, Empty, Facts, Filter, Gone, NodeLink, Shown } from "./parts.tsx";
 import { Table } from "./table.tsx";
 
 const VERSIONS_MAX = 6;
@@ -35,8 +36,18 @@ export function Instances({ of, onNode = false }: { of: Group; onNode?: boolean 
     }
     return [...terms].sort(([a], [b]) => byName(b, a)).slice(0, VERSIONS_MAX);
   }, [sorted]);
+  // The address of one instance outlives the instance.
+  const isHere = sorted.some(({ node, id }) => query === `node:${node} ${id}`);
+  const left =
+    onNode || isHere || !query.startsWith("node:")
+      ? undefined
+      : journal.value.history.changes.findLast(
+          ({ row, name, node, title }) =>
+            row.Kind === "service" && !row.After && name === of.name && query === `node:${node} ${title}`,
+        );
   return (
     <>
+      {left && <Departed change={left} />}
       <Bar title="Instances">
         <Shown amount={rows.length} of={sorted.length} />
         <Chip term="status:not-passing" amount={sorted.length - of.counts.passing}>
@@ -90,11 +101,24 @@ export function Instances({ of, onNode = false }: { of: Group; onNode?: boolean 
           { title: "Actions", class: "m end wide controls", cell: (row) => <Maintenance of={row} /> },
         ]}
       />
-      {rows.length > 0 && (
+      {rows.length > 0 && !left && (
         <InstanceDetail
           instance={rows.length === 1 ? rows[0] : rows.find(({ node, id }) => query === `node:${node} ${id}`)}
         />
       )}
+    </>
+  );
+}
+
+function Departed({ change: { row, title, node, atMs } }: { change: Change }) {
+  const { Address, Port, Tags } = row.Before ?? {};
+  return (
+    <>
+      <Gone what={`${title} left ${node}`} ms={atMs} />
+      <Facts
+        title={title}
+        facts={Object.entries({ Node: node, Address, Port, Tags: Tags?.join(" ") }).filter(([, value]) => value)}
+      />
     </>
   );
 }

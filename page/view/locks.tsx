@@ -1,7 +1,7 @@
 // Locks with their holders, and sessions.
-import { useMemo } from "preact/hooks";
+import { useEffect, useMemo } from "preact/hooks";
 import { put } from "../data/agent.ts";
-import { useEntries, useNames } from "../data/keys.ts";
+import { noteLocks, useEntries, useNames } from "../data/keys.ts";
 import { useFeed } from "../data/live.ts";
 import { notify } from "../data/notices.ts";
 import { go, href, parameter } from "../data/place.ts";
@@ -72,6 +72,9 @@ export function Locks({ name: folder }: { name: string }) {
     () => [...entries.rows.values()].filter((each) => each.Session).sort((a, b) => byName(a.Key, b.Key)),
     [entries],
   );
+  useEffect(() => {
+    if (folder === "" && entries.isLoaded) noteLocks(locks.map(({ Key }) => Key));
+  }, [locks]);
   const holderOf = (lock: KeyEntry): Session | undefined => sessions.rows.get(lock.Session!);
   const holders = new Set(locks.map(holderOf));
   const matches = textFilter(parameter("q"));

@@ -1,5 +1,5 @@
 // Starts and ends maintenance for a node or an instance, at the agent that owns it.
-import { agent, put } from "../data/agent.ts";
+import { agent, get, put, token } from "../data/agent.ts";
 import { notify } from "../data/notices.ts";
 import { datacenter } from "../data/place.ts";
 import { canWrite } from "../data/reads.ts";
@@ -25,7 +25,12 @@ export function Maintenance({ of }: { of: Instance | CatalogNode }) {
     return null;
 
   const path = instance ? `agent/service/maintenance/${encodeURIComponent(name)}` : "agent/maintenance";
-  const set = (enable: boolean, reason = "") => put(path, { enable: String(enable), reason, node });
+  const set = async (enable: boolean, reason = "") => {
+    // The agent may have been rolled back since the page loaded. Only agents with this route know `?node=`.
+    if ((await get("internal/ui/self", {}, null)) === null)
+      throw new Error(`This agent cannot pass the request on. Run "proconsul maint" on ${node}.`);
+    await put(path, { enable: String(enable), reason, node });
+  };
   const change = async (reason = ""): Promise<void> => {
     await set(!current, reason);
     notify(`${name} ${current ? "left" : "is in"} maintenance`, () => set(!!current, current?.Notes));
@@ -49,14 +54,18 @@ export function Maintenance({ of }: { of: Instance | CatalogNode }) {
   const start = (): void =>
     ask({
       title: `Put ${name} into maintenance`,
-      text: instance
-        ? `It keeps running on ${node}, but gets no traffic.`
-        : "Its instances keep running, but get no traffic.",
+      text:
+        (instance
+          ? `It keeps running on ${node}, but gets no traffic.`
+          : "Its instances keep running, but get no traffic.") +
+        (agent.value?.ACLs || token
+          ? ` The agent on ${node} receives your token, and keeps it until maintenance ends.`
+          : ""),
       field: { label: "Reason", value: "" },
       verb: "Start maintenance",
       run: change,
     });
-  // A Consul ignores `?node=`, and would put its own node into maintenance.
+  // Consul and Proconsul 0.1.0 (both `isConsul`) ignore `?node=`, and would put their own node into maintenance.
   const canForward = !agent.value?.isConsul && datacenter.value === agent.value?.Datacenter;
   return (
     <Button shortcut="m" run={canForward ? (current ? change : start) : showCommand}>

@@ -57,3 +57,17 @@ export const Passing = ({ of: { counts, instances, status } }: { of: Group }) =>
       <b class={status}>{counts.passing}</b> of {instances.length}
     </span>
   );
+
+/** Explains the marks. Screen readers get the same from each row. */
+export const Legend = () => (
+  <p class="legend dim wide" aria-hidden="true">
+    {(["passing", "warning", "critical", "maintenance"] as const).map((status) => (
+      <span>
+        <svg class="marks" width="3" height="16">
+          <path class={status} d={`M0 15v${-HEIGHTS[status]}h3V15z`} />
+        </svg>
+        {status}
+      </span>
+    ))}
+  </p>
+);

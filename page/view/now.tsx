@@ -2,6 +2,7 @@
 import { computed } from "@preact/signals";
 import { useMemo } from "preact/hooks";
 import { now } from "../data/connection.ts";
+import { shortcuts } from "../data/settings.ts";
 import { catalog, hasJournal, journal, openProblems, problems } from "../data/store.ts";
 import { trafficSummary } from "../model/problems.ts";
 import { count } from "../model/words.ts";
@@ -32,6 +33,11 @@ export function Now() {
       </Head>
       <Problems of={problems.value} />
       <ServiceTable title="Services" />
+      {shortcuts.value !== "off" && (
+        <p class="hints dim wide">
+          <kbd>j</kbd> <kbd>k</kbd> move · <kbd>Enter</kbd> open · <kbd>c</kbd> copy · <kbd>?</kbd> all keys
+        </p>
+      )}
     </Split>
   );
 }

@@ -1,18 +1,20 @@
 // The list of services, and one service.
+import { computed } from "@preact/signals";
 import { useMemo } from "preact/hooks";
 import { dnsName } from "../data/agent.ts";
+import { now } from "../data/connection.ts";
 import { useNames } from "../data/keys.ts";
 import { copy } from "../data/notices.ts";
 import { datacenter, href, parameter } from "../data/place.ts";
-import { catalog, journal, problems, services } from "../data/store.ts";
+import { catalog, journal, lastChangeMs, problems, services } from "../data/store.ts";
 import { entry, type Group, tagsOf } from "../model/catalog.ts";
 import { mentions } from "../model/keys.ts";
 import { trafficSummary } from "../model/problems.ts";
-import { serviceFilter } from "../model/search.ts";
+import { serviceFilter, termsOf } from "../model/search.ts";
 import { byName, clockTime, count, someOf } from "../model/words.ts";
 import { Changes } from "./changes.tsx";
 import { Instances } from "./instances.tsx";
-import { Icon, Marks, Passing } from "./marks.tsx";
+import { Icon, Legend, Marks, Passing } from "./marks.tsx";
 import {
   Bar,
   Button,
@@ -49,10 +51,21 @@ function remarkOn(service: Group): string {
   return remarks.get(service)!;
 }
 
+const TODAY = "changed:today";
+const midnightMs = computed(() => new Date(now.value).setHours(0, 0, 0, 0));
+const changedToday = computed(() =>
+  services.value.filter(({ name }) => (lastChangeMs("services", name) ?? 0) >= midnightMs.value),
+);
+
 export function ServiceTable({ title }: { title?: string }) {
   const all = services.value;
   const query = parameter("q");
-  const rows = useMemo(() => all.filter(serviceFilter(query)), [all, query]);
+  const terms = termsOf(query);
+  const candidates = terms.includes(TODAY) ? changedToday.value : all;
+  const rows = useMemo(
+    () => candidates.filter(serviceFilter(terms.filter((term) => term !== TODAY).join(" "))),
+    [candidates, query],
+  );
   if (!catalog.value.isLoaded) return <Missing of={catalog.value} what="services" rule={CATALOG_RULES} />;
   if (all.length === 0 && !seesCatalog()) return <Denied what="services" rule={CATALOG_RULES} />;
   return (
@@ -65,8 +78,12 @@ export function ServiceTable({ title }: { title?: string }) {
         <Chip term="status:critical" amount={all.filter(({ counts }) => counts.critical + counts.hit > 0).length}>
           Critical
         </Chip>
+        <Chip term={TODAY} amount={changedToday.value.length}>
+          Changed today
+        </Chip>
         <Filter what="services" hint="name, tag:, node:" />
       </Bar>
+      {rows.length > 0 && <Legend />}
       {all.length > 0 && (
         <Table
           isPure

@@ -1,4 +1,7 @@
 // Routes requests to the web page, and tells the page about its agent. The page's files are loaded on first use.
+import { hasNames, RESOURCES } from "../acl/policy.ts";
+import { type Need, toWrite } from "../acl/rights.ts";
+import { rightsCheck } from "../agent/actions/rights.ts";
 import type { UiConfig } from "../config/config-types.ts";
 import type { Platform } from "../platform.ts";
 import type { Context } from "./context.ts";
@@ -37,18 +40,27 @@ export const pageRoutes: readonly RouteRow[] = [
   {
     method: "GET",
     path: "/v1/internal/ui/self",
-    params: [],
+    params: ["rights"],
     summary: "Tells the web page its datacenter and whether it may write; not in Consul",
-    handle: (c) =>
+    handle: async (c) =>
       c.reply({
         Datacenter: c.agent.datacenter,
         Domain: c.agent.config.domain.replace(/\.$/, ""),
         ACLs: c.agent.config.acl.enabled,
         ReadOnly: whyReadOnly(c),
         Sleeps: c.agent.platform.anchor !== undefined,
+        // Only on request, because the first request must succeed without a server or a valid token.
+        ...(c.query.has("rights") ? { TokenWrites: await tokenWrites(c) } : {}),
       }),
   },
 ];
+
+/** Whether the token may write anything at all. */
+async function tokenWrites(c: Context): Promise<boolean> {
+  if (!c.agent.config.acl.enabled) return true;
+  const needs = RESOURCES.map((each): Need => (hasNames(each) ? { ...toWrite(each), scope: "any" } : toWrite(each)));
+  return (await c.act(rightsCheck, needs)).includes(true);
+}
 
 function whyReadOnly({ agent: { config }, request }: Context): string {
   if (config.uiConfig.readOnly) return "ui_config.read_only is set";

@@ -105,6 +105,70 @@ test("page: a configuration entry is created, and undone", async () => {
   await visitor.sees("service-defaults/api deleted");
 });
 
+test("page: an entry has no Undo if another write follows at once", async () => {
+  await using visitor = await open("config/service-defaults/raced?edit");
+  await visitor.page.route(/\/v1\/config\?/, async (route) => {
+    const response = await route.fetch();
+    await put("config", { Kind: "service-defaults", Name: "raced", Protocol: "grpc" });
+    await route.fulfill({ response });
+  });
+  await visitor.click("button", "Create");
+  await visitor.sees("There is no Undo");
+  assert.equal(await visitor.page.getByRole("button", { name: "Undo" }).count(), 0);
+});
+
+test("page: maintenance is not sent to an agent that would ignore ?node=", async () => {
+  await using visitor = await open("nodes/server-1");
+  await visitor.click("button", "Maintenance…");
+  // Version 0.1.0 lacks this route.
+  await visitor.page.route("**/internal/ui/self*", (route) => route.fulfill({ status: 404 }));
+  await visitor.click("button", "Start maintenance");
+  await visitor.sees("cannot pass the request on", "dialog");
+  await visitor.page.reload();
+  await visitor.click("button", "Maintenance…");
+  await visitor.sees("Run this on server-1");
+  assert.doesNotMatch(await read("agent/checks"), /maintenance/);
+});
+
+test("page: an instance that left is shown as gone, and its service as changed today", async () => {
+  for (const ID of ["mail-1", "mail-10"]) await put("agent/service/register", { ID, Name: "mail", Port: 2525 });
+  await using visitor = await open("services/mail");
+  await visitor.click("link", "mail-1");
+  await put("agent/service/deregister/mail-1");
+  await visitor.sees(/mail-1 left server-1 at .*last known.*Port2525/);
+  await visitor.goTo("services");
+  await visitor.click("button", /^Changed today/);
+  await visitor.sees("mail", "tr");
+  await visitor.page.clock.setFixedTime(Date.now() + 2 * 86_400_000);
+  await visitor.sees("0 shown");
+});
+
+test("page: reads and writes a second datacenter", async (t) => {
+  const second = await startPageAgent({
+    dc: "dc2",
+    node: "server-2",
+    config: { primary_datacenter: "dc1" },
+    args: [`-retry-join-wan=127.0.0.1:${agent.ports["serf-wan"]}`],
+  });
+  t.after(() => second.stop());
+  await put("kv/region", "one");
+  await eventually("dc2", () => put("kv/region?dc=dc2", "two").catch(() => null), PATIENCE_MS);
+  await using visitor = await open("kv/region");
+  await visitor.page.getByLabel("Datacenter").selectOption("dc2");
+  await visitor.sees("two", ".code");
+  await visitor.click("button", "Edit");
+  await visitor.page.fill("textarea", "three");
+  await visitor.click("button", "Save 1 line");
+  await visitor.sees("three", ".code [role=region]");
+  assert.deepEqual([await read("kv/region?raw"), await send(second, "GET", "kv/region?raw")], ["one", "three"]);
+  await visitor.click("link", /^Services/);
+  await visitor.sees("consul.service.dc2.consul");
+  await visitor.click("link", /^Nodes/);
+  await visitor.click("link", "server-2");
+  await visitor.click("button", "Maintenance…");
+  await visitor.sees("Run this on server-2");
+});
+
 test("page: stored text is never markup, secrets are hidden, and ?look has no controls that write", async () => {
   const odd = "<img src=x onerror=alert(1)>?#%";
   await fail(odd, "javascript:alert(1)", odd);

@@ -77,4 +77,8 @@ test("page: a Worker serves it without the secret, and then asks for it", async 
   await visitor.page.fill("textarea", "green");
   await visitor.click("button", "Save 1 line");
   await visitor.sees("green", ".code [role=region]");
+  await visitor.page.clock.setFixedTime(Date.now() + 60_000);
+  await visitor.sees("asleep, wakes by itself", ".live");
+  await send(worker, "PUT", "kv/color", "red");
+  await visitor.sees(/^live$/, ".live");
 });

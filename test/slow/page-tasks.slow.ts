@@ -64,6 +64,27 @@ test("page: each token gets only the controls that it may use", async () => {
   await visitor.sees("To read tokens, sign in");
 });
 
+test("page: the top bar marks a reading token, and keeps counting keys and locks", async () => {
+  const put = (path: string, body?: object) => send(scene.server, "PUT", path, body);
+  const reader = JSON.parse(
+    await put("acl/token", { Description: "audit", Policies: [{ Name: "builtin/global-read-only" }] }),
+  );
+  await using visitor = await Visitor.open(browser, `${scene.client.base}/ui/dc1/locks`);
+  await visitor.signIn(reader.SecretID);
+  await visitor.sees(/Keys 9Locks 1.*audit · may read/, "header");
+  await visitor.goTo("nodes");
+  const { ID } = JSON.parse(await put("session/create", { Behavior: "delete" }));
+  await put(`kv/counted?acquire=${ID}`);
+  await visitor.sees("Keys 10Locks 2", "header");
+  await put(`session/destroy/${ID}`);
+  await visitor.sees("Keys 9Locks 1", "header");
+  // One writable folder is enough not to be a reader.
+  const reply = await fetch(`${scene.client.base}/v1/internal/ui/self?rights`, {
+    headers: { "X-Consul-Token": scene.team.SecretID },
+  });
+  assert.match(await reply.text(), /"TokenWrites": ?true/);
+});
+
 test("page: works by keyboard", async () => {
   const { page } = onCall;
   await page.goto(`${scene.server.base}/ui/dc1/now`);
@@ -111,7 +132,7 @@ task("what is wrong", 0, () =>
   onCall.sees(/^web .*app-17 node does not answer, and takes 4 .*postgres .*search .*reindex/, ".problems"),
 );
 task("who holds a lock", 1, async () => {
-  await onCall.click("link", "Locks");
+  await onCall.click("link", /^Locks/);
   await onCall.sees(/jobs\/nightly\/leader.*worker-1 on server-1/, "tr");
 });
 task("what has changed", 0, () =>
@@ -135,6 +156,7 @@ task("which services run on a dead node", 1, async () => {
 });
 task("put an instance on another agent into maintenance", 2, async () => {
   await onCall.click("button", "Maintenance…");
+  await onCall.sees("The agent on app-04 receives your token, and keeps it", "dialog");
   await onCall.page.keyboard.type("pool");
   await onCall.click("button", "Start maintenance");
   await onCall.sees("in maintenance: “pool” · web-3");
