@@ -13,7 +13,7 @@ const KUBERNETES = { Type: "kubernetes", Config: { Host: "k8s.test", CACert, Ser
 const CONTEXT: BindContext = {
   datacenter: "dc2",
   roleByName: (Name) => (Name === "admins" ? { ID: "r", Name } : undefined),
-  policyByName: (Name) => (Name === "team/ops" ? { ID: "p", Name } : undefined),
+  policyByName: (Name) => (Name === "team/audit" ? { ID: "p", Name } : undefined),
 };
 const rule = (BindType: string, BindName: string, Selector = ""): Binding => ({ BindType, BindName, Selector });
 
@@ -68,16 +68,16 @@ test("bind: every matching rule adds to the token, once", () => {
     rule("policy", "team/${value.user}"),
     { ...rule("templated-policy", "builtin/node"), BindVars: { name: "${value.user}-1" } },
   ];
-  assert.deepEqual(bind(JWT, rules, { value: { user: "Ops" }, list: { groups: ["admins"] } }, CONTEXT), {
-    Policies: [{ ID: "p", Name: "team/ops" }],
+  assert.deepEqual(bind(JWT, rules, { value: { user: "Audit" }, list: { groups: ["admins"] } }, CONTEXT), {
+    Policies: [{ ID: "p", Name: "team/audit" }],
     Roles: [{ ID: "r", Name: "admins" }],
-    ServiceIdentities: [{ ServiceName: "shop-ops" }],
-    NodeIdentities: [{ NodeName: "ops", Datacenter: "dc2" }],
+    ServiceIdentities: [{ ServiceName: "shop-audit" }],
+    NodeIdentities: [{ NodeName: "audit", Datacenter: "dc2" }],
     TemplatedPolicies: [
       {
         TemplateID: "00000000-0000-0000-0000-000000000004",
         TemplateName: "builtin/node",
-        TemplateVariables: { name: "ops-1" },
+        TemplateVariables: { name: "audit-1" },
       },
     ],
   });
@@ -98,6 +98,6 @@ test("bind: fails if nothing is bound, or if one name is invalid", () => {
 test("bind: a missing claim differs from every value, and does not match a pattern", () => {
   assert.ok(bind(JWT, [rule("role", "admins", 'value.user != ""')], {}, CONTEXT).Roles);
   const byPattern = [rule("role", "admins", 'value.user matches "^a"')];
-  assert.ok(bind(JWT, byPattern, { value: { user: "ops" } }, CONTEXT).Roles);
+  assert.ok(bind(JWT, byPattern, { value: { user: "audit" } }, CONTEXT).Roles);
   assert.throws(() => bind(JWT, byPattern, {}, CONTEXT), { code: "permission-denied" });
 });
