@@ -16,8 +16,9 @@ import type { FileReport } from "./support/junit.ts";
 import { OTHERS, root, type Run, runUnder, runUnderNode } from "./support/runs.ts";
 
 const ONLY_NODE = /\.(?:node\.test|slow)\.ts$|^test\/e2e\//;
-const MOSTLY_WAITS =
-  /^test\/(?:runtimes\/cloudflare\/.*|package\/readme|wire\/watch-stream)\.node\.test\.ts$/;
+const MOSTLY_WAITS = /^test\/(?:runtimes\/cloudflare\/.*|package\/readme|wire\/watch-stream)\.node\.test\.ts$/;
+/** These allow no failed request, which servers cannot promise while other tests starve them. They run last, alone. */
+const NEEDS_QUIET = /\/(?:replacement|tls-rollout|auto-certificates)\.slow\.ts$/;
 const LOG_LINES = 60;
 const SLOWEST = 5;
 /** A runtime that ended early has run thousands of tests less. */
@@ -83,7 +84,10 @@ const waiting = underNode(
   2,
 );
 // Those that start programs take longest: with them at the end one processor would be idle.
-const busy = underNode([...files.filter((name) => ONLY_NODE.test(name) && !MOSTLY_WAITS.test(name)), ...shared]);
+const busy = underNode([
+  ...files.filter((name) => ONLY_NODE.test(name) && !MOSTLY_WAITS.test(name) && !NEEDS_QUIET.test(name)),
+  ...shared,
+]);
 const processors = Math.min(4, Math.max(2, availableParallelism()));
 await Promise.all([
   work(others, busy),
@@ -92,6 +96,7 @@ await Promise.all([
   // Tests of whole programs leave the processors idle now and then.
   work(waiting, busy),
 ]);
+await work(underNode(files.filter((name) => NEEDS_QUIET.test(name))));
 rmSync(scratch, { recursive: true, force: true });
 if (runtimes.includes("node")) for (const name of reports.keys()) if (name !== "node") noteMissing(name);
 process.exitCode = summary();

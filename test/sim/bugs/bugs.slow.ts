@@ -1,3 +1,4 @@
+// The simulator finds the planted bugs, and each of them still applies to the source.
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { test } from "node:test";
