@@ -28,7 +28,7 @@ export const agentCheckRoutes: readonly RouteRow[] = [
     path: "/v1/agent/checks",
     params: ["filter"],
     summary: "Lists the agent's checks, by ID",
-    handle: (c) => filteredMap(c, localCheckList, checkFields, ({ CheckID }) => CheckID),
+    handle: (c) => filteredMap(c, localCheckList, checkFields),
   },
   {
     method: "PUT",

@@ -20,9 +20,9 @@ import type { Context } from "./context.ts";
 import { explainOldServer } from "./errors.ts";
 import { filteredMap } from "./filtered-map.ts";
 import { requireEnable } from "./query-values.ts";
+import { localWaitOf } from "./read-options.ts";
 import { emptyReply, headerValue, jsonReply, reply, type Reply } from "./reply.ts";
 import type { RouteRow } from "./route-table.ts";
-import { localWaitOf } from "./read-options.ts";
 
 export const agentServiceRoutes: readonly RouteRow[] = [
   {
@@ -30,7 +30,7 @@ export const agentServiceRoutes: readonly RouteRow[] = [
     path: "/v1/agent/services",
     params: ["filter"],
     summary: "Lists the agent's services, by ID",
-    handle: (c) => filteredMap(c, localServiceList, nodeServiceFields, ({ ID }) => ID),
+    handle: (c) => filteredMap(c, localServiceList, nodeServiceFields),
   },
   {
     method: "GET",

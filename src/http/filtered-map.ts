@@ -1,5 +1,5 @@
 // `?filter=` for the agent's local maps. They are not replicated state, so an error is a plain 500, as in Consul.
-import type { AgentAction, Listing } from "../agent/actions/action.ts";
+import type { AgentAction, Keyed } from "../agent/actions/action.ts";
 import type { FieldSet } from "../filter/field.ts";
 import { compileFilter } from "../filter/filter.ts";
 import { andThen } from "../util/and-then.ts";
@@ -13,15 +13,17 @@ export function filteredRows<T extends object>(c: Context, rows: readonly T[], f
   return filter === "" ? rows : rows.filter(compileFilter(filter, fields));
 }
 
-/** Replies with the matching rows of a listing, as an object by ID. */
+/** Replies with the rows that match the request's filter, as an object by ID. */
 export function filteredMap<T extends object>(
   c: Context,
-  list: AgentAction<null, Listing<T>>,
+  list: AgentAction<null, Keyed<T>>,
   fields: FieldSet,
-  idOf: (row: T) => string,
 ): Reply | Promise<Reply> {
-  return andThen(c.act(list, null), (listing) => {
-    const entries = filteredRows(c, listing.rows, fields).map((row) => [idOf(row), row] as const);
-    return c.reply(toUserMap(entries), 200, c.filterHeaders(listing));
+  return andThen(c.act(list, null), (keyed) => {
+    const filter = c.query.text === "" ? null : c.query.get("filter");
+    const matches = filter ? compileFilter(filter, fields) : null;
+    const shown =
+      matches === null ? keyed.byId : toUserMap(Object.entries(keyed.byId).filter(([, row]) => matches(row)));
+    return c.reply(shown, 200, c.filterHeaders(keyed));
   });
 }

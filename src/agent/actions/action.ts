@@ -2,6 +2,8 @@
 import type { Need, Rights } from "../../acl/rights.ts";
 import { keep } from "../../endpoint/visible.ts";
 import type { ActionEndpoint } from "../../rpc/action.ts";
+import type { UserMap } from "../../types/records.ts";
+import { toUserMap } from "../../util/user-map.ts";
 import type { Agent } from "../agent.ts";
 
 /** An action that runs on an `Agent`. */
@@ -37,3 +39,20 @@ export const authorize: AgentAction<readonly Need[], void> = {
   needs: (needs) => needs,
   run: () => {},
 };
+
+/** The same as a `Listing`, for rows that are keyed by ID. */
+export interface Keyed<T> {
+  readonly byId: UserMap<T>;
+  readonly isFiltered?: boolean;
+}
+
+/** Builds the `visible` of an action that returns keyed rows. */
+export function visibleById<T>(
+  isVisible: (row: T, rights: Rights) => boolean,
+): (keyed: Keyed<T>, rights: Rights) => Keyed<T> {
+  return (keyed, rights) => {
+    const all = Object.entries(keyed.byId);
+    const shown = keep(all, ([, row]) => isVisible(row, rights));
+    return shown === all ? keyed : { byId: toUserMap(shown), isFiltered: true };
+  };
+}

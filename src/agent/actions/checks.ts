@@ -6,7 +6,7 @@ import { anyToken } from "../../endpoint/endpoint.ts";
 import type { CheckStatus } from "../../types/records.ts";
 import type { Agent } from "../agent.ts";
 import { agentChecks } from "../local/local-view.ts";
-import { type AgentAction, type Listing, LOCAL_READ, LOCAL_WRITE, visibleRows } from "./action.ts";
+import { type AgentAction, type Keyed, LOCAL_READ, LOCAL_WRITE, visibleById } from "./action.ts";
 import { checkIdNeeds, tokenToStore } from "./registration-needs.ts";
 import { localServiceNeeds } from "./services.ts";
 
@@ -19,12 +19,12 @@ function writesCheck(id: string, { local }: Agent): Need[] {
 }
 
 /** Lists the agent's checks. */
-export const localCheckList: AgentAction<null, Listing<ShownCheck>> = {
+export const localCheckList: AgentAction<null, Keyed<ShownCheck>> = {
   ...LOCAL_READ,
   name: "agent.checks",
   needs: anyToken,
-  visible: visibleRows((check, rights) => rights.meets({ ...checkOwner(check), access: "read" })),
-  run: ({ local }) => ({ rows: Object.values(agentChecks(local.state)) }),
+  visible: visibleById((check, rights) => rights.meets({ ...checkOwner(check), access: "read" })),
+  run: ({ local }) => ({ byId: agentChecks(local.state) }),
 };
 
 /** Registers a check. */

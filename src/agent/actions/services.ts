@@ -7,7 +7,7 @@ import { askedBy, newRequest } from "../../rpc/request.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { Agent } from "../agent.ts";
 import { agentServices, hashedAgentService, serviceHealth, serviceHealthByName } from "../local/local-view.ts";
-import { type AgentAction, type Listing, LOCAL_READ, LOCAL_WRITE, visibleRows } from "./action.ts";
+import { type AgentAction, type Keyed, LOCAL_READ, LOCAL_WRITE, visibleById } from "./action.ts";
 import { untilChanged } from "./local-wait.ts";
 import { definitionNeeds, sidecarNeeds, tokenToStore } from "./registration-needs.ts";
 
@@ -22,12 +22,12 @@ export function localServiceNeeds({ local }: Agent, id: string, access: Access):
 }
 
 /** Lists the agent's services. */
-export const localServiceList: AgentAction<null, Listing<ShownService>> = {
+export const localServiceList: AgentAction<null, Keyed<ShownService>> = {
   ...LOCAL_READ,
   name: "agent.services",
   needs: anyToken,
-  visible: visibleRows(({ Service }, rights) => seesService(rights, Service)),
-  run: ({ local, datacenter }) => ({ rows: Object.values(agentServices(local.state, datacenter)) }),
+  visible: visibleById(({ Service }, rights) => seesService(rights, Service)),
+  run: ({ local, datacenter }) => ({ byId: agentServices(local.state, datacenter) }),
 };
 
 /** Reads one service. It blocks while the service's content has the given hash. */
