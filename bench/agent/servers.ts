@@ -81,8 +81,10 @@ async function prepareTls(folder: string, hasDns: boolean): Promise<TlsPorts & {
   const [https, dns] = await Promise.all([freePort(), freePort()]);
   const name = join(folder, "dc1-server-consul-0");
   const settings = {
-    ports: { https, grpc_tls: -1, ...(hasDns ? { dns_tls: dns } : {}) },
-    tls: { https: { cert_file: `${name}.pem`, key_file: `${name}-key.pem` } },
+    ports: { https, ...(hasDns ? { dns_tls: dns } : {}) },
+    // The older keys, which every version of Consul knows.
+    cert_file: `${name}.pem`,
+    key_file: `${name}-key.pem`,
   };
   return { base: `https://127.0.0.1:${https}`, dnsPort: hasDns ? dns : null, settings };
 }
