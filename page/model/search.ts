@@ -32,7 +32,7 @@ function testOf(term: string): Test {
 
 function filterOf(query: string): Test {
   const tests = termsOf(query).map(testOf);
-  return (subject) => tests.every((test) => test(subject));
+  return tests.length === 1 ? tests[0]! : (subject) => tests.every((test) => test(subject));
 }
 
 /** Cached, because every keystroke tests every instance. */

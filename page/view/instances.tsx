@@ -26,8 +26,9 @@ export const instanceHref = ({ service, node, id }: Instance): string =>
 
 export function Instances({ of, onNode = false }: { of: Group; onNode?: boolean }) {
   const query = parameter("q");
-  const sorted = useMemo(() => worstFirst(of.instances), [of]);
-  const rows = useMemo(() => sorted.filter(instanceFilter(query)), [sorted, query]);
+  // A service's instances are sorted already.
+  const sorted = useMemo(() => (onNode ? worstFirst(of.instances) : of.instances), [of]);
+  const rows = useMemo(() => (query ? sorted.filter(instanceFilter(query)) : sorted), [sorted, query]);
   const versions = useMemo(() => {
     const terms = new Map<string, number>();
     for (const instance of onNode ? [] : sorted) {
@@ -37,9 +38,10 @@ export function Instances({ of, onNode = false }: { of: Group; onNode?: boolean 
     return [...terms].sort(([a], [b]) => byName(b, a)).slice(0, VERSIONS_MAX);
   }, [sorted]);
   // The address of one instance outlives the instance.
-  const isHere = sorted.some(({ node, id }) => query === `node:${node} ${id}`);
+  const namesOne = query.startsWith("node:");
+  const named = namesOne ? sorted.find(({ node, id }) => query === `node:${node} ${id}`) : undefined;
   const left =
-    onNode || isHere || !query.startsWith("node:")
+    onNode || named || !namesOne
       ? undefined
       : journal.value.history.changes.findLast(
           ({ row, name, node, title }) =>
@@ -101,11 +103,7 @@ export function Instances({ of, onNode = false }: { of: Group; onNode?: boolean 
           { title: "Actions", class: "m end wide controls", cell: (row) => <Maintenance of={row} /> },
         ]}
       />
-      {rows.length > 0 && !left && (
-        <InstanceDetail
-          instance={rows.length === 1 ? rows[0] : rows.find(({ node, id }) => query === `node:${node} ${id}`)}
-        />
-      )}
+      {rows.length > 0 && !left && <InstanceDetail instance={rows.length === 1 ? rows[0] : named} />}
     </>
   );
 }

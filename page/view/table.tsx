@@ -55,18 +55,22 @@ export function Table<T>({
   const { rows, waiting, classOf } = useHeld(items, keyOf);
   const box = useRef<HTMLDivElement>(null);
   const [first, setFirst] = useState(0);
-  const [visible, setVisible] = useState(20);
+  const [visible, setVisible] = useState(28);
   const isLong = rows.length > WHOLE_MAX;
   useEffect(() => {
     if (!isLong) return undefined;
     const measure = (): void => {
-      setFirst(
-        Math.max(0, Math.floor(-(box.current?.getBoundingClientRect().top ?? 0) / rowHeight() / BLOCK - 0.5) * BLOCK),
-      );
-      setVisible(Math.ceil(innerHeight / rowHeight()));
+      const top = box.current?.getBoundingClientRect().top ?? 0;
+      const blockAt = (y: number): number => (y - top) / rowHeight() / BLOCK;
+      const start = Math.max(0, Math.floor(blockAt(0) - 0.5));
+      setFirst(start * BLOCK);
+      setVisible(Math.max(2, Math.ceil(blockAt(innerHeight) + 0.25) - start) * BLOCK);
     };
-    measure();
+    // The table also moves when something above it grows or shrinks. The observer fires once at its start.
+    const layout = new ResizeObserver(measure);
+    layout.observe(box.current!.parentElement!);
     const stop = new AbortController();
+    stop.signal.onabort = () => layout.disconnect();
     for (const event of ["scroll", "resize"]) addEventListener(event, measure, { signal: stop.signal });
     return () => stop.abort();
   }, [isLong]);
@@ -78,6 +82,7 @@ export function Table<T>({
     setFirst(Math.max(0, at - BLOCK));
     requestAnimationFrame(() => selectRow(box.current?.querySelector(`[aria-rowindex="${at + 2}"]`)));
   }, []);
+  const elementKeys = useElementKeys(isPure);
   if (rows.length === 0) return <>{empty}</>;
   const columns = [...given];
   if (age && hasJournal.value) {
@@ -88,8 +93,10 @@ export function Table<T>({
       cell,
     });
   }
-  const drawn = isLong ? visible + 2 * BLOCK : rows.length;
+  const drawn = isLong ? visible : rows.length;
   const from = Math.max(0, Math.min(first, rows.length - drawn));
+  const shown = rows.slice(from, from + drawn);
+  const keys = elementKeys(shown.map(keyOf));
   const spacer = (amount: number) =>
     amount > 0 && <tr aria-hidden="true" style={{ height: `calc(${amount} * var(--row))` }} />;
   return (
@@ -107,8 +114,8 @@ export function Table<T>({
         </thead>
         <tbody>
           {spacer(from)}
-          {rows.slice(from, from + drawn).map((row, at) => (
-            <tr key={keyOf(row)} class={classOf(row)} data-row={keyOf(row)} aria-rowindex={from + at + 2}>
+          {shown.map((row, at) => (
+            <tr key={keys[at]} class={classOf(row)} data-row={keyOf(row)} aria-rowindex={from + at + 2}>
               <Cells row={row} columns={columns} version={isPure ? columns.length : columns} />
             </tr>
           ))}
@@ -117,6 +124,22 @@ export function Table<T>({
       </table>
     </div>
   );
+}
+
+/**
+ * Gives each row the key of its element. A row keeps its element, and with it the focus. While the filter is being
+ * typed, new rows take over the elements of dropped ones, which is cheaper than creating them.
+ */
+function useElementKeys(mayReuse?: boolean): (names: readonly string[]) => object[] {
+  const last = useRef(new Map<string, object>());
+  return (names) => {
+    const old = last.current;
+    const free =
+      mayReuse && document.activeElement?.id === "filter" ? [...old].filter(([name]) => !names.includes(name)) : [];
+    const keys = names.map((name) => old.get(name) ?? free.shift()?.[1] ?? {});
+    last.current = new Map(names.map((name, at) => [name, keys[at]!]));
+    return keys;
+  };
 }
 
 function Cells<T>({ row, columns, version }: { row: T; columns: readonly Column<T>[]; version: unknown }) {
