@@ -12,8 +12,6 @@ export interface Environment {
   readonly DATACENTERS?: string;
   /** Agent configuration for all datacenters, in HCL or JSON as in a config file. */
   readonly CONFIG?: string;
-  /** "off" stops the Worker from serving the web page. */
-  readonly UI?: string;
   /** The origin of web pages that may use the API; `*` for all. None when it is not set. */
   readonly CORS_ORIGIN?: string;
   /** Where new objects are created (`weur`, `enam`, …). Defaults to a location near the first client. */

@@ -1,4 +1,5 @@
 // The web page in Chromium while servers die and return, and on a Worker.
+import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import type { Browser } from "playwright-core";
 import { freePorts } from "../conformance/agent-process.ts";
@@ -81,4 +82,24 @@ test("page: a Worker serves it without the secret, and then asks for it", async 
   await visitor.sees("asleep, wakes by itself", ".live");
   await send(worker, "PUT", "kv/color", "red");
   await visitor.sees(/^live$/, ".live");
+});
+
+test("page: a Worker follows ui_config", async () => {
+  for (const [CONFIG, served] of [
+    ['ui_config { content_path = "/ops/" }', ["/", "/ops/dc1/now"]],
+    ["ui_config { enabled = false }", []],
+    ["ui = false", []],
+  ]) {
+    const worker = await LocalWorker.start({ code: await bundle(), bindings: { PROCONSUL_TOKEN: ROOT_TOKEN, CONFIG } });
+    try {
+      for (const path of ["/", "/ops/dc1/now", "/ui/"])
+        assert.equal(
+          (await (await fetch(worker.base + path)).text()).includes("<title>"),
+          served.includes(path),
+          `${CONFIG}: ${path}`,
+        );
+    } finally {
+      await worker.stop();
+    }
+  }
 });

@@ -48,6 +48,7 @@ function build(environment: Environment, datacenter: string, defaults: object): 
     client_addr: "127.0.0.1",
     ports: { dns: -1, http: -1, https: -1, grpc: -1, grpc_tls: -1, serf_wan: -1 },
     disable_coordinates: true,
+    ui_config: { enabled: true },
     remote_datacenters: datacentersOf(environment)
       .filter((name) => name !== datacenter)
       .map((name) => ({ name, address: objectAddress(name) })),

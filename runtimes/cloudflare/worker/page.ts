@@ -2,6 +2,6 @@
 import { pageFile } from "../../../src/http/page-files.ts";
 import { toResponse } from "../../../src/http/reply.ts";
 
-/** Answers a GET for `/`, or for a path below `/ui`. */
-export const answerPage = async (request: Request, path: string): Promise<Response> =>
-  toResponse(await pageFile("/ui/", path, request.headers.get("if-none-match")));
+/** Answers a GET for `/`, or for a path below `root`. */
+export const answerPage = async (request: Request, root: string, path: string): Promise<Response> =>
+  toResponse(await pageFile(root, path, request.headers.get("if-none-match")));

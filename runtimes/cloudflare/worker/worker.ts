@@ -11,11 +11,10 @@ import { datacentersOf, type Environment, objectOf, replicaRegionOf } from "../s
 import { staleQuestionOf } from "./stale-reads.ts";
 import { answerWitness } from "./witness-route.ts";
 import { marking, TOKEN_HEADER } from "../acl-mark.ts";
-import { aclsEnabled } from "./acl-setting.ts";
+import { workerConfig } from "./worker-config.ts";
 
 /** The Worker's liveness check. It calls no object, so it costs nothing and reveals nothing. */
 const LIVENESS_PATH = "/livez";
-const PAGE_PATH = /^\/(?:$|ui(?:$|\/))/;
 const ALLOWED_HEADERS = "Authorization, Content-Type, X-Consul-Index, X-Consul-Token";
 /**
  * Headers stripped from external requests. The first two may carry a secret that is not an ACL token, which the agent
@@ -27,14 +26,14 @@ const NOT_FROM_OUTSIDE = ["x-consul-token", "authorization", CHECKER_HEADER, TOK
 export async function answer(request: Request, environment: Environment): Promise<Response> {
   const url = new URL(request.url);
   if (url.pathname === LIVENESS_PATH) return new Response("ok\n");
+  const { hasAcls, pageRoot } = await workerConfig(environment);
   // The page is served without the secret: it holds no data, and it is where the user enters the secret.
-  if (request.method === "GET" && PAGE_PATH.test(url.pathname) && environment.UI !== "off")
-    return (await import("./page.ts")).answerPage(request, url.pathname);
+  if (request.method === "GET" && pageRoot !== null && isPagePath(pageRoot, url.pathname))
+    return (await import("./page.ts")).answerPage(request, pageRoot, url.pathname);
   const origin = environment.CORS_ORIGIN ?? "";
   // A CORS preflight carries no secret.
   if (origin !== "" && request.method === "OPTIONS" && request.headers.has("access-control-request-method"))
     return preflight(origin);
-  const hasAcls = await aclsEnabled(environment);
   const refusal = await refusalOf(request, url, environment, hasAcls);
   if (refusal !== null) {
     if (origin !== "") refusal.headers.set("Access-Control-Allow-Origin", origin);
@@ -60,6 +59,10 @@ export async function answer(request: Request, environment: Environment): Promis
     response.headers.set("Access-Control-Allow-Origin", origin);
   return hasAcls && response.status !== 101 ? asPrivate(response) : response;
 }
+
+/** Whether a path belongs to the web page at `root`, or leads there. The page never hides the API. */
+const isPagePath = (root: string, path: string): boolean =>
+  path === "/" || (`${path}/`.startsWith(root) && !/^\/(?:v1|rpc)\//.test(path) && path !== DNS_PATH);
 
 /** HTTP caches do not know that `X-Consul-Token` is a credential, and would give the reply to other askers. */
 function asPrivate(response: Response): Response {
