@@ -1,6 +1,7 @@
 // Starts the web page. DESIGN.md explains its parts.
 import { render } from "preact";
 import { watchConnection } from "./data/connection.ts";
+import { countKeys } from "./data/key-counts.ts";
 import { keepLive } from "./data/live.ts";
 import { followLinks } from "./data/place.ts";
 import { theme } from "./data/settings.ts";
@@ -20,4 +21,5 @@ holdUnderPointer();
 listenToKeys();
 showStateInTab();
 followDatacenter();
+countKeys();
 render(<App />, document.body.appendChild(document.createElement("div")));

@@ -11,6 +11,8 @@ interface Self {
   ACLs: boolean;
   /** Why this visitor may not write, or empty. */
   ReadOnly: string;
+  /** The template for a link to a service's dashboard. */
+  DashboardURL?: string;
   /** A Worker's datacenter, which polling would keep awake. */
   Sleeps: boolean;
   /** The agent has only Consul's routes. */

@@ -1,5 +1,5 @@
 // Reads and writes keys. Every write is a compare-and-set, and can be undone by another one.
-import { computed, signal } from "@preact/signals";
+import { signal } from "@preact/signals";
 import { useMemo } from "preact/hooks";
 import { decodeBase64, parseJson, stringifyJson } from "../../src/client/json.ts";
 import type { Uint64 } from "../../src/types/records.ts";
@@ -7,9 +7,10 @@ import type { JournalRow } from "../model/changes.ts";
 import { batchesOf, isFolder, type KeyEdit, type KeyEntry, TRANSACTION_CHARS_MAX } from "../model/keys.ts";
 import { api, get, inTime, isRefusal, messageOf, statusOf } from "./agent.ts";
 import { Feed, type FeedState } from "./feed.ts";
+import { counted } from "./key-counts.ts";
 import { useFeed } from "./live.ts";
 import { notify, progress } from "./notices.ts";
-import { hasJournal, journal } from "./store.ts";
+import { journal } from "./store.ts";
 
 /** Slashes are encoded only where a browser or the agent would otherwise rewrite the path to another key's. */
 const pathOf = (key: string): string =>
@@ -64,38 +65,14 @@ allNames.state.subscribe(({ rows, error }) => {
 });
 
 /** The names of all keys. If there are too many, `isWhole` is false and only the children of `folder` are listed. */
-export function useNames(folder: string): FeedState<unknown> & { isWhole: boolean } {
-  const isWhole = !byFolder.value;
-  const state = useFeed(useMemo(() => (isWhole ? allNames : namesBelow(folder, "/")), [isWhole, folder]));
+export function useNames(folder: string, isWanted = true): FeedState<unknown> & { isWhole: boolean } {
+  const isWhole = !byFolder.value && (counted.value?.value.Keys ?? 0) <= NAMES_MAX;
+  const state = useFeed(
+    useMemo(() => (isWhole ? allNames : namesBelow(folder, "/")), [isWhole, folder]),
+    isWanted && counted.value !== undefined,
+  );
   return useMemo(() => ({ ...state, isWhole }), [state]);
 }
-
-/** The number of keys, once a view has read their names. The journal then keeps it current at no cost. */
-export function useKeyCount(): number | undefined {
-  const isKnown = allNames.state.value.isLoaded && hasJournal.value && !byFolder.value;
-  const { rows } = useFeed(allNames, isKnown);
-  return isKnown ? rows.size : undefined;
-}
-
-const seenLocks = signal<{ keys: string[]; rows: readonly JournalRow[]; at: number } | null>(null);
-
-/** Records all locked keys, as the start for `lockCount`. */
-export function noteLocks(keys: string[]): void {
-  const { rows } = journal.peek().history;
-  seenLocks.value = { keys, rows, at: rows.length };
-}
-
-/** Undefined until Locks has been opened, and after a gap in the journal. */
-export const lockCount = computed(() => {
-  const seen = seenLocks.value;
-  if (!seen || !hasJournal.value || seen.rows !== journal.value.history.rows) return undefined;
-  const keys = new Set(seen.keys);
-  for (const { Kind, Key, After, Incomplete } of seen.rows.slice(seen.at)) {
-    if (Incomplete) return undefined;
-    if (Kind === "kv") keys[After?.Session ? "add" : "delete"](Key);
-  }
-  return keys.size;
-});
 
 /** Follows one key, or all keys below a folder. */
 export function useEntries(name: string, isWanted = true): FeedState<KeyEntry> {

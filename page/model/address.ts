@@ -60,3 +60,15 @@ export const VIEW_TITLES: Readonly<Record<string, string>> = {
   cluster: "Cluster",
   acls: "Access",
 };
+
+/** Fills in `ui_config.dashboard_url_templates.service`. Null unless the template is a web address. */
+export function dashboardUrl(template: string, service: string, datacenter: string): string | null {
+  const values = new Map([
+    ["Service.Name", service],
+    ["Service.Namespace", "default"],
+    ["Service.Partition", "default"],
+    ["Datacenter", datacenter],
+  ]);
+  if (!/^https?:\/\//i.test(template)) return null;
+  return template.replace(/{{\s*(.*?)\s*}}/g, (_, name: string) => encodeURIComponent(values.get(name) ?? ""));
+}

@@ -3,7 +3,7 @@ import { computed } from "@preact/signals";
 import { useEffect } from "preact/hooks";
 import { agent, get, token } from "../data/agent.ts";
 import { isAsleep, lostSince, noLeaderSince } from "../data/connection.ts";
-import { lockCount, useKeyCount } from "../data/keys.ts";
+import { keyCounts } from "../data/key-counts.ts";
 import { datacenter, href, place, root } from "../data/place.ts";
 import { useRead, whyReadOnly } from "../data/reads.ts";
 import { shortcuts, theme, THEMES } from "../data/settings.ts";
@@ -72,8 +72,8 @@ function Navigation() {
     now: openProblems.value.length,
     services: catalog.value.services.size,
     nodes: catalog.value.nodes.size,
-    kv: useKeyCount(),
-    locks: lockCount.value,
+    kv: keyCounts.value?.Keys,
+    locks: keyCounts.value?.Locks,
   };
   useEffect(() => {
     // On a phone the bar scrolls sideways.

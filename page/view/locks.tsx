@@ -1,23 +1,23 @@
 // Locks with their holders, and sessions.
-import { useEffect, useMemo } from "preact/hooks";
+import { useMemo } from "preact/hooks";
 import { put } from "../data/agent.ts";
-import { noteLocks, useEntries, useNames } from "../data/keys.ts";
 import { useFeed } from "../data/live.ts";
+import { type Lock, useLocks, useTimesLeft } from "../data/locks.ts";
 import { notify } from "../data/notices.ts";
 import { go, href, parameter } from "../data/place.ts";
 import { canWrite, may } from "../data/reads.ts";
 import { type Session, sessionFeed } from "../data/store.ts";
-import { isFolder, type KeyEntry } from "../model/keys.ts";
+import { isFolder } from "../model/keys.ts";
 import { textFilter } from "../model/search.ts";
-import { byName, count } from "../model/words.ts";
+import { byName, count, duration } from "../model/words.ts";
 import { ask } from "./dialog.tsx";
 import { Icon } from "./marks.tsx";
 import { Bar, Button, Copy, Empty, Filter, Head, NodeLink, Shown } from "./parts.tsx";
 import { Denied, Missing, readRule } from "./sign-in.tsx";
 import { Table } from "./table.tsx";
 
-/** Finding locks means reading values, so a larger store is searched one folder at a time. */
-const SEARCHED_KEYS_MAX = 5000;
+const ttlOf = ({ ID, TTL }: Session, left?: ReadonlyMap<string, number>): string =>
+  left?.has(ID) ? `${TTL}, expires in ${duration(left.get(ID)!)}` : TTL || "none";
 
 function EndSession({ session: { ID, Name, Node, Behavior }, locks }: { session: Session; locks?: number }) {
   const end = (): void =>
@@ -30,7 +30,7 @@ function EndSession({ session: { ID, Name, Node, Behavior }, locks }: { session:
   return canWrite("session", Node) ? <Button run={end}>End…</Button> : null;
 }
 
-export const Sessions = ({ rows }: { rows: readonly Session[] }) => (
+export const Sessions = ({ rows, left }: { rows: readonly Session[]; left?: ReadonlyMap<string, number> }) => (
   <Table
     label="Sessions"
     rows={rows}
@@ -39,7 +39,7 @@ export const Sessions = ({ rows }: { rows: readonly Session[] }) => (
       { title: "Session", cell: ({ Name, ID }) => Name || ID.slice(0, 8) },
       { title: "ID", class: "wide", cell: ({ ID }) => <Copy text={ID} /> },
       { title: "Node", cell: ({ Node }) => <NodeLink name={Node} /> },
-      { title: "TTL", class: "xs end dim", cell: ({ TTL }) => TTL || "none" },
+      { title: "TTL", class: "l end dim", cell: (session) => ttlOf(session, left) },
       { title: "Actions", class: "xs end controls", cell: (session) => <EndSession session={session} /> },
     ]}
   />
@@ -65,17 +65,16 @@ export function Holder({ id }: { id: string }) {
 
 export function Locks({ name: folder }: { name: string }) {
   const sessions = useFeed(sessionFeed);
-  const names = useNames("");
-  const isTooLarge = folder === "" && (!names.isWhole || names.rows.size > SEARCHED_KEYS_MAX);
-  const entries = useEntries(folder, folder !== "" || (names.isLoaded && !isTooLarge));
+  const { entries, isTooLarge } = useLocks(folder);
+  const left = useTimesLeft(sessions.rows.size);
   const locks = useMemo(
-    () => [...entries.rows.values()].filter((each) => each.Session).sort((a, b) => byName(a.Key, b.Key)),
+    () =>
+      [...entries.rows.values()]
+        .filter(({ Key, Session }) => Session && Key.startsWith(folder))
+        .sort((a, b) => byName(a.Key, b.Key)),
     [entries],
   );
-  useEffect(() => {
-    if (folder === "" && entries.isLoaded) noteLocks(locks.map(({ Key }) => Key));
-  }, [locks]);
-  const holderOf = (lock: KeyEntry): Session | undefined => sessions.rows.get(lock.Session!);
+  const holderOf = (lock: Lock): Session | undefined => sessions.rows.get(lock.Session!);
   const holders = new Set(locks.map(holderOf));
   const matches = textFilter(parameter("q"));
   const describe = (session?: Session): string => (session ? `${session.Name} ${session.Node} ${session.ID}` : "");
@@ -131,8 +130,8 @@ export function Locks({ name: folder }: { name: string }) {
             { title: "Holder", cell: (lock) => <Holder id={lock.Session!} /> },
             {
               title: "TTL",
-              class: "xs end dim wide",
-              cell: (lock) => holderOf(lock) && (holderOf(lock)!.TTL || "none"),
+              class: "l end dim wide",
+              cell: (lock) => holderOf(lock) && ttlOf(holderOf(lock)!, left),
             },
             {
               title: "Actions",
@@ -160,7 +159,7 @@ export function Locks({ name: folder }: { name: string }) {
               entries.isLoaded && folder === "" && may("read", "key") ? "Sessions without a lock" : "Other sessions"
             }
           />
-          <Sessions rows={others} />
+          <Sessions left={left} rows={others} />
         </>
       )}
     </div>

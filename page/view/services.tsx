@@ -1,12 +1,13 @@
 // The list of services, and one service.
 import { computed } from "@preact/signals";
 import { useMemo } from "preact/hooks";
-import { dnsName } from "../data/agent.ts";
+import { agent, dnsName } from "../data/agent.ts";
 import { now } from "../data/connection.ts";
 import { useNames } from "../data/keys.ts";
 import { copy } from "../data/notices.ts";
 import { datacenter, href, parameter } from "../data/place.ts";
 import { catalog, journal, lastChangeMs, problems, services } from "../data/store.ts";
+import { dashboardUrl } from "../model/address.ts";
 import { entry, type Group, tagsOf } from "../model/catalog.ts";
 import { mentions } from "../model/keys.ts";
 import { trafficSummary } from "../model/problems.ts";
@@ -135,6 +136,7 @@ export function Service({ name }: { name: string }) {
     ),
     [service],
   );
+  const dashboard = dashboardUrl(agent.value?.DashboardURL ?? "", name, datacenter.value);
   if (service === undefined)
     return (
       <Split side={side}>
@@ -152,6 +154,7 @@ export function Service({ name }: { name: string }) {
         }
         text={`${service.counts.passing} of ${count(service.instances.length, "instance")} passing`}
       >
+        {dashboard && <Button run={() => void open(dashboard, "_blank", "noreferrer")}>Open dashboard</Button>}
         <Button shortcut="c" run={() => copy(dnsName(name))}>
           Copy DNS name
         </Button>

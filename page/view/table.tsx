@@ -70,7 +70,7 @@ export function Table<T>({
     const layout = new ResizeObserver(measure);
     layout.observe(box.current!.parentElement!);
     const stop = new AbortController();
-    stop.signal.onabort = () => layout.disconnect();
+    stop.signal.addEventListener("abort", () => layout.disconnect());
     for (const event of ["scroll", "resize"]) addEventListener(event, measure, { signal: stop.signal });
     return () => stop.abort();
   }, [isLong]);

@@ -205,6 +205,7 @@ export const keyEffects: Record<string, Record<string, string>> = {
   "Web page": {
     "ui_config.enabled": "Serves the web page.",
     "ui_config.content_path": "The path of the page. Default: `/ui/`.",
+    "ui_config.dashboard_url_templates": "The entry `service` links each service on the web page to a dashboard.",
     "ui_config.dir": "A directory to serve in place of the built-in page.",
     "ui_config.read_only": "Hides the page's controls that write. It does not restrict the API.",
   },

@@ -325,7 +325,7 @@ add("accepted", "ui_config.", "string", { metrics_provider: { reload } });
 add("accepted", "ui_config.", "strings", names("metrics_provider_files metrics_proxy.path_allowlist", { reload }));
 add("accepted", "ui_config.", "string", names("metrics_provider_options_json metrics_proxy.base_url", { reload }));
 add("accepted", "ui_config.", "any-maps", { "metrics_proxy.add_headers": { reload } });
-add("accepted", "ui_config.", "string-map", { dashboard_url_templates: { reload } });
+add("supported", "ui_config.", "string-map", { dashboard_url_templates: { reload } });
 
 // ---- ACLs
 const acl: Support = "supported";

@@ -25,6 +25,7 @@ import * as queryFailover from "./query-failover.ts";
 import * as session from "./session.ts";
 import * as txn from "./txn.ts";
 import * as ui from "./ui.ts";
+import * as uiKeys from "./ui-keys.ts";
 import * as uiMesh from "./ui-mesh.ts";
 
 /** Any query or command. */
@@ -64,6 +65,7 @@ const areas: readonly object[] = [
   session,
   txn,
   ui,
+  uiKeys,
   uiMesh,
 ];
 

@@ -2,14 +2,16 @@
 import { hasNames, RESOURCES } from "../acl/policy.ts";
 import { type Need, toWrite } from "../acl/rights.ts";
 import { rightsCheck } from "../agent/actions/rights.ts";
+import { sessionExpiry } from "../agent/actions/session-expiry.ts";
 import type { UiConfig } from "../config/config-types.ts";
+import { uiKeyCounts, uiLocks } from "../endpoint/ui-keys.ts";
 import type { Platform } from "../platform.ts";
 import type { Context } from "./context.ts";
 import { mayWriteFrom } from "./guard.ts";
 import { acceptsGzip, gzipped, isLarge } from "./gzip.ts";
 import { type Reply, textReply } from "./reply.ts";
 import type { HttpRequest } from "./request.ts";
-import type { RouteRow } from "./route-table.ts";
+import { READ_PARAMS, type RouteRow } from "./route-table.ts";
 
 /** Whether the web page is enabled, and this path is part of it or redirects to it. */
 export const isPagePath = ({ enabled, dir, contentPath }: UiConfig, path: string): boolean =>
@@ -32,11 +34,9 @@ export async function pageReply(
   return isLarge(reply) && acceptsGzip(request) ? gzipped(reply) : reply;
 }
 
-/**
- * The page's first request. It needs no token, because the page must learn about its agent before prompting for a
- * token.
- */
+/** The routes that exist for the page. */
 export const pageRoutes: readonly RouteRow[] = [
+  // The page's first request needs no token, because the page must learn about its agent before it asks for one.
   {
     method: "GET",
     path: "/v1/internal/ui/self",
@@ -48,10 +48,32 @@ export const pageRoutes: readonly RouteRow[] = [
         Domain: c.agent.config.domain.replace(/\.$/, ""),
         ACLs: c.agent.config.acl.enabled,
         ReadOnly: whyReadOnly(c),
+        DashboardURL: c.agent.config.uiConfig.dashboardUrlTemplates.service ?? "",
         Sleeps: c.agent.platform.anchor !== undefined,
         // Only on request, because the first request must succeed without a server or a valid token.
         ...(c.query.has("rights") ? { TokenWrites: await tokenWrites(c) } : {}),
       }),
+  },
+  {
+    method: "GET",
+    path: "/v1/internal/ui/key-counts",
+    params: READ_PARAMS,
+    summary: "Counts keys and locks; not in Consul",
+    handle: (c) => c.readJson(uiKeyCounts, null),
+  },
+  {
+    method: "GET",
+    path: "/v1/internal/ui/locks",
+    params: READ_PARAMS,
+    summary: "Lists the locked keys; not in Consul",
+    handle: (c) => c.readJson(uiLocks, null),
+  },
+  {
+    method: "GET",
+    path: "/v1/internal/ui/session-expiry",
+    params: [],
+    summary: "Lists the time that each session has left; not in Consul",
+    handle: async (c) => c.reply((await c.act(sessionExpiry, null)).rows),
   },
 ];
 

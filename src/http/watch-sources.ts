@@ -6,6 +6,7 @@ import { healthService, healthShape, healthState } from "../endpoint/health.ts";
 import { journalSince } from "../endpoint/journal.ts";
 import { kvSince } from "../endpoint/kv-feed.ts";
 import { sessionList } from "../endpoint/session.ts";
+import { uiLocks } from "../endpoint/ui-keys.ts";
 import { summaryShape } from "../endpoint/ui-summary.ts";
 import { nodeInfoShape, uiNodes, uiServices } from "../endpoint/ui.ts";
 import type { Answer } from "../rpc/answer.ts";
@@ -192,6 +193,15 @@ export const sessionsOf = (c: Context): Followed =>
     sessionList,
     null,
     keyedBy(({ ID }) => ID),
+  );
+
+/** The locked keys. */
+export const locksOf = (c: Context): Followed =>
+  list(
+    c,
+    uiLocks,
+    null,
+    keyedBy(({ Key }) => Key),
   );
 
 /** The services with counts of their checks. */

@@ -17,6 +17,7 @@ import {
   failingChecksOf,
   instancesOf,
   keysOf,
+  locksOf,
   nodesOf,
   nodeSummariesOf,
   servicesOf,
@@ -87,6 +88,12 @@ const WATCHES: readonly Watch[] = [
     params: PARAMS,
     summary: "Streams the sessions, followed by every change; not in Consul",
     follow: sessionsOf,
+  },
+  {
+    path: "/v1/watch/internal/ui/locks",
+    params: PARAMS,
+    summary: "Streams the locked keys, followed by every change; not in Consul",
+    follow: locksOf,
   },
   {
     path: "/v1/watch/internal/ui/services",

@@ -159,6 +159,11 @@ export class Server implements Authority, BlockingHost {
     return this.#duties.sessions.active;
   }
 
+  /** The time until a session expires. Null if it has no TTL, or this server does not lead. */
+  sessionLeftMs(id: string): number | null {
+    return this.#duties.sessions.leftMs(id);
+  }
+
   /** Calls `listener` whenever the leader may have changed. Returns a function that cancels this. */
   onChange(listener: () => void): () => void {
     return this.#leadership.changes.onChange(listener);

@@ -121,7 +121,7 @@ const ARGS: Record<string, unknown> = {
 };
 
 /** Matches the protected records, and the agent's own node. */
-const PROTECTED = /hush|"n1"|10\.0\.0\./;
+const PROTECTED = /"(?:Keys|Locks)": ?[1-9]|hush|"n1"|10\.0\.0\./;
 /** The names of servers are public in the WAN pool's coordinates, as in Consul. */
 const leaks = (reply: string): boolean =>
   PROTECTED.test(reply.includes('"AreaID"') ? reply.replace('"n1"', "") : reply);
@@ -219,6 +219,8 @@ test("no rights: every route, stream and endpoint refuses or filters, and nothin
   FilledDatacenter.use(async (dc) => {
     const token = await dc.token("");
     await dc.must("PUT catalog/register", { ...NODE, Check: { Name: "hush-failing", Status: "critical" } });
+    const { ID: holder } = (await dc.must("PUT session/create", { Node: "hush", NodeChecks: [], TTL: "1h" })).json();
+    await dc.must(`PUT kv/hush?acquire=${holder}`, "hush");
     // The first request creates these, whoever sends it.
     await dc.call({ name: "federation.identify", args: null });
     await dc.ask(ROOT, "GET connect/ca/roots");

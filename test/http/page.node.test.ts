@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { before, test, type TestContext } from "node:test";
 import { buildPage } from "../../scripts/page.ts";
 import { pageProxy } from "../../src/cli/page-proxy.ts";
+import { FilledDatacenter, ROOT } from "../acl/filled-datacenter.ts";
 import { startTestAgent, type TestAgent, type TestAgentOptions } from "../support/agent.ts";
 
 before(buildPage);
@@ -91,3 +92,24 @@ test("page: ?once ends when every watch has caught up, even if a state has sever
     "event: progress",
   ]);
 });
+
+test("page: gets the counts, locks and expiry times that its token may see", () =>
+  FilledDatacenter.use(async (dc) => {
+    const read = async (token: string, name: string) => (await dc.ask(token, `GET internal/ui/${name}`)).json();
+    await dc.must("DELETE kv/?recurse");
+    const { ID } = (await dc.must("PUT session/create", { TTL: "20s" })).json();
+    for (const path of [`a/1?acquire=${ID}`, "a/2", `b/1?acquire=${ID}`]) await dc.must(`PUT kv/${path}`);
+    const team = await dc.token("key_prefix:a/:read");
+    assert.deepEqual(await read(ROOT, "key-counts"), { Keys: 3, Locks: 2 });
+    assert.deepEqual(await read(team, "key-counts"), { Keys: 2, Locks: 1 });
+    assert.deepEqual(await read(team, "locks"), [{ Key: "a/1", Session: ID }]);
+    assert.deepEqual(await read(team, "session-expiry"), []);
+
+    const leftMs = async () => (await read(ROOT, "session-expiry")).find((row) => row.ID === ID)?.LeftMs;
+    await dc.must(`PUT session/renew/${ID}`);
+    await dc.agent.advance(15_000);
+    assert.equal(await leftMs(), 25_000);
+    await dc.agent.advance(25_100);
+    assert.equal(await leftMs(), undefined);
+    assert.deepEqual(await read(ROOT, "locks"), []);
+  }));

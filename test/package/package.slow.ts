@@ -69,9 +69,15 @@ describe("package", () => {
 
     test(`package: on ${runtime}, the exports make an agent inside another program`, async () => {
       const file = join(built.dir, `embedded-${runtime}.ts`);
+      const withPage = embedding.replace('"-server",', '"-server", "-ui",').replace(
+        "await http.close();",
+        `const page = await running.fetch(new Request("http://localhost/ui/"));
+if (!(await page.text()).includes("<title>")) throw new Error("the web page is missing");
+await http.close();`,
+      );
       writeFileSync(
         file,
-        `${embedding.replaceAll("proconsul/node", `proconsul/${runtime}`).replaceAll("./data", `./data-${runtime}`)}
+        `${withPage.replaceAll("proconsul/node", `proconsul/${runtime}`).replaceAll("./data", `./data-${runtime}`)}
 import { OperationalError } from "proconsul";
 const { default: own } = await import("proconsul/package.json", { with: { type: "json" } });
 console.log(own.version);

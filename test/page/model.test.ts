@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { addressOf, placeOf } from "../../page/model/address.ts";
+import { addressOf, dashboardUrl, placeOf } from "../../page/model/address.ts";
 import { CatalogBuilder, type CatalogRow, type CheckRow } from "../../page/model/catalog.ts";
 import { History, type JournalRow } from "../../page/model/changes.ts";
 import { diffLines, mergeLines } from "../../page/model/diff.ts";
@@ -184,4 +184,13 @@ test("page: folders, bytes, batches and commands", () => {
     ],
   );
   assert.equal(shellWord("it's $x"), String.raw`'it'\''s $x'`);
+});
+
+test("page: a dashboard's address has the service's name as text", () => {
+  assert.equal(
+    dashboardUrl("https://g.example/d?s={{ Service.Name }}&dc={{Datacenter}}{{x}}", "a&b#", "dc1"),
+    "https://g.example/d?s=a%26b%23&dc=dc1",
+  );
+  for (const template of ["", "{{Service.Name}}", "data:text/html,x"])
+    assert.equal(dashboardUrl(template, "a", "dc1"), null);
 });

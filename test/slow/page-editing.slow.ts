@@ -258,6 +258,24 @@ test("page: `proconsul ui` shows an agent that has only Consul's routes", async 
   assert.deepEqual(await once(child, "exit"), [0, null]);
 });
 
+test("page: shows locks and their time left, and never lists all of a very large store", async () => {
+  const { ID } = JSON.parse(await put("session/create", { Name: "nightly", TTL: "1h" }));
+  await put(`kv/jobs/leader?acquire=${ID}`);
+  await using visitor = await open("now");
+  await visitor.sees(/Locks [1-9]/, "header");
+  await visitor.page.route("**/key-counts*", (route) => route.fulfill({ json: { Keys: 50_001, Locks: 1 } }));
+  const lists: string[] = [];
+  visitor.page.on("request", (request) => /\/v1\/kv\/|of=kv/.test(request.url()) && lists.push(request.url()));
+  await visitor.page.goto(`${agent.base}/ui/dc1/locks`);
+  await visitor.sees(/jobs\/leader.*nightly.*1h, expires in 1 h/, "tr");
+  await visitor.goTo("kv/");
+  await visitor.sees("jobs/", "tr");
+  assert.deepEqual(
+    lists.filter((url) => !url.includes("separator")),
+    [],
+  );
+});
+
 test("page: draws only the visible ones of 5,000 instances", async () => {
   await fillCatalog(agent, { big: 5000 }, 250);
   await using visitor = await open("services/big");
@@ -267,4 +285,6 @@ test("page: draws only the visible ones of 5,000 instances", async () => {
   await visitor.sees("big-5009", "tr");
   await visitor.page.getByLabel("Filter instances").fill("big-4321");
   await visitor.sees("Checks of big-4321");
+  // The row's element showed another instance before.
+  assert.match(await visitor.page.innerText("tbody"), /^big-4321\s+app-/);
 });

@@ -9,6 +9,7 @@ import { nodeMaintenance } from "./maintenance.ts";
 import { meshSettings } from "./mesh-settings.ts";
 import { queryFailover } from "./query-failover.ts";
 import { rightsCheck, rightsExplain, tokenResolve, tokenRules } from "./rights.ts";
+import { sessionExpiry } from "./session-expiry.ts";
 import { snapshotMayRestore, snapshotRestore, snapshotSave } from "./snapshots.ts";
 
 const FORWARDED_ACTIONS: readonly AnyEndpoint[] = [
@@ -26,6 +27,7 @@ const FORWARDED_ACTIONS: readonly AnyEndpoint[] = [
   queryFailover,
   rightsCheck,
   rightsExplain,
+  sessionExpiry,
   snapshotMayRestore,
   snapshotRestore,
   snapshotSave,

@@ -44,6 +44,12 @@ export class SessionTimers {
     return this.#running.size;
   }
 
+  /** The time until a session's timer fires, or null if it has none. */
+  leftMs(id: string): number | null {
+    const timer = this.#running.get(id);
+    return timer === undefined ? null : Math.max(0, Math.round(timer.at - this.#timers.now));
+  }
+
   /** Starts or renews a session's timer, if it has a TTL. */
   renew(session: Session): void {
     this.#cancel(session.ID);

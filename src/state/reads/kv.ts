@@ -8,6 +8,9 @@ import type { Read } from "../read.ts";
 import { kvPrefixTopic, kvTopic } from "../topic.ts";
 import { BaseReads } from "./base.ts";
 
+/** A key and the ID of the session that holds it. */
+export type Lock = Required<Pick<KVEntry, "Key" | "Session">>;
+
 /** The KV reads of `StateStore`. */
 export class KVReads extends BaseReads {
   /** Saves the getter call on the most frequent reads. */
@@ -22,6 +25,18 @@ export class KVReads extends BaseReads {
   /** The distinct keys under `prefix`, truncated after the next `separator`. An empty separator returns whole keys. */
   kvKeys(prefix: string, separator: string): Read<readonly string[]> {
     return this.#kv.keys(prefix, separator);
+  }
+
+  /** The number of keys. */
+  kvCount(): number {
+    return this.#kv.entries.size;
+  }
+  /** The locked keys. It costs one step per session, however many keys there are. */
+  kvLocks(): Read<readonly Lock[]> {
+    const value = this.tables.sessions
+      .all()
+      .flatMap(({ ID }) => this.#kv.heldBy(ID).map((Key) => ({ Key, Session: ID })));
+    return { value, index: this.#kv.prefixIndex(""), topics: [kvPrefixTopic("")] };
   }
 
   /** What changed under a prefix since an index, in order. */

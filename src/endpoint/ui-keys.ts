@@ -1,0 +1,38 @@
+// What the web page needs to know about all keys, without downloading them.
+import { type Rights, toList, toRead } from "../acl/rights.ts";
+import type { Lock } from "../state/reads/kv.ts";
+import { anyToken, type QueryEndpoint } from "./endpoint.ts";
+import { keep, seesKey } from "./visible.ts";
+
+/** A lock reveals the name of its key, so the asker must be allowed to list that name. */
+const visibleLocks = (locks: readonly Lock[], rights: Rights): readonly Lock[] =>
+  keep(locks, ({ Key }) => seesKey(rights, Key) && rights.meets(toList(Key)));
+
+/** All locked keys. */
+export const uiLocks: QueryEndpoint<null, readonly Lock[]> = {
+  kind: "query",
+  name: "ui.locks",
+  needs: anyToken,
+  visible: visibleLocks,
+  run: (state) => state.kvLocks(),
+  key: () => "ui.locks",
+};
+
+/** How many keys and locks the asker may see. */
+export const uiKeyCounts: QueryEndpoint<null, { Keys: number; Locks: number }> = {
+  kind: "query",
+  name: "ui.key-counts",
+  needs: () => [toList("")],
+  visible(counts, rights, _args, state) {
+    const Keys = rights.meets({ ...toRead("key", ""), scope: "prefix" })
+      ? counts.Keys
+      : keep(state.kvKeys("", "").value, (key) => seesKey(rights, key)).length;
+    const Locks = visibleLocks(state.kvLocks().value, rights).length;
+    return Keys === counts.Keys && Locks === counts.Locks ? counts : { Keys, Locks };
+  },
+  run(state) {
+    const locks = state.kvLocks();
+    return { ...locks, value: { Keys: state.kvCount(), Locks: locks.value.length } };
+  },
+  key: () => "ui.key-counts",
+};
