@@ -1,7 +1,8 @@
 // The interfaces that an agent needs from its environment. Each runtime in `runtimes/` implements `Platform`, as does
 // the simulator. Agent code uses no global clock, timer, fetch or randomness.
+import type { CheckOutcome } from "./check/alias.ts";
 import type { CheckerAnswer, CheckerOrder } from "./check/checker-orders.ts";
-import type { CheckSpec, CheckTls } from "./check/spec.ts";
+import type { CheckSpec, CheckTls, SystemCheckSpec } from "./check/spec.ts";
 import type { RotatedFileOptions } from "./config/audit.ts";
 import type { Entry, HardState } from "./raft/types.ts";
 import type { TableStorage } from "./state/stored-tables.ts";
@@ -57,6 +58,8 @@ export interface Platform {
    * runs its own checks.
    */
   readonly checkers?: Checkers;
+  /** Runs a UDP, Docker or OS service check once, within its timeout. A rejection makes the check critical. */
+  systemCheck?(spec: SystemCheckSpec, signal: AbortSignal): Promise<CheckOutcome>;
   /** Returns why a check can never run here, or null. If absent, such checks are accepted and turn critical. */
   checkRefusal?(spec: CheckSpec): string | null;
   /** Forwards DNS questions for names outside the agent's domain. Absent if the runtime has no UDP. */

@@ -10,13 +10,14 @@ const DIAL_WHY: Record<string, string> = {
   ENOTFOUND: "no such host",
 };
 
+/** Says why a connection failed, without its address. */
+export const dialReason = (error: NodeJS.ErrnoException): string => DIAL_WHY[codeOf(error)] ?? reasonOf(error);
+
 /** The error for a failed attempt to connect to `host:port`. */
 export function dialError(address: string, error: NodeJS.ErrnoException): OperationalError {
-  const code = codeOf(error);
-  const why = DIAL_WHY[code] ?? reasonOf(error);
-  return new OperationalError("unreachable", `dial tcp ${address}: ${why}`, {
+  return new OperationalError("unreachable", `dial tcp ${address}: ${dialReason(error)}`, {
     cause: error,
-    isRefused: code === "ECONNREFUSED",
+    isRefused: codeOf(error) === "ECONNREFUSED",
   });
 }
 

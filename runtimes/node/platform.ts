@@ -31,6 +31,7 @@ import { http2ProbeBy } from "./checks/http2-probe.ts";
 import { httpProbeBy } from "./checks/http-probe.ts";
 import { recurse } from "./dns.ts";
 import { runProgram } from "./checks/run-program.ts";
+import { checkRefusal, systemCheck } from "./checks/system-checks.ts";
 import { LogFile } from "./log-file.ts";
 import { httpPeers } from "./peers.ts";
 import type { NodeTls } from "./tls/agent-tls.ts";
@@ -71,6 +72,8 @@ export class NodePlatform implements Platform {
   readonly exec: Exec = { run: runProgram };
   readonly host: HostFacts = { hostname: hostname(), facts: hostFacts, memory: () => this.#memory() };
   readonly readFile: NonNullable<Platform["readFile"]> = (path) => readFile(path).catch(() => null);
+  readonly systemCheck: typeof systemCheck = systemCheck;
+  readonly checkRefusal: typeof checkRefusal = checkRefusal;
   readonly cipher: Cipher = cipher;
   readonly webSocket: NonNullable<Platform["webSocket"]> = openWebSocket;
   readonly #wake: () => void;

@@ -33,6 +33,12 @@ function targetOf(definition: CheckDefinition): CheckTarget {
       return { kind, node: definition.aliasNode, serviceId: definition.aliasService };
     case "script":
       return { kind, args: definition.args };
+    case "udp":
+      return { kind, address: definition.udp };
+    case "docker":
+      return { kind, container: definition.dockerContainerId, args: definition.args };
+    case "os_service":
+      return { kind, service: definition.osService };
     case "grpc": {
       const [address = "", ...service] = definition.grpc.split("/");
       return { kind, address, service: service.join("/"), useTls: definition.grpcUseTls, ...tls };

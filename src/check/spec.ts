@@ -3,7 +3,8 @@
 import { TIMER_MS_MAX } from "../util/duration.ts";
 import type { UserMap } from "../types/records.ts";
 
-export type CheckKind = "ttl" | "http" | "tcp" | "alias" | "script" | "grpc" | "h2ping";
+/** The `Type` of a check in the API. */
+export type CheckKind = CheckTarget["kind"];
 
 /** Settings common to all kinds of check. */
 export interface CheckTiming {
@@ -48,7 +49,17 @@ export type CheckTarget =
   /** An empty `node` is the local node. An empty `serviceId` targets the node itself. */
   | { kind: "alias"; node: string; serviceId: string }
   /** The program and its arguments, run without a shell. */
-  | { kind: "script"; args: string[] };
+  | { kind: "script"; args: string[] }
+  | SystemTarget;
+
+type SystemTarget =
+  | { kind: "udp"; address: string }
+  /** A program that runs in a container, without a shell. */
+  | { kind: "docker"; container: string; args: string[] }
+  | { kind: "os_service"; service: string };
+
+/** A check that needs an operating system, so the platform runs it. */
+export type SystemCheckSpec = CheckTiming & SystemTarget;
 
 export type CheckSpec = CheckTiming & CheckTarget;
 
@@ -96,7 +107,8 @@ export function boundedSpec(spec: CheckSpec, agentOutputBytesMax: number): Bound
   const outputBytesMax = agentOutputBytesMax > 0 ? agentOutputBytesMax : outputBytesDefault;
   bounded.outputBytesMax = spec.outputBytesMax > 0 ? Math.min(spec.outputBytesMax, outputBytesMax) : outputBytesMax;
   if (spec.timeoutMs <= 0) {
-    bounded.timeoutMs = spec.kind === "script" ? scriptTimeoutDefaultMs : timeoutDefaultMs;
+    const runsProgram = spec.kind === "script" || spec.kind === "docker" || spec.kind === "os_service";
+    bounded.timeoutMs = runsProgram ? scriptTimeoutDefaultMs : timeoutDefaultMs;
   } else bounded.timeoutMs = Math.min(spec.timeoutMs, TIMER_MS_MAX);
   if (spec.failuresBeforeWarning === 0) bounded.failuresBeforeWarning = spec.failuresBeforeCritical;
   return { spec: bounded, warnings };

@@ -486,21 +486,6 @@ const checks: readonly [string, unknown, string][] = [
     { Name: "c", TTL: "1s", FailuresBeforeWarning: 3, FailuresBeforeCritical: 2 },
     "Invalid check: FailuresBeforeWarning can't be higher than FailuresBeforeCritical",
   ],
-  [
-    "a kind that Consul has and this agent has not: UDP",
-    { Name: "c", UDP: "a:1", Interval: "1s" },
-    "Invalid check: UDP checks are not supported: use a script check",
-  ],
-  [
-    "Docker",
-    { Name: "c", Args: ["x"], DockerContainerID: "d", Interval: "1s" },
-    "Invalid check: Docker checks are not supported: use a script check",
-  ],
-  [
-    "a service of the system",
-    { Name: "c", OSService: "x", Interval: "1s" },
-    "Invalid check: OSService checks are not supported: use a script check",
-  ],
   ["an unknown field", { Name: "c", TTL: "1s", Nope: 1 }, 'Request decode failed: json: unknown field "Nope"'],
   [
     "a duration of another type",
@@ -525,6 +510,9 @@ const types: readonly [unknown, string][] = [
   [{ GRPC: "x", Interval: "1s" }, "grpc"],
   [{ H2PING: "x", Interval: "1s" }, "h2ping"],
   [{ Args: ["x"], Interval: "1s" }, "script"],
+  [{ UDP: "a:1", Interval: "1s" }, "udp"],
+  [{ Args: ["x"], DockerContainerID: "d", Interval: "1s" }, "docker"],
+  [{ OSService: "x", Interval: "1s" }, "os_service"],
   [{ AliasNode: "n" }, "alias"],
   [{ AliasService: "s" }, "alias"],
   [{ HTTP: "x", GRPC: "y", TCP: "z", Interval: "1s" }, "grpc"],

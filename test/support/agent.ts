@@ -41,6 +41,7 @@ export interface TestAgentOptions {
       | "readFile"
       | "barrier"
       | "checkRefusal"
+      | "systemCheck"
       | "rotatedFile"
       | "tls"
       | "wall"

@@ -118,7 +118,7 @@ class Run {
 }
 
 /** The last bytes of a stream. */
-class Tail {
+export class Tail {
   readonly #max: number;
   #chunks: Uint8Array[] = [];
   #kept = 0;

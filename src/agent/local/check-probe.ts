@@ -12,7 +12,7 @@ import {
   tcpFailure,
   tcpSuccess,
 } from "../../check/outcome.ts";
-import type { CheckSpec } from "../../check/spec.ts";
+import type { CheckSpec, SystemCheckSpec } from "../../check/spec.ts";
 import type { Timers } from "../../host/timers.ts";
 import type { Platform } from "../../platform.ts";
 import { text } from "../../util/bytes.ts";
@@ -29,7 +29,7 @@ export interface ProbeOutcome extends CheckOutcome {
 
 /** Dependencies of `probe`. */
 export interface ProbeMeans {
-  platform: Pick<Platform, "fetch" | "http" | "http2" | "tcp" | "exec">;
+  platform: Pick<Platform, "fetch" | "http" | "http2" | "tcp" | "exec" | "systemCheck">;
   timers: Timers;
 }
 
@@ -48,6 +48,10 @@ export async function probe(spec: CheckSpec, means: ProbeMeans, signal: AbortSig
       return { ...(await probeHttp2(spec, means, signal)), bypass: false };
     case "script":
       return probeScript(spec, means, signal);
+    case "udp":
+    case "docker":
+    case "os_service":
+      return probeSystem(spec, means, signal);
     case "ttl":
     case "alias":
       throw new Error(`${spec.kind} checks cannot be probed`);
@@ -155,5 +159,19 @@ async function probeScript(
     return { ...scriptOutcome(ended.exitCode, ended.output, ended.outputTotal), bypass: false };
   } catch (error) {
     return { status: "critical", output: reasonOf(error), bypass: true };
+  }
+}
+
+async function probeSystem(
+  spec: SystemCheckSpec,
+  { platform }: ProbeMeans,
+  signal: AbortSignal,
+): Promise<ProbeOutcome> {
+  if (platform.systemCheck === undefined)
+    return { status: "critical", output: `${spec.kind} checks cannot be run on this runtime`, bypass: true };
+  try {
+    return { ...(await platform.systemCheck(spec, signal)), bypass: false };
+  } catch (error) {
+    return { status: "critical", output: reasonOf(error), bypass: false };
   }
 }

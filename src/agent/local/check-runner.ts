@@ -1,10 +1,10 @@
 // Runs the agent's checks: performs the effects of check/scheduler.ts and writes the results to the local state.
 // External probes are in check-probe.ts. Alias checks are handled here, since they read the local state or the catalog.
 import { ALL_RIGHTS, type Rights } from "../../acl/rights.ts";
-import { checkOwner } from "../../endpoint/catalog-needs.ts";
 import { type AliasedCheck, type AliasTarget, concernsAlias } from "../../check/alias.ts";
 import type { CheckerReceipt, CheckerReport } from "../../check/checker-orders.ts";
 import { type CheckEffect, type CheckInput, CheckScheduler, type CheckTimes } from "../../check/scheduler.ts";
+import { checkOwner } from "../../endpoint/catalog-needs.ts";
 import { MachineHost } from "../../host/machine-host.ts";
 import { StoredTimes } from "../../host/stored-times.ts";
 import type { Timers } from "../../host/timers.ts";
@@ -15,9 +15,9 @@ import { unreachable } from "../../util/assert.ts";
 import { formatDuration, nsPerMs } from "../../util/duration.ts";
 import type { Random } from "../../util/random.ts";
 import { reasonOf } from "../../util/reason-of.ts";
-import { probe } from "./check-probe.ts";
-import type { LocalChange, LocalCheck, LocalState } from "./local-state.ts";
 import type { Logger } from "../telemetry/logs.ts";
+import { probe, type ProbeMeans } from "./check-probe.ts";
+import type { LocalChange, LocalCheck, LocalState } from "./local-state.ts";
 import { quoted } from "./registration.ts";
 import { RemoteChecks, type RemoteChecksOptions } from "./remote-checks.ts";
 
@@ -39,7 +39,7 @@ export interface AliasQuery {
 /** Dependencies of `CheckRunner`. */
 export interface CheckRunnerOptions {
   local: LocalState;
-  platform: Pick<Platform, "now" | "wall" | "tables" | "fetch" | "http" | "http2" | "tcp" | "exec" | "checkers">;
+  platform: ProbeMeans["platform"] & Pick<Platform, "now" | "wall" | "tables" | "checkers">;
   timers: Timers;
   random: Random;
   logger: Logger;

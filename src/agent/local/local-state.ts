@@ -350,9 +350,9 @@ export class LocalState {
     return { check, spec, declared, token, source, inSync: false, deferred: false, version: this.#nextVersion() };
   }
 
-  /** @throws OperationalError `refused` for a script check that is not allowed. */
+  /** @throws OperationalError `refused` for a script or Docker check that is not allowed. */
   #allow(spec: CheckSpec, source: Source): void {
-    if (spec.kind !== "script") return;
+    if (spec.kind !== "script" && spec.kind !== "docker") return;
     const { local, remote } = this.#options.scriptChecks ?? { local: false, remote: false };
     if (source === "local" && !local && !remote) {
       const keys = "configure 'enable_script_checks' or 'enable_local_script_checks' to true";

@@ -72,6 +72,9 @@ const targets: { readonly [K in CheckKind]: Decoder<object> } = {
   tcp: object({ address: string, useTls: bool, ...tls }),
   alias: object({ node: string, serviceId: string }),
   script: object({ args: list(string) }),
+  udp: object({ address: string }),
+  docker: object({ container: string, args: list(string) }),
+  os_service: object({ service: string }),
   grpc: object({ address: string, service: string, useTls: bool, ...tls }),
   h2ping: object({ address: string, useTls: bool, ...tls }),
 };

@@ -208,13 +208,6 @@ function isAlias(check: CheckDefinition): boolean {
   return check.aliasNode !== "" || check.aliasService !== "";
 }
 
-/** Consul check types that this agent does not support. */
-const ABSENT: ReadonlyMap<CheckType, string> = new Map([
-  ["udp", "UDP"],
-  ["docker", "Docker"],
-  ["os_service", "OSService"],
-]);
-
 /** Validates everything but the status. Returns an error message (Consul's, where it has one) or null. */
 export function checkFault(check: CheckDefinition): string | null {
   const targets = [check.http, check.tcp, check.udp, check.grpc, check.h2ping, check.osService];
@@ -231,8 +224,7 @@ export function checkFault(check: CheckDefinition): string | null {
   if (check.failuresBeforeWarning > check.failuresBeforeCritical) {
     return "FailuresBeforeWarning can't be higher than FailuresBeforeCritical";
   }
-  const absent = ABSENT.get(check.type);
-  return absent === undefined ? null : `${absent} checks are not supported: use a script check`;
+  return null;
 }
 
 /** True for a valid initial status: empty, passing, warning or critical. */

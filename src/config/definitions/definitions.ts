@@ -13,7 +13,7 @@ import { decodeWatchDefinition } from "./watch-definition.ts";
 export function definitionsOf(reader: SettingReader): Pick<AgentConfig, "services" | "checks" | "watches"> {
   const mayRun = reader.bool("enable_script_checks") || reader.bool("enable_local_script_checks");
   const runnable = (checks: readonly CheckDefinition[]): void => {
-    const script = mayRun ? undefined : checks.find(({ type }) => type === "script");
+    const script = mayRun ? undefined : checks.find(({ type }) => type === "script" || type === "docker");
     if (script !== undefined) throw checkError(script, SCRIPTS_ARE_OFF);
   };
   return {
