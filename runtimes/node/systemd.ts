@@ -7,6 +7,7 @@ import { spawn } from "node:child_process";
 import { accessSync, constants, existsSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { anotherMain, takeNotifySocket } from "../systemd-message.ts";
+import { selfCommand } from "./self-command.ts";
 
 /** The environment variable that marks the second process. */
 const SECOND = "PROCONSUL_SECOND_PROCESS";
@@ -36,7 +37,7 @@ export function startSecond(): boolean {
   else if (!socket.startsWith("@") && !existsSync(socket)) mute = `there is no socket ${socket}`;
   if (sender === null || mute !== null) return false;
   // Use a shell that exits at once: systemd cannot watch a main process whose parent is also in the service.
-  const words = [process.execPath, ...process.execArgv, ...process.argv.slice(1)];
+  const words = [...selfCommand(), ...process.argv.slice(2)];
   const shell = spawn("/bin/sh", ["-c", '"$@" &', "sh", ...words], {
     env: { ...process.env, [SECOND]: "1" },
     stdio: ["ignore", "inherit", "inherit", "ipc"],

@@ -4,7 +4,7 @@
 // in several types. So this file escapes names, stores only bytes and normalizes the results. Web servers and object
 // stores bypass unstorage and use unescaped names (web-store.ts).
 import type { ClientStorage } from "../../src/client/index.ts";
-import type { SigningKeys } from "./signature-v4.ts";
+import type { SigningKeys } from "../cloud/signature-v4.ts";
 import { bucketStore, webStore, withOlder } from "./web-store.ts";
 
 /** The part of an unstorage `Storage` that is used here. */

@@ -2,7 +2,7 @@
 import { bytesToHex } from "@noble/hashes/utils.js";
 import type { ClientStorage } from "../../src/client/index.ts";
 import { reasonOf } from "../../src/util/reason-of.ts";
-import { escapePath, signedHeaders, type SigningKeys } from "./signature-v4.ts";
+import { escapePath, signedHeaders, type SigningKeys } from "../cloud/signature-v4.ts";
 
 const NOTHING = new Uint8Array(0);
 

@@ -1,4 +1,4 @@
-// AWS Signature Version 4 in request headers, for S3 and compatible stores:
+// AWS Signature Version 4 in request headers:
 // https://docs.aws.amazon.com/AmazonS3/latest/API/sig-v4-header-based-auth.html
 import { hmac } from "@noble/hashes/hmac.js";
 import { sha256 } from "@noble/hashes/sha2.js";
@@ -19,6 +19,10 @@ export interface UnsignedRequest {
   /** SHA-256, in hexadecimal. */
   bodyHash: string;
   region: string;
+  /** Defaults to "s3". */
+  service?: string;
+  /** More headers to sign. They are included in the result. */
+  headers?: Readonly<Record<string, string>>;
   /** Epoch milliseconds. A signature is valid for about fifteen minutes. */
   atMs: number;
 }
@@ -33,27 +37,39 @@ export function escapePath(key: string): string {
 
 /** Returns the headers that authenticate a request. */
 export function signedHeaders(keys: SigningKeys, request: UnsignedRequest): Record<string, string> {
-  const { method, url, bodyHash, region, atMs } = request;
+  const { method, url, bodyHash, region, atMs, service = "s3", headers = {} } = request;
   const time = new Date(atMs).toISOString().replaceAll(/[-:]|\.\d+/g, "");
-  // Sorted by name, as signing requires.
   const signed: [string, string][] = [
     ["host", url.host],
     ["x-amz-content-sha256", bodyHash],
     ["x-amz-date", time],
   ];
   if (keys.sessionToken) signed.push(["x-amz-security-token", keys.sessionToken]);
+  for (const [name, value] of Object.entries(headers)) signed.push([name.toLowerCase(), value]);
+  signed.sort(byNameAndValue);
   const names = signed.map(([name]) => name).join(";");
-  const lines = signed.map(([name, value]) => `${name}:${value}\n`).join("");
-  const asked = [method, url.pathname, "", lines, names, bodyHash].join("\n");
-  const scope = [time.slice(0, 8), region, "s3", "aws4_request"];
+  const lines = signed.map(([name, value]) => `${name}:${value.trim().replaceAll(/ +/g, " ")}\n`).join("");
+  const asked = [method, url.pathname, canonicalQuery(url), lines, names, bodyHash].join("\n");
+  const scope = [time.slice(0, 8), region, service, "aws4_request"];
   const toSign = [ALGORITHM, time, scope.join("/"), bytesToHex(sha256(utf8ToBytes(asked)))].join("\n");
   let key = utf8ToBytes(`AWS4${keys.secretAccessKey}`);
   for (const part of [...scope, toSign]) key = hmac(sha256, key, utf8ToBytes(part));
-  const [, ...sent] = signed;
   return {
-    ...Object.fromEntries(sent),
+    ...Object.fromEntries(signed.filter(([name]) => name !== "host")),
     authorization:
       `${ALGORITHM} Credential=${keys.accessKeyId}/${scope.join("/")}, ` +
       `SignedHeaders=${names}, Signature=${bytesToHex(key)}`,
   };
+}
+
+function canonicalQuery(url: URL): string {
+  const escape = (text: string): string => escapePath(text).replaceAll("/", "%2F");
+  return Array.from(url.searchParams, ([name, value]): [string, string] => [escape(name), escape(value)])
+    .sort(byNameAndValue)
+    .map((pair) => pair.join("="))
+    .join("&");
+}
+
+function byNameAndValue(a: [string, string], b: [string, string]): number {
+  return (a[0] === b[0] ? a[1] < b[1] : a[0] < b[0]) ? -1 : 1;
 }
