@@ -9,7 +9,7 @@ const INTRODUCTION = `\`GET /v1/agent/metrics\` returns the last ten seconds as 
 See [monitoring](../operating/monitoring.md) for what to alert on.
 
 Names start with \`consul.\` (\`telemetry.metrics_prefix\`). For Prometheus, dots and hyphens become underscores, and samples
-become summaries. Samples are in milliseconds. Some metrics appear only on servers, on the leader, or after their first use.`;
+become summaries. Times are in milliseconds. Some metrics appear only on servers, on the leader, or after their first use.`;
 
 /** A secondary datacenter, so that the replication and audit metrics exist. A test agent has no network. */
 const SECONDARY = {
@@ -32,7 +32,7 @@ export async function metricsPage(): Promise<string> {
   const all = [
     ...(await metricsOf(SETTINGS, populate)),
     ...(await metricsOf(SECONDARY, (server) => server.advance(2000))),
-  ];
+  ].map((metric) => ({ ...metric, name: metric.name.replace(/(?<=^fsm\.config_entry\.).*/, "<kind>") }));
   const rows = [...new Map(all.map((metric) => [metric.name, metric])).values()]
     .sort((a, b) => (a.name < b.name ? -1 : 1))
     .map(({ name, kind, labels, help }) => [code(name), kind, codeList(labels.map(([label]) => label)), plain(help)]);

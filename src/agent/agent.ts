@@ -155,6 +155,8 @@ export class Agent implements Topology {
       agent: this,
       timers,
       now: () => platform.now(),
+      requests: this.#instruments.requests,
+      callFailed: ({ address }) => this.#instruments.callFailed(address),
       holdMs: config.performance.rpcHoldTimeoutMs,
     });
   }
@@ -220,7 +222,6 @@ export class Agent implements Topology {
       tokens: this.tokens,
       metrics,
       logs,
-      reconciled: this.#instruments.reconcile,
       route: () => this.route,
       self: () => this.self,
       members: () => this.#members,

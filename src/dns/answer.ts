@@ -2,6 +2,7 @@
 
 import type { Random } from "../util/random.ts";
 import { RCODE, type ResourceRecord } from "./record.ts";
+import type { Result } from "./source.ts";
 
 /** The records of one instance, node or name. A row is used whole or not at all. */
 export interface Row {
@@ -24,8 +25,8 @@ export interface DnsAnswer {
   additionals: readonly ResourceRecord[];
   /** False when the answer may differ by client network (RFC 7871 §7.2.1). */
   global: boolean;
-  /** The answer can be reused while all of these return true. Null if it is not cacheable. */
-  fresh: readonly (() => boolean)[] | null;
+  /** The answer can be reused while all of these results are fresh. Null if it is not cacheable. */
+  fresh: readonly Result[] | null;
   /** False when no two rows share a key or a target. */
   alike: boolean;
   /** Picks the first row. If null, the choice is purely random. */
@@ -80,7 +81,7 @@ export function emptyAnswer(rcode: number = RCODE.NOERROR): DnsAnswer {
 /** True if none of the results behind the answer has changed. */
 export function isFresh(answer: DnsAnswer): boolean {
   if (answer.fresh === null) return false;
-  for (const fresh of answer.fresh) if (!fresh()) return false;
+  for (const result of answer.fresh) if (result.isFresh?.() !== true) return false;
   return true;
 }
 

@@ -77,6 +77,7 @@ export class ReplyCache {
       this.#drop(key, entry);
       return null;
     }
+    for (const result of entry.answer.fresh ?? []) result.reused?.();
     entry.used = true;
     const count = entry.variants.length;
     const slot = count === 1 ? 0 : this.#random.below(count);

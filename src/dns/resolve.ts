@@ -76,8 +76,8 @@ class Resolution {
   readonly #context: ResolveContext;
   readonly #client: DnsClient;
   readonly #domain: string;
-  /** The freshness checks of all results used so far; null once any result is not cacheable. */
-  #fresh: (() => boolean)[] | null = [];
+  /** All results used so far; null once any result is not cacheable. */
+  #fresh: Result[] | null = [];
 
   constructor(context: ResolveContext, client: DnsClient, domain: string) {
     this.#context = context;
@@ -134,10 +134,10 @@ class Resolution {
     }
   }
 
-  /** Records the result's freshness check. */
+  /** Records that the answer depends on the result. */
   #noted<T extends Result>(result: T): T {
     if (result.isFresh === undefined) this.#fresh = null;
-    else this.#fresh?.push(() => result.isFresh!());
+    else this.#fresh?.push(result);
     return result;
   }
 

@@ -24,6 +24,8 @@ export interface Result {
    * be cheap and must not throw. Absent if the result is not cacheable, for example if it depends on the client.
    */
   isFresh?(): boolean;
+  /** Called each time the cache answers with this result. */
+  reused?(): void;
 }
 
 export interface InstancesLookup {

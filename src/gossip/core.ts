@@ -111,6 +111,7 @@ export class GossipCore {
   effects: GossipEffect[] = [];
   /** The `alive` updates to add to the reply, because the sender made outdated accusations against those members. */
   missed: Alive[] = [];
+  readonly accepted: Record<"alive" | "suspect" | "dead", number> = { alive: 0, suspect: 0, dead: 0 };
   readonly dropped: Record<DropReason, number> = {
     malformed: 0,
     stale: 0,

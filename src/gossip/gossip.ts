@@ -376,6 +376,16 @@ export class Gossip {
     for (const member of this.#core.table.all) counts[statusOf(member)] += 1;
     return counts;
   }
+  /** How many members are in each of SWIM's states. */
+  get states(): Readonly<Record<"alive" | "suspect" | "dead" | "left", number>> {
+    const states = { alive: 0, suspect: 0, dead: 0, left: 0 };
+    for (const { state } of this.#core.table.all) states[state] += 1;
+    return states;
+  }
+  /** Counts of the updates that have changed another member since the start, by type. */
+  get accepted(): Readonly<GossipCore["accepted"]> {
+    return this.#core.accepted;
+  }
   /** Local health: 0 is healthy. */
   get healthScore(): number {
     return this.#core.awareness.score;

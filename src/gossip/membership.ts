@@ -77,6 +77,7 @@ export function onAlive(core: GossipCore, update: Alive): void {
     core.drop("conflict");
     return reportConflict(core, known, record.address);
   }
+  core.accepted.alive += 1;
   const member = known ?? core.table.add(record, core.now);
   const wasReachable = isReachable(member);
   const isChanged = wasReachable && !sameRecord(member.record, record);
@@ -179,6 +180,7 @@ function suspectLeaf(core: GossipCore, leaf: Member): void {
 }
 
 function startSuspicion(core: GossipCore, member: Member, from: string, wanted: number, maxMult: number): void {
+  core.accepted.suspect += 1;
   const minMs = core.suspicionMinMs;
   core.table.setState(member, "suspect", core.now);
   member.suspicion = new Suspicion(from, wanted, minMs, minMs * maxMult, core.now);
@@ -215,6 +217,7 @@ export function onDead(core: GossipCore, update: Dead): void {
   const wasReachable = isReachable(member);
   member.incarnation = incarnation;
   member.outbox = null;
+  core.accepted.dead += 1;
   core.table.setState(member, left ? "left" : "dead", core.now);
   broadcast(core, update);
   core.emitMember(left ? "leave" : "failed", member);

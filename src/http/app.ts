@@ -4,7 +4,6 @@ import { Hono } from "hono";
 import type { Agent } from "../agent/agent.ts";
 import type { AgentConfig } from "../config/agent-config.ts";
 import { OperationalError } from "../types/error.ts";
-import type { Sample } from "../util/instrument.ts";
 import { AuditLog } from "./audit-log.ts";
 import { Context } from "./context.ts";
 import { Cors } from "./cors.ts";
@@ -28,6 +27,7 @@ import {
   toResponse,
 } from "./reply.ts";
 import type { HttpRequest } from "./request.ts";
+import { RouteMetrics } from "./route-metrics.ts";
 import type { Method, RouteRow } from "./route-table.ts";
 import { canonicalTarget, collapsedTarget, decodeTail, redacted, Retargeted } from "./target.ts";
 import { WebRequest } from "./web-request.ts";
@@ -107,7 +107,8 @@ export class HttpApp {
       this.#guard.foreignPage(request, false) ?? this.#limit?.refusal("GET", pathOf(request.target)) ?? null;
     if (refusal !== null) return this.#dress(refusal);
     // Record 0 ms: a cache hit takes less time than reading the clock twice.
-    kept.times.add(0);
+    kept.metrics.record(0, true);
+    this.#agent.route.reused(kept.shared);
     const whole = kept.large && acceptsGzip(request) ? gzipped(kept.reply) : kept.reply;
     if (kept.consistency !== "stale") return whole;
     const { lastContactMs } = this.#agent.route;
@@ -170,7 +171,9 @@ export class HttpApp {
     const wildcard = path.endsWith("/*");
     const tailAt = path.length - 1;
     const allow = ["OPTIONS", ...methods.keys()].join(",");
-    const served = new Map([...methods].map(([method, row]) => [method as string, { row, times: this.#times(row) }]));
+    const metricsOf = (row: RouteRow): RouteMetrics =>
+      new RouteMetrics(this.#agent.metrics, row, this.#agent.config.nodeName);
+    const served = new Map([...methods].map(([method, row]) => [method as string, { row, metrics: metricsOf(row) }]));
     const { platform, resolver } = this.#agent;
     return (request) => {
       const found = served.get(request.method);
@@ -179,7 +182,7 @@ export class HttpApp {
           return this.#dress(reply(200, ["Allow", allow, ...this.#cors.preflight(request, allow)], null));
         return this.#dress(textReply(405, `method ${request.method} not allowed`, ["Allow", allow]));
       }
-      const { row, times } = found;
+      const { row, metrics } = found;
       const startedMs = platform.now();
       const { target } = request;
       const question = target.indexOf("?");
@@ -197,35 +200,27 @@ export class HttpApp {
         const answer = row.handle(context);
         if (answer instanceof Promise)
           return answer.then(
-            (late) => this.#answered(context, late, times, startedMs),
-            (error) => this.#failed(request, error, times, startedMs),
+            (late) => this.#answered(context, late, metrics, startedMs),
+            (error) => this.#failed(request, error, metrics, startedMs),
           );
-        return this.#answered(context, answer, times, startedMs);
+        return this.#answered(context, answer, metrics, startedMs);
       } catch (error) {
-        return this.#failed(request, error, times, startedMs);
+        return this.#failed(request, error, metrics, startedMs);
       }
     };
   }
 
-  /** The latency metric for a route. As in Consul's labels, an underscore replaces the path argument. */
-  #times({ method, path }: RouteRow): Sample {
-    return this.#agent.metrics.sample("api.http", "Time it takes to answer an API request, by method and path", [
-      ["method", method],
-      ["path", path.slice(1).replaceAll("/", ".").replace("*", "_")],
-    ]);
-  }
-
-  #answered(context: Context, answer: Reply, times: Sample, startedMs: number): Reply | Promise<Reply> {
-    times.add(this.#agent.platform.now() - startedMs);
+  #answered(context: Context, answer: Reply, metrics: RouteMetrics, startedMs: number): Reply | Promise<Reply> {
+    metrics.record(this.#agent.platform.now() - startedMs, answer.status < 400);
     const { kept, request } = context;
     const dressed = this.#dress(answer);
     const large = isLarge(dressed);
-    if (kept !== null) this.#cache.add(context, { reply: dressed, ...kept, times, large });
+    if (kept !== null) this.#cache.add(context, { reply: dressed, ...kept, metrics, large });
     return large && acceptsGzip(request) ? gzipped(dressed) : dressed;
   }
 
-  #failed(request: HttpRequest, error: unknown, times: Sample, startedMs: number): Reply {
-    times.add(this.#agent.platform.now() - startedMs);
+  #failed(request: HttpRequest, error: unknown, metrics: RouteMetrics, startedMs: number): Reply {
+    metrics.record(this.#agent.platform.now() - startedMs, false);
     const answer = errorReply(error, (cause) => {
       const fields = { method: request.method, url: redacted(request.target), error: cause };
       this.#agent.logs.log("error", "agent.http", "request failed: this is a bug", fields);

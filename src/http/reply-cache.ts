@@ -2,11 +2,11 @@
 // The entries of different tokens share one reply if nothing in it is hidden from them.
 import type { Agent } from "../agent/agent.ts";
 import type { Consistency, SharedRead } from "../rpc/answer.ts";
-import type { Sample } from "../util/instrument.ts";
 import { TwoGenerationCache } from "../util/two-generation-cache.ts";
 import type { Context } from "./context.ts";
 import type { Reply } from "./reply.ts";
 import type { HttpRequest } from "./request.ts";
+import type { RouteMetrics } from "./route-metrics.ts";
 import { tokenOf } from "./token.ts";
 
 /** A cached reply to a GET. It can be reused until its data changes. */
@@ -15,7 +15,7 @@ export interface KeptReply {
   readonly shared: SharedRead<unknown>;
   /** The read's consistency mode, which must be satisfied again before each reuse. */
   readonly consistency: Consistency;
-  readonly times: Sample;
+  readonly metrics: RouteMetrics;
   /** Large enough to compress for clients that accept gzip. */
   readonly large: boolean;
 }

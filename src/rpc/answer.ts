@@ -52,6 +52,8 @@ export interface SharedRead<R> {
   readonly fingerprint?: string | undefined;
   /** Something was left out because the asker may not see it. */
   readonly isFiltered?: boolean;
+  /** Counts one more use in its endpoint's metrics. The server that answers sets it, if there are such metrics. */
+  countUse?: ((tookMs: number) => void) | undefined;
 }
 
 /** A result that is never reused, because nothing reports when it changes. */

@@ -1,6 +1,6 @@
 // What `route.ts` needs from the layers above it: the agent's own server, if it has one, and where to forward to.
 import type { Forwarded } from "../endpoint/federation.ts";
-import type { Answer, Consistency } from "./answer.ts";
+import type { Answer, Consistency, SharedRead } from "./answer.ts";
 import type { Peer } from "./peer-door.ts";
 import type { CommandRequest, QueryRequest } from "./request.ts";
 
@@ -49,6 +49,8 @@ export interface Authority {
    * @throws OperationalError `not-leader`, `no-leader` or a call's error if that is not certain. A retry is safe.
    */
   query<A, R>(request: QueryRequest<A, R>): Answer<R> | Promise<Answer<R>>;
+  /** Counts a query that a cache has answered with an earlier result of this server. */
+  reused(shared: SharedRead<unknown>): void;
   /** @throws OperationalError `not-leader` if nothing was done, `outcome-unknown` if it may still be applied. */
   command<A, R>(request: CommandRequest<A, R>): R | Promise<R>;
 }

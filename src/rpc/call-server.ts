@@ -179,7 +179,7 @@ function requestOf({ endpoints, admits }: CallServer, call: WireRequest): AnyReq
     if (typeof options.fingerprint === "string") read = { ...read, fingerprint: options.fingerprint };
   }
   const source = { remoteAddress: shortText(call.address), agentName: shortText(call.agent) };
-  const request = { endpoint, args, asker: token, datacenter, source, hops, read, write };
+  const request = { endpoint, args, isReceived: true, asker: token, datacenter, source, hops, read, write };
   if (admits?.(request) === false) throw new OperationalError("refused", `${name} cannot be called through a gateway`);
   return request;
 }

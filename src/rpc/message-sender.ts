@@ -18,6 +18,8 @@ export interface MessageSenderOptions {
   unreachable(id: string): void;
   /** Called with the messages in a reply. */
   received(from: string, messages: readonly Message[]): void;
+  /** Called when a server has replied to entries, or to a heartbeat if there are none. */
+  replicated?(id: string, entries: number, tookMs: number): void;
   /** Monotonic milliseconds. */
   now(): number;
   /** Returns the limits of both lanes to a server. */
@@ -93,6 +95,12 @@ class PeerQueue {
 const startOf = (message: Message): number =>
   message.type === "append-entries" ? message.prevIndex : Number.POSITIVE_INFINITY;
 
+interface Batch {
+  readonly batch: Uint8Array;
+  /** The number of log entries in it. Null if it has neither entries nor a heartbeat. */
+  readonly entries: number | null;
+}
+
 class Lane {
   readonly #options: MessageSenderOptions;
   readonly #id: string;
@@ -167,7 +175,7 @@ class Lane {
     if (this.#calls === 0) this.startsAt = Number.POSITIVE_INFINITY;
   }
 
-  #take(): Uint8Array {
+  #take(): Batch {
     const parts: Uint8Array[] = [];
     let bytes = 0;
     for (const message of this.#queue) {
@@ -176,14 +184,17 @@ class Lane {
       parts.push(encoded);
       bytes += encoded.length;
     }
-    this.#queue.splice(0, parts.length);
+    let entries: number | null = null;
+    for (const message of this.#queue.splice(0, parts.length))
+      if (message.type === "append-entries") entries = (entries ?? 0) + message.entries.length;
     this.#isLarge = bytes > CALL_BYTES_MAX;
     this.#bytes = Math.max(0, this.#bytes - bytes);
     if (this.#queue.length === 0) this.#bytes = 0;
-    return encodeBatch(parts);
+    return { batch: encodeBatch(parts), entries };
   }
 
-  async #call(batch: Uint8Array): Promise<void> {
+  async #call({ batch, entries }: Batch): Promise<void> {
+    const startedMs = this.#startedMs;
     const { client, address, unreachable, received } = this.#options;
     const id = this.#id;
     const at = address(id);
@@ -192,6 +203,7 @@ class Lane {
     if (at !== null) {
       try {
         messages = decodeBatch(await client.call({ id, address: at }, MESSAGE_PATH, batch, timeoutMs));
+        if (entries !== null) this.#options.replicated?.(id, entries, this.#options.now() - startedMs);
       } catch {
         // After any error, treat the messages as lost.
       }

@@ -29,6 +29,8 @@ export interface RpcRequest<E, A> extends Origin {
   readonly args: A;
   /** How many times it has been forwarded to another datacenter. */
   readonly hops: number;
+  /** Another agent has sent it. Only metrics depend on this. */
+  readonly isReceived?: boolean;
   /** How to read. With `stale`, any server answers a command that needs no log entry. */
   readonly read: QueryOptions;
   /** The name of a write. Null until the write is first forwarded, because it cannot arrive twice before that. */

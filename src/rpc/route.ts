@@ -5,8 +5,9 @@ import { keyOf } from "../endpoint/endpoint.ts";
 import type { ForPrimary } from "../endpoint/federation.ts";
 import { type ErrorCode, OperationalError } from "../types/error.ts";
 import { andThen } from "../util/and-then.ts";
+import type { Counter } from "../util/instrument.ts";
 import { AnswerCache } from "./answer-cache.ts";
-import type { Answer, Consistency } from "./answer.ts";
+import type { Answer, Consistency, SharedRead } from "./answer.ts";
 import type { Authority, Topology } from "./authority.ts";
 import { callAction, callCommand, callQuery, type CallTarget } from "./call.ts";
 import type { DatacenterRouter } from "./datacenter-router.ts";
@@ -28,6 +29,10 @@ export interface RouteOptions extends UpstreamHost {
   readonly gate: Gate;
   /** The agent that actions run on. */
   readonly agent: unknown;
+  /** Counts the requests for servers that start at this agent. */
+  readonly requests?: Counter;
+  /** Called on a client agent when a call to a server ends in an error. */
+  callFailed?(server: Peer): void;
   /** Monotonic milliseconds. */
   now(): number;
   /** How long a request may wait for a leader (`rpc_hold_timeout`). */
@@ -89,6 +94,12 @@ export class Route {
     return this.#server?.reads.lastContactMs ?? 0;
   }
 
+  /** Counts a query that the HTTP or DNS reply cache has answered. */
+  reused(shared: SharedRead<unknown>): void {
+    this.#options.requests?.add(1);
+    this.#server?.reused(shared);
+  }
+
   stop(): void {
     this.#cache.stop();
   }
@@ -102,6 +113,7 @@ export class Route {
       const key = endpoint.key(args) ?? keyOf(endpoint.name, JSON.stringify(args));
       return this.cached(request, { key, ask: (options) => this.query({ ...request, read: options }) });
     }
+    this.#count(request);
     const answer = this.#query(request);
     return read.maxStaleMs === undefined ? answer : andThen(answer, (stale) => this.#unlessTooStale(request, stale));
   }
@@ -181,6 +193,7 @@ export class Route {
 
   /** @throws OperationalError as `query`, or `outcome-unknown` if the write may still be applied. */
   command<A, R>(request: CommandRequest<A, R>): R | Promise<R> {
+    this.#count(request);
     const server = this.#isRemote(request) ? null : this.#server;
     if (request.read.consistency === "stale") {
       const here = (own: Authority): R | Promise<R> => own.command(request);
@@ -204,6 +217,7 @@ export class Route {
       this.#server?.aclDuties?.settingUp?.then(here) ?? gate.load(request)?.then(run) ?? run();
     const canRun = at === "datacenter" || (at === "server" && this.#server !== null);
     if (at === "agent" || (canRun && !this.#isRemote(request))) return here();
+    this.#count(request);
     return this.#deliver(request, { isWrite, here, call: callAction<A, R> });
   }
 
@@ -258,6 +272,10 @@ export class Route {
 
   // ------------------------------------------------------------------------------------------------------ delivery
 
+  #count({ isReceived }: Pick<AnyRequest, "isReceived">): void {
+    if (isReceived !== true) this.#options.requests?.add(1);
+  }
+
   #isRemote({ datacenter }: Origin): boolean {
     return datacenter !== "" && datacenter !== this.#options.topology.datacenter;
   }
@@ -275,6 +293,7 @@ export class Route {
       if (server !== null && endpoint.kind === "query") return here(server);
       const holdMs = server !== null ? 0 : options.holdMs * (isRemote ? REMOTE_HOLDS : 1);
       const reply = call({ client, peer, leaderOnly: server !== null, holdMs }, request);
+      if (server === null) reply.catch(() => options.callFailed?.(peer));
       // Two cases skip `whileUpstream`. On a server, the batcher already watches the leader. And an action such as a
       // restore can keep a healthy server busy for so long that it seems lost.
       return server !== null || endpoint.kind === "action" ? reply : whileUpstream(options, peer, isWrite, reply);

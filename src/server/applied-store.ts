@@ -129,7 +129,7 @@ export class AppliedStore {
     const committedMs = platform.now();
     const { result, changes, topics } = this.#state.apply(index, command);
     const appliedMs = platform.now();
-    instruments.applied(command.type, appliedMs - committedMs);
+    instruments.applied(command, appliedMs - committedMs);
     if (pending !== null) {
       this.#inTouchMs = appliedMs;
       instruments.commitTime.add(committedMs - pending.startedMs);

@@ -63,6 +63,7 @@ export class ServerLeadership {
     const { raft, appliedIndex } = this.#host.server;
     if (raft.commitIndex > appliedIndex || raft.termAt(appliedIndex) !== raft.term) return;
     this.#isLeading = true;
+    this.#host.instruments.established();
     this.#host.gained();
     this.#announce();
   }

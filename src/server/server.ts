@@ -4,7 +4,7 @@ import type { Timers } from "../host/timers.ts";
 import { findServer } from "../raft/configuration.ts";
 import type { Raft } from "../raft/raft.ts";
 import type { Configuration, SnapshotPoint } from "../raft/types.ts";
-import type { Answer } from "../rpc/answer.ts";
+import type { Answer, SharedRead } from "../rpc/answer.ts";
 import type { Authority } from "../rpc/authority.ts";
 import { noLeader } from "../rpc/errors.ts";
 import type { Gate } from "../rpc/gate.ts";
@@ -22,6 +22,7 @@ import { AppliedStore, type OwnWrite } from "./applied-store.ts";
 import { Consensus } from "./consensus/consensus.ts";
 import { operatorLog } from "./consensus/operator-log.ts";
 import { valueOf } from "./consensus/proposal-errors.ts";
+import { RaftMetrics } from "./consensus/raft-metrics.ts";
 import { RaftTransport } from "./consensus/raft-transport.ts";
 import { Federation } from "./federation/federation.ts";
 import { careSettings, healthThresholds } from "./group/autopilot-settings.ts";
@@ -29,6 +30,7 @@ import { RaftMembers } from "./group/raft-members.ts";
 import { LeaderDuties } from "./leader/leader-duties.ts";
 import { ServerLeadership } from "./leadership.ts";
 import { Blocking, type BlockingHost } from "./reads/blocking.ts";
+import { QueryMetrics } from "./reads/query-metrics.ts";
 import { ReadCache } from "./reads/read-cache.ts";
 import { Reads } from "./reads/reads.ts";
 import { ServerInstruments } from "./server-metrics.ts";
@@ -55,6 +57,8 @@ export class Server implements Authority, BlockingHost {
   readonly restores: RestoreWriter = new RestoreWriter(this);
   readonly #options: ServerOptions;
   readonly #instruments: ServerInstruments;
+  readonly #raftMetrics: RaftMetrics;
+  readonly #queryMetrics: QueryMetrics;
   readonly #store: AppliedStore;
   readonly #leadership: ServerLeadership;
   readonly #blocking: Blocking = new Blocking(this);
@@ -73,7 +77,10 @@ export class Server implements Authority, BlockingHost {
     this.timers = timers;
     this.gate = options.gate;
     this.random = new Random(seedOf(platform.random(4)));
-    this.#instruments = new ServerInstruments(options.meter);
+    const now = (): number => platform.now();
+    this.#instruments = new ServerInstruments(options.meter, now);
+    this.#raftMetrics = new RaftMetrics(options.meter, now, () => this.#consensus?.raft ?? null);
+    this.#queryMetrics = new QueryMetrics(options.meter, now);
     this.#store = this.#makeStore();
     this.#leadership = this.#makeLeadership();
     this.group = this.#makeGroup();
@@ -183,7 +190,17 @@ export class Server implements Authority, BlockingHost {
     this.#instruments.requests.add(1);
     this.#instruments.queries.add(1);
     const loading = this.gate.load(this.gate.effective(request, this.state));
-    return loading?.then(() => this.reads.query(request)) ?? this.reads.query(request);
+    return loading?.then(() => this.#query(request)) ?? this.#query(request);
+  }
+
+  #query<A, R>(request: QueryRequest<A, R>): Answer<R> | Promise<Answer<R>> {
+    return this.#queryMetrics.measure(request, this.reads);
+  }
+
+  reused(shared: SharedRead<unknown>): void {
+    this.#instruments.requests.add(1);
+    this.#instruments.queries.add(1);
+    shared.countUse?.(0);
   }
 
   command<A, R>(request: CommandRequest<A, R>): R | Promise<R> {
@@ -230,12 +247,14 @@ export class Server implements Authority, BlockingHost {
     const transport = this.#transport;
     await this.group.recovery.load();
     const reports = operatorLog(this.#options, this.group, (other) => this.#addressOf(other));
+    const startedMs = platform.now();
     const { loaded, snapshot } = await this.#store.load(reports.snapshotDamaged);
+    this.#raftMetrics.lastRestoreMs = platform.now() - startedMs;
     this.#consensus = new Consensus(
       {
         platform,
         timers,
-        dispatchLog: this.#instruments.dispatchLog,
+        metrics: this.#raftMetrics,
         apply: (entry, proposal) => this.#store.apply(entry, proposal as OwnWrite | null),
         roleChanged: (role, term, leader) => this.#leadership.roleChanged(role, term, transport.ledBy(leader)),
         configurationChanged: () => this.#groupChanged(),
@@ -391,6 +410,7 @@ export class Server implements Authority, BlockingHost {
       timers,
       client,
       log,
+      metrics: this.#raftMetrics,
       electionTimeoutMs: timings.electionTimeoutMs,
       consensus: () => this.#consensus,
       address: (id) => this.#addressOf(id),
@@ -422,7 +442,13 @@ export class Server implements Authority, BlockingHost {
       timers,
       now: () => platform.now(),
       state: () => this.state,
-      expireSession: async (id) => this.writes.propose({ type: "session.destroy", id }, "session expired"),
+      expireSession: async (id) =>
+        this.writes.propose(
+          { type: "session.destroy", id },
+          "session expired",
+          platform.now(),
+          this.#instruments.sessionExpiry,
+        ),
       reapTombstones: (index, limit) => this.write({ type: "tombstone.reap", index, limit }),
     });
   }

@@ -5,11 +5,11 @@
 /** The top three bits of the fraction select the bucket within an octave. */
 const FRACTION_BITS = 3;
 const PER_OCTAVE = 2 ** FRACTION_BITS;
-const OCTAVES = 32;
+const OCTAVES = 46;
 const BUCKETS = OCTAVES * PER_OCTAVE;
 /** A 32-bit float has 23 fraction bits. Above them is the exponent, biased by 127. */
 const SHIFT = 23 - FRACTION_BITS;
-/** The buckets span 2^-11 to 2^21. For milliseconds, that is half a microsecond to over half an hour. */
+/** The buckets span 2^-11 to 2^35: from half a microsecond in milliseconds to half a minute in nanoseconds. */
 const EXPONENT_MIN = -11;
 const FIRST = (127 + EXPONENT_MIN) * PER_OCTAVE;
 
@@ -22,7 +22,7 @@ export class Histogram {
   #counts: Uint32Array | null = null;
   #total = 0;
 
-  /** Values outside [2^-11, 2^21) go into the lowest or highest bucket. */
+  /** Values outside [2^-11, 2^35) go into the lowest or highest bucket. */
   add(value: number): void {
     float[0] = value;
     const at = ((bits[0] as number) >> SHIFT) - FIRST;

@@ -20,6 +20,24 @@ export interface Meter {
   counter(name: string, help: string, labels?: Labels): Counter;
   /** Milliseconds, unless the help says otherwise. */
   sample(name: string, help: string, labels?: Labels): Sample;
+  /** Counters whose label values are chosen by clients, so their number must be limited. */
+  family(name: string, help: string, labelNames: readonly string[]): CounterFamily;
+  /** Registers a source of gauges. */
+  gauges(source: GaugeSource): void;
+  /** Calls `measure` just before each interval ends, for samples and counters that are polled. */
+  poll(measure: () => void): void;
+}
+
+/** Reports the current gauges of one part of the agent. */
+export type GaugeSource = (gauge: (name: string, value: number, help: string, labels?: Labels) => void) => void;
+
+/** The counters of one name. */
+export interface CounterFamily {
+  /**
+   * Returns a cheap function that adds 1 for these label values. New values get their own series only while the family
+   * has fewer than `seriesMax`. Otherwise they share an overflow series.
+   */
+  incrementer(values: readonly string[], seriesMax: number): () => void;
 }
 
 /** Counts and sums values. */
@@ -101,4 +119,14 @@ export class Sample extends Counter {
     this.#last = ended;
     return super.end();
   }
+}
+
+/** Returns a function for `Meter.poll` that samples how much one total has grown relative to another. */
+export function pollShare(sample: Sample, totals: () => { part: number; whole: number }): () => void {
+  let last = totals();
+  return () => {
+    const next = totals();
+    if (next.whole > last.whole) sample.add(Math.min(1, (next.part - last.part) / (next.whole - last.whole)));
+    last = next;
+  };
 }

@@ -236,3 +236,18 @@ test("a wake-up that comes late makes one long interval, and the next begins whe
   assert.equal(summary().Counters[0]?.Count, 2);
   assert.equal(summary().Timestamp, "2026-01-02 16:04:10 +0000 UTC");
 });
+
+test("a full family drops its idle series, and their old incrementers still count", () => {
+  const { metrics, advance } = metricsAt();
+  const family = metrics.family("queries", "Counts queries", ["service"]);
+  const incrementer = (name: string) => family.incrementer([name], 2);
+  const totals = () => metrics.series.map(({ labels, instrument }) => `${labels[0]?.[1]}=${instrument.totalSum}`);
+  const [idle, busy, late] = [incrementer("idle"), incrementer("busy"), incrementer("late")];
+  for (const increment of [incrementer("x".repeat(300)), idle, busy]) increment();
+  advance(3_600_000);
+  assert.deepEqual(totals(), ["idle=1", "busy=1", "_other=1"]);
+  for (const increment of [busy, late]) increment();
+  advance(10_000);
+  for (const increment of [late, idle]) increment();
+  assert.deepEqual(totals(), ["busy=2", "late=1", "_other=3"]);
+});

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { setImmediate } from "node:timers/promises";
 import { Logs } from "../../src/agent/telemetry/logs.ts";
-import { Counter, Sample } from "../../src/util/instrument.ts";
+import { unreadMeter } from "../support/meter.ts";
 import { GossipPool, type PoolEvent } from "../../src/agent/pool/gossip-pool.ts";
 import { type PoolKind, poolSettings } from "../../src/agent/pool/gossip-settings.ts";
 import type { AgentConfig } from "../../src/config/agent-config.ts";
@@ -224,7 +224,7 @@ export class TestMember {
       peers: platform.peers,
       timers,
       logs,
-      meter: { counter: () => new Counter(), sample: () => new Sample() },
+      meter: unreadMeter,
       module: this.config.server ? "agent.server.serf" : "agent.client.serf",
       listener: {
         member: (event, { name }) => this.memberEvents.push([event, name]),

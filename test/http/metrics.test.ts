@@ -8,12 +8,18 @@ const host = { hostname: "web1", facts: () => ({}), memory: () => ({ rss: 3000, 
 const GAUGES: readonly string[] = [
   "autopilot.failure_tolerance",
   "autopilot.healthy",
+  "memberlist.health.score",
+  "memberlist.node.instances",
   "members.clients",
   "members.servers",
   "raft.applied_index",
+  "raft.commitNumLogs",
   "raft.commit_index",
   "raft.disk_full",
+  "raft.fsm.lastRestoreDuration",
   "raft.last_index",
+  "raft.leader.dispatchNumLogs",
+  "raft.leader.oldestLogAge",
   "raft.state_diverged",
   "rpc.queries_blocking",
   "runtime.alloc_bytes",
@@ -21,6 +27,7 @@ const GAUGES: readonly string[] = [
   "runtime.sys_bytes",
   "server.isLeader",
   "session_ttl.active",
+  "state.billable_service_instances",
   "state.kv_entries",
   "state.nodes",
   "state.service_instances",
@@ -115,8 +122,9 @@ test("DNS queries are counted, reverse ones by a name of their own", async () =>
   await agent.running.dns(queryPacket("A", "consul.service.consul"), "udp", "127.0.0.1");
   await agent.running.dns(queryPacket("A", "n1.node.consul"), "udp", "127.0.0.1");
   await agent.running.dns(queryPacket("PTR", "1.0.0.127.in-addr.arpa"), "udp", "127.0.0.1");
-  assert.equal(await prometheus("consul_dns_domain_query_count"), 2);
-  assert.equal(await prometheus("consul_dns_ptr_query_count"), 1);
+  assert.equal(await prometheus('consul_dns_domain_query_count{node="n1"}'), 2);
+  assert.equal(await prometheus('consul_dns_ptr_query_count{node="n1"}'), 1);
+  assert.equal(await prometheus('consul_dns_query_count{node="n1",type="A"}'), 2);
 });
 
 test("Prometheus is served without a retention time, by its name or by what is accepted", async () => {
@@ -205,4 +213,71 @@ test("telemetry settings of a file hold", async () => {
   } finally {
     await named.stop();
   }
+});
+
+test("service queries are counted once each, whether HTTP or DNS answers them from its cache or not", async () => {
+  await agent.fetch("PUT", "/v1/catalog/register", { Node: "n3", Address: "10.0.0.3", Service: { Service: "web" } });
+  const totals = () => Promise.all(["client_rpc", "rpc_query"].map((name) => prometheus(`consul_${name}`)));
+  const first = await totals();
+  for (let i = 0; i < 3; i++) {
+    for (const path of ["health/service/Web", "catalog/service/web?tag=b&tag=a", "catalog/connect/web"])
+      await agent.fetch("GET", `/v1/${path}`);
+    await agent.running.dns(queryPacket("A", "web.service.consul"), "udp", "127.0.0.1");
+  }
+  assert.deepEqual(
+    await totals(),
+    first.map((total) => total + 12),
+  );
+  await agent.fetch("GET", "/v1/catalog/service/web?filter=(");
+  for (const [line, count] of Object.entries({
+    'health_service_query{service="web"}': 6,
+    'health_service_not_found{service="web"}': Number.NaN,
+    'catalog_service_query_tags{service="web",tag="a,b"}': 3,
+    'catalog_service_not_found{service="web"}': 3,
+    'catalog_connect_query{service="web"}': 3,
+    'client_api_catalog_service_nodes{node="n1"}': 4,
+    'client_api_success_catalog_service_nodes{node="n1"}': 6,
+    'client_rpc_error_catalog_service_nodes{node="n1"}': 1,
+  }))
+    assert.equal(await prometheus(`consul_${line}`), count, line);
+});
+
+test("made-up service names share one series, and leave room for real ones", async () => {
+  for (let i = 0; i < 205; i++) await agent.fetch("GET", `/v1/health/connect/made-up-${i}`);
+  const Service = { Service: "real", Port: 80, Connect: { Native: true } };
+  await agent.fetch("PUT", "/v1/catalog/register", { Node: "n3", Address: "10.0.0.3", Service });
+  await agent.fetch("GET", "/v1/health/connect/real");
+  assert.equal(await prometheus('consul_health_connect_query{service="_other"}'), 5);
+  assert.equal(await prometheus('consul_health_connect_query{service="real"}'), 1);
+});
+
+test("config entries, prepared queries, read transactions and events are counted", async () => {
+  await agent.fetch("PUT", "/v1/config", { Kind: "service-defaults", Name: "web" });
+  await agent.fetch("POST", "/v1/query", { Name: "q", Service: { Service: "web" } });
+  for (const verb of ["execute", "explain"]) await agent.fetch("GET", `/v1/query/q/${verb}`);
+  await agent.fetch("PUT", "/v1/txn", [{ KV: { Verb: "get-tree", Key: "t" } }]);
+  await agent.fetch("PUT", "/v1/event/fire/deploy");
+  for (const line of [
+    "config_entry_apply_count",
+    'fsm_config_entry_service_defaults_count{op="upsert"}',
+    "prepared_query_execute_count",
+    "prepared_query_explain_count",
+    "txn_read_count",
+    'serf_events{network="lan"}',
+    "leader_barrier_count",
+  ])
+    assert.equal(await prometheus(`consul_${line}`), 1, line);
+});
+
+test("the oldest log entry ages until the log is compacted", async () => {
+  await agent.stop();
+  const settings = { raft_snapshot_threshold: 20, raft_trailing_logs: 2, raft_snapshot_interval: "5s" };
+  agent = await startTestAgent({ settings, platform: { host } });
+  await agent.advance(30_000);
+  assert.equal(await prometheus("consul_raft_leader_oldestLogAge"), 20_000);
+  for (let i = 0; i < 30; i++) await agent.fetch("PUT", "/v1/kv/a", String(i));
+  await agent.advance(13_000);
+  assert.equal(await prometheus("consul_raft_leader_oldestLogAge"), 3000);
+  for (const name of ["raft_compactLogs", "fsm_persist", "raft_fsm_snapshot"])
+    assert.equal(await prometheus(`consul_${name}_count`), 1, name);
 });

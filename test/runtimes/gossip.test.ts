@@ -7,7 +7,7 @@ import { listenGossip } from "../../runtimes/node/gossip.ts";
 import type { PeerHandle, PeerListener } from "../../runtimes/node/peers.ts";
 import { NodePlatform } from "../../runtimes/node/platform.ts";
 import { Logs } from "../../src/agent/telemetry/logs.ts";
-import { Counter, Sample } from "../../src/util/instrument.ts";
+import { unreadMeter } from "../support/meter.ts";
 import { GossipPool } from "../../src/agent/pool/gossip-pool.ts";
 import { poolSettings } from "../../src/agent/pool/gossip-settings.ts";
 import { MemoryBlobs, MemoryLogStore } from "../../src/host/memory-store.ts";
@@ -244,7 +244,7 @@ async function startPool(
     peers: platform.peers,
     timers,
     logs: new Logs(platform),
-    meter: { counter: () => new Counter(), sample: () => new Sample() },
+    meter: unreadMeter,
     module: "agent.server.serf",
     listener: {
       member: () => {},

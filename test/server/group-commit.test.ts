@@ -5,7 +5,8 @@ import { MemoryLogStore } from "../../src/host/memory-store.ts";
 import type { LogBatch } from "../../src/platform.ts";
 import { makeConfiguration } from "../../src/raft/configuration.ts";
 import type { Entry, Message } from "../../src/raft/types.ts";
-import { Consensus, type Proposal } from "../../src/server/consensus/consensus.ts";
+import type { Proposal } from "../../src/server/consensus/consensus-host.ts";
+import { Consensus } from "../../src/server/consensus/consensus.ts";
 import type { OperationalError } from "../../src/types/error.ts";
 import { VirtualClock } from "../host/virtual-clock.ts";
 
@@ -47,7 +48,6 @@ class Host {
       {
         platform: { now: () => this.clock.now(), log: this.log },
         timers: this.timers,
-        dispatchLog: { add: () => {} },
         apply: (entry) => this.applied.push(entry),
         roleChanged: () => {},
         configurationChanged: () => {},

@@ -42,7 +42,7 @@ export class AgentDns {
       random,
       wall: () => platform.wall(),
     });
-    this.#timing = new DnsTiming(metrics, () => platform.now());
+    this.#timing = new DnsTiming(metrics, config.nodeName, () => platform.now());
   }
 
   /** Answers one message. Returns null if it gets no reply. */

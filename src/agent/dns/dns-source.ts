@@ -1,12 +1,12 @@
 // Implements the DNS interface's lookups as queries through `Route`, using the agent's DNS settings.
 import type { Asker } from "../../acl/rights.ts";
-import type { DnsSource, InstancesResult, PreparedQueryResult } from "../../dns/source.ts";
+import type { DnsSource, InstancesResult, PreparedQueryResult, Result } from "../../dns/source.ts";
 import { catalogNode, catalogNodeByAddress, catalogServiceByAddress } from "../../endpoint/catalog.ts";
 import type { QueryEndpoint } from "../../endpoint/endpoint.ts";
 import { healthIngress } from "../../endpoint/gateways.ts";
 import { healthService } from "../../endpoint/health.ts";
 import { queryExecute, type QueryExecution } from "../../endpoint/query.ts";
-import type { Answer, QueryOptions, SharedRead } from "../../rpc/answer.ts";
+import type { Answer, QueryOptions } from "../../rpc/answer.ts";
 import { newRequest } from "../../rpc/request.ts";
 import { OperationalError } from "../../types/error.ts";
 import { nsPerMs, parseDuration } from "../../util/duration.ts";
@@ -16,31 +16,38 @@ import type { DnsAgent } from "./agent-dns.ts";
 const MS_PER_SECOND = 1000;
 /** Resolvers give up after 5 s (resolv.conf(5)). Failing earlier lets them try another server. */
 const LOOKUP_TIMEOUT_MS = 4500;
+const STALE_MS = 5000;
 const NO_INSTANCES: InstancesResult = { instances: [] };
 
 /** @param options the current read options. */
 export function dnsSource(
-  { route, platform, timers, tokens, config }: DnsAgent,
+  { route, platform, timers, tokens, config, metrics }: DnsAgent,
   options: () => QueryOptions,
 ): DnsSource {
-  /** A cached DNS reply is valid while the data, the DNS token and that token's rights stay the same. */
-  const freshness = (shared: SharedRead<unknown>, asker: Asker) => (): boolean =>
-    shared.fresh && route.readable && tokens.dns === asker;
+  const stale = metrics.counter("dns.stale_queries", "Counts lookups that were more than five seconds out of date");
+  const resultOf = ({ shared, lastContactMs }: Answer<unknown>, asker: Asker): Result => {
+    if (lastContactMs > STALE_MS) stale.add(1);
+    return {
+      // A cached DNS reply is valid while the data, the DNS token and that token's rights stay the same.
+      isFresh: () => shared.fresh && route.readable && tokens.dns === asker,
+      reused: () => route.reused(shared),
+    };
+  };
   const inTime = <T>(answer: Promise<T>): Promise<T> =>
     new Promise((resolve, reject) => {
       const late = (): void => reject(new OperationalError("timeout", "DNS lookup timed out"));
       const timer = timers.after(LOOKUP_TIMEOUT_MS, late);
       answer.then(resolve, reject).finally(() => timers.cancel(timer));
     });
-  /** Runs a query. `make` receives its result and a function that reports whether the result is still current. */
-  const ask = <A, R, T>(
+  /** Runs a query. `make` turns its value into the fields of a cacheable result. */
+  const ask = <A, R, T extends object>(
     endpoint: QueryEndpoint<A, R>,
     args: A,
     datacenter: string,
-    make: (value: R, isFresh: () => boolean) => T,
+    make: (value: R) => T,
   ): T | Promise<T> => {
     const asker = tokens.dns;
-    const made = ({ shared }: Answer<R>): T => make(shared.read.value, freshness(shared, asker));
+    const made = (answer: Answer<R>): T => Object.assign(make(answer.shared.read.value), resultOf(answer, asker));
     const answer = route.query(newRequest(endpoint, args, { asker, datacenter }, options()));
     return answer instanceof Promise ? inTime(answer).then(made) : made(answer);
   };
@@ -59,29 +66,27 @@ export function dnsSource(
         near: "",
       };
       const endpoint = kind === "ingress" ? healthIngress : healthService;
-      return ask(endpoint, args, datacenter, (instances, isFresh) => ({ instances, isFresh }));
+      return ask(endpoint, args, datacenter, (instances) => ({ instances }));
     },
     node(name, { datacenter, peer }) {
       if (peer !== "") return { node: null };
-      return ask(catalogNode, name, datacenter, (node, isFresh) => ({
+      return ask(catalogNode, name, datacenter, (node) => ({
         // Unlike the HTTP API, DNS does not find a node by its ID.
         node: node !== null && node.Node.toLowerCase() === name.toLowerCase() ? node : null,
-        isFresh,
       }));
     },
-    nodeByAddress: (address) => ask(catalogNodeByAddress, address, "", (node, isFresh) => ({ node, isFresh })),
+    nodeByAddress: (address) => ask(catalogNodeByAddress, address, "", (node) => ({ node })),
     serviceByAddress: (address) =>
-      ask(catalogServiceByAddress, address, "", (service, isFresh) => ({
+      ask(catalogServiceByAddress, address, "", (service) => ({
         service: service === null ? null : { Name: service.Service, Datacenter: route.topology.datacenter },
-        isFresh,
       })),
     virtualAddress: () => ({ address: "" }),
     preparedQuery(nameOrId, { datacenter, from }) {
       const where = datacenter === "" ? route.topology.datacenter : datacenter;
       const args = { idOrName: nameOrId, near: "", agent: config.nodeName, connect: false };
       const asker = tokens.dns;
-      const made = ({ shared }: Answer<QueryExecution>): PreparedQueryResult => {
-        const { query, nodes, sorted, elsewhere } = shared.read.value;
+      const made = (answer: Answer<QueryExecution>): PreparedQueryResult => {
+        const { query, nodes, sorted, elsewhere } = answer.shared.read.value;
         const ttl = query.DNS.TTL;
         return {
           instances: nodes,
@@ -89,7 +94,7 @@ export function dnsSource(
           datacenter: elsewhere?.datacenter ?? where,
           ttlSeconds: ttl === "" ? null : Math.floor(parseDuration(ttl) / nsPerMs / MS_PER_SECOND),
           ordered: sorted,
-          isFresh: freshness(shared, asker),
+          ...resultOf(answer, asker),
         };
       };
       const none = (error: unknown): null => {

@@ -1,19 +1,26 @@
-// Records DNS query latency under Consul's two metric names. Queries forwarded to a recursor are not counted.
+// Records DNS query latency under Consul's metric names. Queries forwarded to a recursor are not counted.
+import { TYPE } from "../../dns/record.ts";
 import type { DnsService } from "../../dns/service.ts";
 import type { Meter, Sample } from "../../util/instrument.ts";
 
 const HEADER_BYTES = 12;
-const TYPE_PTR = 12;
 
 /** Measures the latency of a DNS service. */
 export class DnsTiming {
   readonly #domain: Sample;
   readonly #pointer: Sample;
+  readonly #byType: ReadonlyMap<number, Sample>;
+  readonly #otherTypes: Sample;
   readonly #now: () => number;
 
-  constructor(meter: Meter, now: () => number) {
-    this.#domain = meter.sample("dns.domain_query", "Time it takes to handle a domain query");
-    this.#pointer = meter.sample("dns.ptr_query", "Time it takes to handle a reverse DNS query");
+  constructor(meter: Meter, nodeName: string, now: () => number) {
+    const node = ["node", nodeName] as const;
+    const ofType = (type: string): Sample =>
+      meter.sample("dns.query", "Time it takes to handle a query, by type", [node, ["type", type]]);
+    this.#byType = new Map(Object.entries(TYPE).map(([name, type]) => [type, ofType(name)]));
+    this.#otherTypes = ofType("_other");
+    this.#domain = meter.sample("dns.domain_query", "Time it takes to handle a domain query", [node]);
+    this.#pointer = meter.sample("dns.ptr_query", "Time it takes to handle a reverse DNS query", [node]);
     this.#now = now;
   }
 
@@ -28,20 +35,26 @@ export class DnsTiming {
     const { forwarded } = dns.counters;
     const reply = dns.handle(packet, transport, from);
     if (dns.counters.forwarded !== forwarded) return reply;
-    const sample = isPointerQuestion(packet) ? this.#pointer : this.#domain;
+    const type = questionType(packet);
     if (reply instanceof Promise)
       return reply.then((late) => {
-        sample.add(this.#now() - startedMs);
+        this.#record(type, startedMs);
         return late;
       });
-    sample.add(this.#now() - startedMs);
+    this.#record(type, startedMs);
     return reply;
+  }
+
+  #record(type: number, startedMs: number): void {
+    const tookMs = this.#now() - startedMs;
+    (type === TYPE.PTR ? this.#pointer : this.#domain).add(tookMs);
+    (this.#byType.get(type) ?? this.#otherTypes).add(tookMs);
   }
 }
 
-/** Reports whether the first question is a reverse (PTR) lookup. */
-function isPointerQuestion(packet: Uint8Array): boolean {
+/** The type of the first question, or 0 if there is none. */
+function questionType(packet: Uint8Array): number {
   let at = HEADER_BYTES;
   for (let length = packet[at]; length !== undefined && length > 0; length = packet[at]) at += length + 1;
-  return packet[at + 1] === 0 && packet[at + 2] === TYPE_PTR;
+  return ((packet[at + 1] ?? 0) << 8) | (packet[at + 2] ?? 0);
 }

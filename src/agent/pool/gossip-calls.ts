@@ -18,7 +18,7 @@ export interface PoolCallsOptions {
   readonly platform: Pick<Platform, "now">;
   readonly peers: Peers;
   readonly log: Logger;
-  readonly instruments: Pick<PoolInstruments, "connect" | "sent">;
+  readonly instruments: Pick<PoolInstruments, "connect" | "sent" | "calls">;
 }
 
 /** Makes the outgoing calls of one pool. */
@@ -57,6 +57,7 @@ export class PoolCalls {
       return failed(failureOf(error), (error as Error).message);
     }
     const rttMs = platform.now() - sentMs;
+    this.#options.instruments.calls[message.type]?.add(rttMs);
     const opened = openAnswer(bytes);
     const answer = opened === null ? null : decodeAnswer(opened);
     if (answer === null)

@@ -134,7 +134,7 @@ export class GossipPool {
         listener.failed(error);
       },
     });
-    this.#instruments = poolInstruments(options.meter, kind);
+    this.#instruments = poolInstruments(options.meter, kind, this.#gossip, () => platform.now());
     this.#refusals = new RefusalLog(
       () => platform.now(),
       (message, fields) => this.#log.warn(message, fields),
@@ -420,6 +420,7 @@ export class GossipPool {
       case "member":
         return this.#member(effect.event, effect.member);
       case "user-event":
+        this.#instruments.events.add(1);
         return listener.userEvent(effect);
       case "joined":
         return this.#joined(effect);
@@ -447,7 +448,7 @@ export class GossipPool {
 
   #member(event: MemberEventKind, member: MemberView): void {
     const host = event === "update" || event === "reap" ? "" : ` ${splitHostPort(member.address).host}`;
-    this.#instruments.members[event].add(1);
+    this.#instruments.member(event, member.name);
     this.#log.info(`serf: ${EVENT_WORDS[event]}: ${member.name}${host}`);
     // Drop the saved members that the machine's member list now supersedes.
     if (this.#remembered.length > 0 && this.#isInCompany)

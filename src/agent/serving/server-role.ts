@@ -19,7 +19,6 @@ import type { ConfigEntryInput } from "../../state/command.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { UserMap } from "../../types/records.ts";
 import { uuid } from "../../util/bytes.ts";
-import type { Sample } from "../../util/instrument.ts";
 import { joinHostPort } from "../../util/ip-address.ts";
 import { userMap } from "../../util/user-map.ts";
 import { VERSION } from "../../version.ts";
@@ -49,8 +48,6 @@ export interface ServerRoleOptions {
   readonly tokens: AgentTokens;
   readonly metrics: Metrics;
   readonly logs: Logs;
-  /** Records how long the leader takes to reconcile all members. */
-  readonly reconciled: Pick<Sample, "add">;
   /** See `AgentOptions.bootstrap`. */
   readonly bootstrap: Configuration | undefined;
   /** Reaches other datacenters. */
@@ -193,15 +190,18 @@ export class ServerRole {
   }
 
   #makeReconciler(): MemberReconciler {
-    const { config, platform, timers, members, reconciled } = this.#options;
+    const { config, platform, timers, members, metrics } = this.#options;
+    const all = metrics.sample("leader.reconcile", "Time spent updating the catalog from the members");
+    const one = metrics.sample("leader.reconcileMember", "Time spent updating the catalog for one member");
     return new MemberReconciler({
       server: this.server,
       config,
       platform,
       timers,
       members,
+      reconciled: (tookMs) => one.add(tookMs),
       passed: (tookMs) => {
-        reconciled.add(tookMs);
+        all.add(tookMs);
         // A single server has no others to ask for their levels.
         if (this.server.alone) void this.#level.heard(new Map()).catch(() => {});
       },

@@ -4,9 +4,8 @@ import type { AgentMember } from "../../client/types.ts";
 import type { AgentConfig } from "../../config/config-types.ts";
 import type { HostFacts } from "../../platform.ts";
 import type { Server } from "../../server/server.ts";
-import type { Labels } from "../../util/instrument.ts";
+import type { GaugeSource, Labels } from "../../util/instrument.ts";
 import { CONSUL_VERSION } from "../../version.ts";
-import type { GaugeSource } from "./metrics.ts";
 
 /** The parts of an agent that the gauges read. */
 export interface GaugedAgent {
@@ -94,6 +93,12 @@ function serverGauges(server: Server, datacenter: Labels, gauge: Parameters<Gaug
     "state.service_instances",
     usage.serviceInstances,
     "Measures the current number of unique service instances registered",
+    datacenter,
+  );
+  gauge(
+    "state.billable_service_instances",
+    usage.billableServiceInstances,
+    "Measures the service instances other than proxies, gateways and servers",
     datacenter,
   );
   gauge("state.kv_entries", usage.kvEntries, "Measures the current number of entries in the KV store", datacenter);

@@ -2,7 +2,7 @@
 import type { Timer, Timers } from "../../host/timers.ts";
 import type { Platform } from "../../platform.ts";
 import type { Logger } from "./logs.ts";
-import type { GaugeSource } from "./metrics.ts";
+import type { GaugeSource } from "../../util/instrument.ts";
 
 const HOUR_MS = 3_600_000;
 const WARNING_MS = 30 * 24 * HOUR_MS;

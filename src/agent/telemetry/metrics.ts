@@ -5,7 +5,16 @@
 import type { TelemetryConfig } from "../../config/config-types.ts";
 import type { Timer, Timers } from "../../host/timers.ts";
 import type { Platform } from "../../platform.ts";
-import { Counter, type Figures, type Labels, type Meter, Sample } from "../../util/instrument.ts";
+import {
+  Counter,
+  type CounterFamily,
+  type Figures,
+  type GaugeSource,
+  type Labels,
+  type Meter,
+  Sample,
+} from "../../util/instrument.ts";
+import { BoundedFamily } from "./counter-family.ts";
 
 /** The length of an aggregation interval. */
 const INTERVAL_MS = 10_000;
@@ -44,9 +53,6 @@ export interface Interval {
   readonly series: readonly SeriesFigures[];
 }
 
-/** Reports the current gauges of one part of the agent. */
-export type GaugeSource = (gauge: (name: string, value: number, help: string, labels?: Labels) => void) => void;
-
 /** Dependencies of `Metrics`. */
 export interface MetricsOptions {
   platform: Pick<Platform, "now" | "wall">;
@@ -62,6 +68,8 @@ const NO_LABELS: Labels = [];
 export class Metrics implements Meter {
   readonly #options: MetricsOptions;
   readonly #series = new Map<string, Series>();
+  readonly #families: BoundedFamily[] = [];
+  readonly #polls: (() => void)[] = [];
   readonly #sources: GaugeSource[] = [];
   readonly #followers = new Set<(interval: Interval) => void>();
   #telemetry: TelemetryConfig;
@@ -108,14 +116,23 @@ export class Metrics implements Meter {
     return this.#instrument("sample", name, help, labels) as Sample;
   }
 
-  /** Registers a source of gauges. */
+  family(name: string, help: string, labelNames: readonly string[]): CounterFamily {
+    const family = new BoundedFamily(name, help, labelNames);
+    this.#families.push(family);
+    return family;
+  }
+
+  poll(measure: () => void): void {
+    this.#polls.push(measure);
+  }
+
   gauges(source: GaugeSource): void {
     this.#sources.push(source);
   }
 
   /** All counters and samples that pass the filter. */
   get series(): Series[] {
-    return [...this.#series.values()].filter(({ name }) => this.#isAllowed(name));
+    return this.#all.filter(({ name }) => this.#isAllowed(name));
   }
 
   /** Reads all gauges that pass the filter. */
@@ -147,6 +164,10 @@ export class Metrics implements Meter {
     return () => this.#followers.delete(take);
   }
 
+  get #all(): Series[] {
+    return [...this.#series.values(), ...this.#families.flatMap(({ series }) => series)];
+  }
+
   #instrument(kind: Series["kind"], name: string, help: string, labels: Labels): Counter {
     const key = JSON.stringify([name, labels]);
     const known = this.#series.get(key);
@@ -167,7 +188,9 @@ export class Metrics implements Meter {
 
   #end(): void {
     const nowMs = this.#options.platform.now();
-    for (const series of this.#series.values()) if (series.instrument.figures.count > 0) series.activeAtMs = nowMs;
+    for (const measure of this.#polls) measure();
+    for (const series of this.#all) if (series.instrument.figures.count > 0) series.activeAtMs = nowMs;
+    for (const family of this.#families) family.makeRoom(nowMs);
     this.#last = this.#interval((instrument) => instrument.end());
     // A late timer (after a suspend, for example) produces one long interval, labelled with its start time.
     this.#startMs = this.#intervalStart();
@@ -177,7 +200,7 @@ export class Metrics implements Meter {
 
   #interval(figuresOf: (instrument: Counter) => Figures): Interval {
     const series: SeriesFigures[] = [];
-    for (const one of this.#series.values()) {
+    for (const one of this.#all) {
       const figures = figuresOf(one.instrument);
       if (figures.count > 0 && this.#isAllowed(one.name)) series.push({ series: one, figures });
     }

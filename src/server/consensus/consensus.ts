@@ -1,8 +1,8 @@
 // Connects the Raft machine to the disk and the network. It performs the machine's effects in order (see the host's
 // duties in raft/DESIGN.md) and matches commits to pending proposals. It handles bytes and indexes, not commands.
 import { MachineHost } from "../../host/machine-host.ts";
-import type { Timer, Timers } from "../../host/timers.ts";
-import type { LoadedLog, LogStore, Platform } from "../../platform.ts";
+import type { Timer } from "../../host/timers.ts";
+import type { LoadedLog, LogStore } from "../../platform.ts";
 import { RAFT_DEFAULTS } from "../../raft/options.ts";
 import { Raft } from "../../raft/raft.ts";
 import type {
@@ -21,41 +21,10 @@ import type {
 import { noLeader } from "../../rpc/errors.ts";
 import { OperationalError } from "../../types/error.ts";
 import { assert, unreachable } from "../../util/assert.ts";
-import type { Sample } from "../../util/instrument.ts";
+import type { ConsensusHost, Proposal } from "./consensus-host.ts";
 import { GroupCommit } from "./group-commit.ts";
 import { MessageReply } from "./message-reply.ts";
 import { diskFull, outcomeUnknown, rejection, shuttingDown } from "./proposal-errors.ts";
-
-/** A pending proposal. It is either passed to `apply` with its entry, or failed. */
-export interface Proposal {
-  readonly data: Uint8Array;
-  failed(error: OperationalError): void;
-}
-
-export interface ConsensusHost {
-  readonly platform: Pick<Platform, "now" | "log">;
-  readonly timers: Timers;
-  /** Records the duration of the leader's log writes. */
-  readonly dispatchLog: Pick<Sample, "add">;
-  /** Applies a committed entry. `proposal` is set if this server proposed it and is still waiting. */
-  apply(entry: Entry, proposal: Proposal | null): void;
-  roleChanged(role: Role, term: number, leader: string | null): void;
-  configurationChanged(configuration: Configuration): void;
-  /** Sends a message to another server. Delivery is not guaranteed. */
-  send(to: string, message: Message): void;
-  /** Sends the newest snapshot to another server. Must always call `snapshotSent` afterwards. */
-  sendSnapshot(to: string, term: number): void;
-  /** Replaces the store with a received snapshot, unless the store is already at or past it. */
-  install(snapshot: SnapshotPoint): void;
-  /** A received snapshot is not needed and may be deleted. */
-  snapshotRefused(index: number): void;
-  /** The disk became full, or has space again (null). The server keeps running. */
-  spaceChanged(error: OperationalError | null): void;
-  /** A peer has lost its data, which needs an operator. */
-  peerLostData(id: string): void;
-  /** The server must stop: an invariant is broken, or the disk is in an unknown state. */
-  failed(error: unknown): void;
-}
 
 export interface ConsensusOptions extends Pick<RaftOptions, "id" | "seed" | "snapshot" | "timings" | "witness"> {
   loaded: LoadedLog;
@@ -248,7 +217,13 @@ export class Consensus {
         return;
       }
       const ref = ++this.#ref;
-      this.#reads.set(ref, { ready: resolve, failed: reject });
+      const { platform, metrics } = this.#host;
+      const startedMs = platform.now();
+      const ready = (index: number): void => {
+        metrics?.verified(platform.now() - startedMs);
+        resolve(index);
+      };
+      this.#reads.set(ref, { ready, failed: reject });
       this.#driver.dispatch({ type: "read-index", ref });
     });
   }
@@ -282,6 +257,7 @@ export class Consensus {
       case "commit":
         for (const entry of effect.entries) this.#commit(entry);
         this.#commits.committed();
+        if (this.#host.metrics !== undefined) this.#host.metrics.lastCommitted = effect.entries.length;
         return;
       case "rejected":
         for (const ref of effect.refs) {
@@ -410,14 +386,14 @@ export class Consensus {
 
   #persist(effect: Extract<RaftEffect, { type: "persist" }>): void {
     const { token } = effect;
-    const { platform, dispatchLog } = this.#host;
+    const { platform, metrics } = this.#host;
     const startedMs = platform.now();
     const isLeader = this.#machine.role === "leader";
     if (isLeader && effect.entries.length > 0) this.#commits.writing();
     this.#write(
       () => this.#log.append(effect, this.#machine.configuration.servers.length > 1),
       () => {
-        if (isLeader) dispatchLog.add(platform.now() - startedMs);
+        if (isLeader) metrics?.dispatched(effect.entries.length, platform.now() - startedMs);
         if (this.isDiskFull && effect.entries.length > 0) this.#spaceChanged(null);
         this.#driver.dispatch({ type: "persisted", token });
         if (effect.then.length > 0) this.#sendAll(effect.then);
@@ -434,9 +410,11 @@ export class Consensus {
    * space. A full disk may have refused it only because of the entries written before it.
    */
   #compact(index: number, term: number): void {
+    const { platform, metrics } = this.#host;
+    const startedMs = platform.now();
     this.#write(
       () => this.#log.compact(index, term),
-      () => {},
+      () => metrics?.compaction.add(platform.now() - startedMs),
       () => {
         if (index > (this.#refusedCompaction?.index ?? 0)) this.#refusedCompaction = { index, term };
         if (this.#compactTimer?.pending === true || this.#driver.stopped) return;

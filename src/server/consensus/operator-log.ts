@@ -1,6 +1,6 @@
 // Log lines for problems that need an operator: what happened, how the server behaves meanwhile, and how to fix it.
 import type { OperationalError } from "../../types/error.ts";
-import type { ConsensusHost } from "./consensus.ts";
+import type { ConsensusHost } from "./consensus-host.ts";
 import type { RaftMembers } from "../group/raft-members.ts";
 import type { ServerOptions } from "../server-options.ts";
 

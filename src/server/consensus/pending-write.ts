@@ -1,7 +1,7 @@
 // A command that has been proposed and is waiting for its result.
 import type { OperationalError } from "../../types/error.ts";
 import type { Sample } from "../../util/instrument.ts";
-import type { Proposal } from "./consensus.ts";
+import type { Proposal } from "./consensus-host.ts";
 
 /** A proposal with result `R`. It keeps the command `C`, so that the proposing server need not decode it. */
 export class PendingWrite<C, R> implements Proposal {

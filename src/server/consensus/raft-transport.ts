@@ -8,15 +8,18 @@ import { MESSAGE_PATH, MessageSender } from "../../rpc/message-sender.ts";
 import type { Peer, PeerClient, PeerDoor } from "../../rpc/peer-door.ts";
 import type { StateStore } from "../../state/store.ts";
 import { OperationalError } from "../../types/error.ts";
+import { andThen } from "../../util/and-then.ts";
 import { deleteSnapshot, pruneSnapshots, SnapshotDecoder } from "../snapshots/snapshot-store.ts";
 import { SNAPSHOT_PATH, SnapshotReceiver, SnapshotSender } from "../snapshots/snapshot-transfer.ts";
 import { WitnessLink } from "../witness/witness-link.ts";
 import type { Consensus } from "./consensus.ts";
+import type { RaftMetrics } from "./raft-metrics.ts";
 
 export interface RaftTransportOptions {
   readonly platform: Pick<Platform, "blobs" | "now">;
   readonly timers: Timers;
   readonly client: PeerClient;
+  readonly metrics?: RaftMetrics;
   readonly electionTimeoutMs: number;
   /** Null until the server has started. */
   consensus(): Consensus | null;
@@ -47,7 +50,7 @@ export class RaftTransport {
   readonly #stores = new Map<number, StateStore>();
 
   constructor(options: RaftTransportOptions) {
-    const { platform, timers, client, electionTimeoutMs, address, log } = options;
+    const { platform, timers, client, electionTimeoutMs, address, log, metrics } = options;
     this.#options = options;
     const near = {
       small: { timeoutMs: Math.max(SMALL_TIMEOUT_MIN_MS, electionTimeoutMs / 2), hangsMs: electionTimeoutMs / 8 },
@@ -64,6 +67,7 @@ export class RaftTransport {
       address,
       unreachable: (id) => options.consensus()?.unreachable(id),
       received,
+      replicated: (id, entries, tookMs) => metrics?.replicated(id, entries, tookMs),
       now: () => platform.now(),
       limits: (id) => (this.witnessOf(id) === null ? near : FAR),
     });
@@ -83,13 +87,18 @@ export class RaftTransport {
       sent: (to, index, ok) => options.consensus()?.snapshotSent(to, index, ok),
       log,
     });
+    let receivingSinceMs = 0;
     this.#snapshotReceiver = new SnapshotReceiver({
       blobs: platform.blobs,
       isEmpty: () => options.consensus()?.isVirgin ?? true,
-      decoder: () => new SnapshotDecoder(),
+      decoder: () => {
+        receivingSinceMs = platform.now();
+        return new SnapshotDecoder();
+      },
       received: (from, term, point, store) => {
         this.#stores.set(point.index, store);
         options.consensus()?.snapshotReceived(from, term, point);
+        metrics?.installed(platform.now() - receivingSinceMs);
       },
     });
   }
@@ -105,9 +114,13 @@ export class RaftTransport {
         );
       this.#options.guard(from);
       this.#heard(from);
+      const { platform, metrics } = this.#options;
+      const startedMs = platform.now();
       const answers = this.#received(from.id, messages);
-      if (!(answers instanceof Promise)) return encodeBatch(answers.map(encodeMessage));
-      return answers.then((late) => encodeBatch(late.map(encodeMessage)));
+      return andThen(answers, (ready) => {
+        if (messages[0]?.type === "append-entries") metrics?.appendReceived.add(platform.now() - startedMs);
+        return encodeBatch(ready.map(encodeMessage));
+      });
     });
     door.serve(SNAPSHOT_PATH, (from, body) => {
       this.#options.guard(from);

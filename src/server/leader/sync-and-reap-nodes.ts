@@ -19,6 +19,8 @@ export interface MemberReconcilerOptions {
   members(): readonly Member[];
   /** A pass over all members has ended. */
   passed(tookMs: number): void;
+  /** One member has been compared with the catalog, and written to it if needed. */
+  reconciled(tookMs: number): void;
   failed(member: Member, error: unknown): void;
 }
 
@@ -75,8 +77,12 @@ export class MemberReconciler {
   reconcile(member: Member): void {
     // A write in progress is not in the catalog yet, so the member is compared again after it.
     if (this.#writing.has(member.name)) return void this.#writing.set(member.name, member);
+    const { platform, reconciled } = this.#options;
+    const startedMs = platform.now();
+    const done = (): void => reconciled(platform.now() - startedMs);
     const command = reconcileMember(member, this.#server.state);
-    if (command !== null) void this.#write(member, command);
+    if (command === null) done();
+    else void this.#write(member, command).then(done);
   }
 
   async #write(member: Member, command: Command): Promise<void> {

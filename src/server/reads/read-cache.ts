@@ -19,6 +19,7 @@ class CachedRead<R> implements SharedRead<R> {
   readonly encodings = new Map<string, unknown>();
   readonly weight: number;
   fresh = true;
+  countUse: SharedRead<R>["countUse"];
   handle: WatchHandle | null = null;
 
   constructor(read: Read<R>, key: string) {

@@ -99,9 +99,7 @@ export class SnapshotTaker {
       this.#logBytes -= logBytes;
       this.#hasFailed = false;
       this.#host.taken(point);
-      instruments.snapshotCreated.add(createdMs - startedMs);
-      instruments.snapshotPersisted.add(endedMs - createdMs);
-      instruments.snapshotTaken.add(endedMs - startedMs);
+      instruments.snapshotTaken(createdMs - startedMs, endedMs - createdMs);
       options.log("info", "snapshot complete up to index", { index: point.index, ms: Math.round(endedMs - startedMs) });
     } catch (error) {
       this.#hasFailed = true;

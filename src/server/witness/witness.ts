@@ -115,7 +115,6 @@ export class Witness {
     this.#consensus = consensusOf({
       platform,
       timers,
-      dispatchLog: { add: () => {} },
       apply: () => {},
       roleChanged: (role, term, leader) => {
         log("info", `entering ${role} state`, { term, leader });

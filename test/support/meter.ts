@@ -1,0 +1,11 @@
+// For tests of parts that record metrics.
+import { Counter, type Meter, Sample } from "../../src/util/instrument.ts";
+
+/** A meter that nobody reads. */
+export const unreadMeter: Meter = {
+  counter: () => new Counter(),
+  sample: () => new Sample(),
+  family: () => ({ incrementer: () => () => {} }),
+  gauges() {},
+  poll() {},
+};
