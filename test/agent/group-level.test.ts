@@ -84,3 +84,12 @@ test("what is no form of levels counts as the silence of version 0.1.0", () => {
   for (const said of [undefined, null, 1, {}, { min: 1, max: "2", life: "", group: 1 }])
     assert.deepEqual(spokenLevels(said), { min: 1, max: 1, life: "", group: 1 });
 });
+
+test("rounds that overlap log the new level once", async () => {
+  const { server } = leaderOf("a");
+  server.write = ({ level }) => Promise.resolve().then(() => (server.state.level = level));
+  const lines: string[] = [];
+  const level = new GroupLevel(server as unknown as Server, 2, "life", (line) => void lines.push(line));
+  await Promise.all([level.heard(round({})), level.heard(round({}))]);
+  assert.equal(lines.length, 1);
+});

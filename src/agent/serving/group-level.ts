@@ -35,6 +35,7 @@ export class GroupLevel {
   #lives: ReadonlyMap<string, string> = new Map();
   /** The highest level proposed. A joining server must support it, even if it is not applied yet. */
   #proposed = 1;
+  #announced = 0;
 
   constructor(
     server: Server,
@@ -89,6 +90,9 @@ export class GroupLevel {
     if (level <= state.level) return;
     this.#proposed = level;
     await this.#server.write({ type: "level.set", level });
+    // Rounds that overlap propose the same level.
+    if (level <= this.#announced) return;
+    this.#announced = level;
     this.#log(
       "the group has moved to a higher level: its servers can no longer be downgraded to a version without it",
       {
