@@ -49,7 +49,6 @@ export function configurationPage(): string {
     "## Keys without an effect",
     "These are not implemented. The agent warns about them, or [refuses them](../differences.md#configuration):",
     codeList(paths("accepted").sort()),
-    "Despite the warning, `ports.sidecar_min_port` and `ports.sidecar_max_port` set the ports assigned to sidecar definitions.",
     "These belong to Consul Enterprise:",
     codeList(paths("enterprise").sort()),
     "These have fixed values, as in Consul:",

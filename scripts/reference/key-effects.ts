@@ -8,6 +8,7 @@ export const keyEffects: Record<string, Record<string, string>> = {
     node_name: "The node's unique name. Default: the host name.",
     node_id: "The node's UUID. By default it is generated and saved in the data directory.",
     node_meta: "Metadata for the node in the catalog.",
+    "locality.{region,zone}": "The locality of this agent's services, unless they set their own.",
     data_dir: "Where the agent stores its data. Required without `-dev`.",
     pid_file: "A file to write the process ID to.",
     bind_addr: "The listening address for other agents.",
@@ -20,9 +21,9 @@ export const keyEffects: Record<string, Record<string, string>> = {
     tagged_addresses: "More addresses for the node in the catalog.",
     translate_wan_addrs: "Returns `wan` addresses in answers about other datacenters.",
     "addresses.{dns,dns_tls,http,https}": "Overrides `client_addr` for this listener.",
-    "addresses.{grpc,grpc_tls}": "No effect, because there is no gRPC listener.",
     "unix_sockets.{user,group,mode}": "No effect, because the agent does not listen on Unix sockets.",
     "ports.{dns,http,https}": "The port of this listener. -1 disables it.",
+    "ports.sidecar_{min,max}_port": "The range of ports assigned to sidecar definitions.",
     "ports.dns_tls": "The port for DNS over TLS. -1 disables it.",
     "ports.server": "The port for Raft and forwarded requests.",
     "ports.serf_lan": "The LAN gossip port. With -1, a client agent polls a server instead.",
@@ -40,6 +41,7 @@ export const keyEffects: Record<string, Record<string, string>> = {
     raft_trailing_logs: "The number of entries kept after a snapshot, for slow followers.",
     "performance.raft_multiplier": "The election timeout in units of 100 ms, up to 10. Values below 5 act as 5.",
     "performance.rpc_hold_timeout": "How long a request waits for a leader.",
+    "performance.leave_drain_time": "How long a server keeps its connections open after it has left. Default: 0.",
     session_ttl_min: "The shortest session TTL allowed. Default: 10 seconds.",
     "autopilot.cleanup_dead_servers": "Removes failed servers automatically.",
     "autopilot.last_contact_threshold": "The longest a healthy server may be silent.",
@@ -130,13 +132,16 @@ export const keyEffects: Record<string, Record<string, string>> = {
     "limits.kv_max_value_size": "The largest value, in bytes.",
     "limits.txn_max_req_len":
       "Limits transactions. A body may be twice this size or twice `kv_max_value_size`, whichever is more.",
-    "limits.rpc_rate":
-      "The HTTP requests per second that a client agent accepts, except `/v1/agent` and `/v1/status`. -1 means no limit.",
+    "limits.rpc_rate": "The HTTP requests and DNS queries per second that a client agent accepts. -1 means no limit.",
+    "limits.rpc_client_timeout":
+      "How long a client agent waits for a read or write, on top of `?wait`. Default: `rpc_hold_timeout` plus 10 s for reads and 15 s for writes.",
+    "cache.entry_fetch_rate": "How many times per second one cached answer may be refreshed. Default: no limit.",
+    "cache.entry_fetch_max_burst": "The burst allowed above `entry_fetch_rate`.",
     "limits.rpc_max_burst": "The burst allowed above `rpc_rate`.",
     "limits.request_limits.mode":
       "What happens above the next two rates: `disabled`, `permissive` (allow) or `enforcing` (refuse).",
     "limits.request_limits.{read,write}_rate":
-      "The HTTP reads or writes per second that a server accepts. DNS and forwarded requests do not count. -1 means no limit.",
+      "The reads or writes per second that a server [accepts](../operating/single-agent.md#limit-the-load). -1 means no limit.",
     "limits.{rpc,https}_handshake_timeout": "The time allowed for a TLS handshake.",
   },
   "Logs and metrics": {

@@ -12,6 +12,7 @@ import type { DatacenterRouter } from "../rpc/datacenter-router.ts";
 import { Gate } from "../rpc/gate.ts";
 import type { GatewayDoor } from "../rpc/gateway-door.ts";
 import type { PeerClient } from "../rpc/peer-door.ts";
+import { RequestLimits } from "../rpc/request-limits.ts";
 import { READ_NOW } from "../rpc/request.ts";
 import { Route } from "../rpc/route.ts";
 import { type Member, poolNodes } from "../server/leader/reconcile.ts";
@@ -152,6 +153,7 @@ export class Agent implements Topology {
       router: this.wan?.router ?? null,
       client: this.#network.client,
       gate,
+      limits: new RequestLimits(config, () => platform.now(), this.log.warn),
       agent: this,
       timers,
       now: () => platform.now(),
@@ -317,6 +319,7 @@ export class Agent implements Topology {
     this.#network.reload(config);
     this.wan?.setRemoteDatacenters(config.remoteDatacenters);
     this.#serverRole?.server.federation.setKVReplication(config.kvReplication);
+    this.route.limits.reload(config);
     this.#dns.reload(config);
     this.metrics.reload(config.telemetry);
     this.#expiry.start();
@@ -335,6 +338,8 @@ export class Agent implements Topology {
     await this.local.leave();
     await this.handOver();
     await Promise.all([this.lan.pool.leave(), this.wan?.leave()]);
+    const drainMs = this.config.server ? this.config.performance.leaveDrainTimeMs : 0;
+    if (drainMs > 0) await new Promise<void>((resolve) => void this.timers.after(drainMs, resolve));
   }
 
   /** Leaves, and stops the agent a moment later, so that the request to leave still gets its reply. */

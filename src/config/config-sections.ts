@@ -126,11 +126,12 @@ export function limitsOf(reader: SettingReader): Limits {
     const bytes = reader.number(`limits.${key}`);
     if (bytes < 0) reader.errors.push(`limits.${key} cannot be ${bytes}. Must be greater than or equal to zero`);
   }
+  const rate = reader.number("cache.entry_fetch_rate");
   return {
     httpMaxConnsPerClient: reader.number("limits.http_max_conns_per_client"),
     httpRequestBytesMax: reader.number("limits.http_max_request_body_size"),
     httpsHandshakeTimeoutMs: reader.durationMs("limits.https_handshake_timeout"),
-    rpcClientTimeoutMs: reader.durationMs("limits.rpc_client_timeout"),
+    rpcClientTimeoutMs: Math.min(reader.durationMs("limits.rpc_client_timeout"), 24 * hourMs),
     rpcHandshakeTimeoutMs: reader.durationMs("limits.rpc_handshake_timeout"),
     rpcMaxBurst: reader.number("limits.rpc_max_burst"),
     rpcMaxConnsPerClient: reader.number("limits.rpc_max_conns_per_client"),
@@ -140,6 +141,7 @@ export function limitsOf(reader: SettingReader): Limits {
       readRate: reader.rate("limits.request_limits.read_rate"),
       writeRate: reader.rate("limits.request_limits.write_rate"),
     },
+    cacheFetch: rate > 0 ? { rate, burst: Math.max(1, reader.number("cache.entry_fetch_max_burst")) } : null,
   };
 }
 

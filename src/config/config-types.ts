@@ -79,18 +79,27 @@ export interface HttpConfig {
 
 export type LimitsMode = "disabled" | "permissive" | "enforcing";
 
+/** How often one cache entry may be fetched: `rate` times per second, after a burst. */
+export interface FetchLimit {
+  rate: number;
+  burst: number;
+}
+
 /** `limits`. Rates are events per second, `Infinity` for no limit. */
 export interface Limits {
   httpMaxConnsPerClient: number;
   /** `http_max_request_body_size` */
   httpRequestBytesMax: number;
   httpsHandshakeTimeoutMs: number;
+  /** 0 for the built-in timeouts. */
   rpcClientTimeoutMs: number;
   rpcHandshakeTimeoutMs: number;
   rpcMaxBurst: number;
   rpcMaxConnsPerClient: number;
   rpcRate: number;
   requestLimits: { mode: LimitsMode; readRate: number; writeRate: number };
+  /** From the `cache` block. Null for no limit. */
+  cacheFetch: FetchLimit | null;
 }
 
 /** The timings of Raft, already multiplied by `performance.raft_multiplier`. */

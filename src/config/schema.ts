@@ -82,7 +82,8 @@ add("supported", "", "string", {
   alt_domain: {},
 });
 add("supported", "", "string-map", { node_meta: { reload }, tagged_addresses: {} });
-add("supported", "addresses.", "string", names("dns dns_tls http https grpc grpc_tls"));
+add("supported", "addresses.", "string", names("dns dns_tls http https"));
+add("accepted", "addresses.", "string", names("grpc grpc_tls"));
 add("supported", "ports.", "int", {
   dns: { default: 8600 },
   http: { default: 8500 },
@@ -90,6 +91,8 @@ add("supported", "ports.", "int", {
   server: { default: 8300 },
   serf_lan: { default: 8301 },
   serf_wan: { default: 8302 },
+  sidecar_min_port: { default: 21_000 },
+  sidecar_max_port: { default: 21_255 },
   // Consul has no gateway port. It also lacks `remote_datacenters`, `witness` and `gateway_token`.
   gateway: { default: -1 },
   dns_tls: { default: -1 },
@@ -103,13 +106,11 @@ add("accepted", "ports.", "int", {
   grpc_tls: {},
   proxy_min_port: { default: 20_000 },
   proxy_max_port: { default: 20_255 },
-  sidecar_min_port: { default: 21_000 },
-  sidecar_max_port: { default: 21_255 },
   expose_min_port: { default: 21_500 },
   expose_max_port: { default: 21_755 },
 });
 add("supported", "unix_sockets.", "string", names("user group mode"));
-add("accepted", "locality.", "string", names("region zone"));
+add("supported", "locality.", "string", names("region zone"));
 
 // ---- Server and Raft
 add("supported", "", "bool", {
@@ -146,10 +147,9 @@ add("supported", "", "duration", {
 });
 add("supported", "", "strings", names("retry_join retry_join_wan serf_lan_allowed_cidrs serf_wan_allowed_cidrs"));
 add("supported", "performance.", "int", { raft_multiplier: { default: 5, dev: 1 } });
-add("supported", "performance.", "duration", { rpc_hold_timeout: { default: "7s" } });
+add("supported", "performance.", "duration", { rpc_hold_timeout: { default: "7s" }, leave_drain_time: {} });
 add("accepted", "", "duration", { server_rejoin_age_max: { default: "168h" } });
 add("accepted", "performance.", "duration", {
-  leave_drain_time: { default: "5s" },
   grpc_keepalive_interval: { default: "30s" },
   grpc_keepalive_timeout: { default: "20s" },
 });
@@ -275,16 +275,14 @@ add("supported", "limits.", "int", {
 });
 add("accepted", "limits.", "int", { rpc_max_conns_per_client: { default: 100, reload } });
 add("supported", "limits.", "float", { rpc_rate: { default: -1, reload } });
-add("accepted", "limits.", "duration", {
-  rpc_client_timeout: { default: "60s", reload },
-});
+add("supported", "limits.", "duration", { rpc_client_timeout: { reload } });
 add("supported", "limits.request_limits.", "string", { mode: { default: "disabled", reload } });
 add("supported", "limits.request_limits.", "float", {
   read_rate: { default: -1, reload },
   write_rate: { default: -1, reload },
 });
-add("accepted", "cache.", "float", { entry_fetch_rate: { reload } });
-add("accepted", "cache.", "int", { entry_fetch_max_burst: { default: 2, reload } });
+add("supported", "cache.", "float", { entry_fetch_rate: { reload } });
+add("supported", "cache.", "int", { entry_fetch_max_burst: { default: 2, reload } });
 
 // ---- Logs and metrics
 add("supported", "", "string", { log_level: { default: "INFO", dev: "DEBUG", reload }, log_file: {} });

@@ -32,6 +32,8 @@ export interface DnsServiceOptions {
   random: Random;
   /** Milliseconds since the epoch, used for the SOA serial. */
   wall(): number;
+  /** Called for each question about the catalog, cached or not. If it returns false, the reply is SERVFAIL. */
+  admit?(): boolean;
 }
 
 /** Totals since the service started. */
@@ -42,7 +44,7 @@ export interface DnsCounters {
   cached: number;
   /** Packets dropped because they were too short or were responses. */
   dropped: number;
-  /** Packets refused with FORMERR, NOTIMP or BADVERS. */
+  /** Packets refused with FORMERR, NOTIMP or BADVERS, or by a rate limit. */
   refused: number;
   /** Replies that were truncated. */
   truncated: number;
@@ -113,6 +115,7 @@ export class DnsService {
     if (form !== -1) {
       const found = this.#cache.find(packet, scan.questionEnd, form);
       if (found !== null) {
+        if (this.#options.admit?.() === false) return this.#refuseQuestion(packet, transport, RCODE.SERVFAIL);
         if ("answer" in found) return this.#reply(this.#query(packet, transport, form), found.answer, found.slot);
         this.counters.cached += 1;
         return this.#stamped(found.encoded, scan.id, scan.flags);
@@ -144,6 +147,7 @@ export class DnsService {
     const recurses = context.config.recursors.length > 0;
     const parsed = parseQuestion(query.name, query.type, this.#zones, context.datacenter, recurses);
     if (parsed.lookup.type === "foreign") return this.#foreign(query);
+    if (this.#options.admit?.() === false) return this.#refuseQuestion(query.packet, query.transport, RCODE.SERVFAIL);
     const subnet = query.edns?.subnet ?? null;
     const client = { from: subnet === null ? from : subnetAddress(subnet), edns: query.edns !== null };
     const answer = drive(resolve(context, parsed, query.name, query.type, client));

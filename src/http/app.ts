@@ -2,7 +2,6 @@
 // synchronous unless it has to wait. `fetch` does the same for a web `Request`.
 import { Hono } from "hono";
 import type { Agent } from "../agent/agent.ts";
-import type { AgentConfig } from "../config/agent-config.ts";
 import { OperationalError } from "../types/error.ts";
 import { AuditLog } from "./audit-log.ts";
 import { Context } from "./context.ts";
@@ -12,7 +11,6 @@ import { Guard } from "./guard.ts";
 import { acceptsGzip, gzipped, isLarge } from "./gzip.ts";
 import { isPagePath, pageReply } from "./page.ts";
 import { QueryString } from "./query-string.ts";
-import { RateLimit } from "./rate-limit.ts";
 import { type KeptReply, HttpReplyCache } from "./reply-cache.ts";
 import {
   agedReply,
@@ -32,12 +30,14 @@ import type { Method, RouteRow } from "./route-table.ts";
 import { canonicalTarget, collapsedTarget, decodeTail, redacted, Retargeted } from "./target.ts";
 import { WebRequest } from "./web-request.ts";
 
+/** Rate limits do not apply to the agent's local routes, or to those that diagnose and repair a cluster. */
+const UNLIMITED = /^\/(?:debug|v1\/(?:agent|status|operator\/(?:raft|autopilot)))\//;
+
 export class HttpApp {
   readonly #agent: Agent;
   readonly #hono: Hono;
   readonly #cache: HttpReplyCache;
   readonly #guard: Guard;
-  #limit: RateLimit | null;
   /** `http_config.response_headers`, added to every reply. */
   readonly #headers: readonly string[];
   readonly #deniesByDefault: boolean;
@@ -50,7 +50,6 @@ export class HttpApp {
     this.#cache = new HttpReplyCache(agent);
     this.#audit = agent.config.auditSinks.length === 0 ? null : new AuditLog(agent);
     this.#guard = new Guard(agent.config);
-    this.#limit = this.#limitOf(agent.config);
     const { responseHeaders } = agent.config.httpConfig;
     this.#deniesByDefault = agent.config.acl.defaultPolicy === "deny" && agent.gate.isOn;
     this.#cors = new Cors(responseHeaders);
@@ -67,18 +66,17 @@ export class HttpApp {
     this.#hono.notFound((c) => this.#dress(notFound(c.req.raw as unknown as HttpRequest)) as unknown as Response);
   }
 
-  /** Applies the reloadable settings. */
-  reload(config: AgentConfig): void {
-    this.#limit = this.#limitOf(config);
-  }
-
   /** Closes the audit log. */
   close(): void {
     this.#audit?.close();
   }
 
-  #limitOf(config: AgentConfig): RateLimit | null {
-    return RateLimit.of(config, () => this.#agent.platform.now(), this.#agent.logs.logger("agent.http"));
+  /** Counts a request against the rate limits, and returns a refusal or null. */
+  #overLimit({ method, target }: HttpRequest): Reply | null {
+    const { limits } = this.#agent.route;
+    if (!limits.isOn || UNLIMITED.test(target)) return null;
+    const error = limits.refusal(method === "GET" ? "read" : "write", pathOf(target));
+    return error === null ? null : errorReply(error, () => {});
   }
 
   /** Handles a request, synchronously if the reply is ready. Never throws or rejects. */
@@ -103,8 +101,7 @@ export class HttpApp {
 
   /** Serves a cached reply that is known to be current. */
   #again(kept: KeptReply, request: HttpRequest): Reply | Promise<Reply> {
-    const refusal =
-      this.#guard.foreignPage(request, false) ?? this.#limit?.refusal("GET", pathOf(request.target)) ?? null;
+    const refusal = this.#guard.foreignPage(request, false) ?? this.#overLimit(request);
     if (refusal !== null) return this.#dress(refusal);
     // Record 0 ms: a cache hit takes less time than reading the clock twice.
     kept.metrics.record(0, true);
@@ -135,7 +132,7 @@ export class HttpApp {
     }
     const asked = target === request.target ? request : new Retargeted(request, target);
     const path = pathOf(target);
-    const refusal = this.#guard.refusal(asked, path) ?? this.#limit?.refusal(method, path) ?? null;
+    const refusal = this.#guard.refusal(asked, path) ?? this.#overLimit(asked);
     if (refusal !== null) return this.#dress(refusal);
     const { config, platform } = this.#agent;
     if (isPagePath(config.uiConfig, path))

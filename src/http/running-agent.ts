@@ -63,7 +63,6 @@ export async function startAgent(options: AgentOptions, pools: PoolConstructors 
     reload: (config) => {
       refuseUnsupported(config, options.platform);
       agent.reload(config);
-      app.reload(config);
     },
     handOver: () => agent.handOver(),
     leave: () => agent.leave(),

@@ -1,5 +1,6 @@
 // An agent's cache of answers from the servers, for reads that accept an older answer (`?cached`,
 // `dns_config.use_cache`). The servers filter each answer for its asker, so the cache key includes the asker.
+import type { FetchLimit } from "../config/config-types.ts";
 import type { Timer, Timers } from "../host/timers.ts";
 import { type Answer, ANY_AGE, type QueryOptions } from "./answer.ts";
 import { KeptAnswer, type Question } from "./kept-answer.ts";
@@ -17,6 +18,7 @@ export interface AnswerCacheOptions {
   now(): number;
   /** Whether a blocking query may stay open in this datacenter. False if it sleeps when idle. */
   canFollow(datacenter: string): boolean;
+  fetchLimit(): FetchLimit | null;
 }
 
 interface Place {
@@ -67,10 +69,11 @@ export class AnswerCache {
   }
 
   #placeFor<R>(key: string, question: Question<R>, canFollow: boolean): Place {
-    const { timers, now } = this.#options;
+    const { timers, now, fetchLimit } = this.#options;
     const kept = new KeptAnswer(question, canFollow, {
       timers,
       now,
+      fetchLimit,
       weighed: () => this.#weigh(place),
       refused: () => {
         if (this.#places.get(key) === place) this.#drop(key);

@@ -99,9 +99,10 @@ function answerBatch(door: PeerDoor, host: CallServer, { id, args: items }: Wire
       if (request.endpoint.kind !== "command" || request.endpoint.isBatchable !== true) return null;
       // Fetching a token from another datacenter would delay the whole batch.
       const loading = gate.load(request);
-      if (loading === null) return { value: await server.command(request as CommandRequest<unknown, unknown>) };
-      loading.catch(() => {});
-      return null;
+      loading?.catch(() => {});
+      if (loading !== null) return null;
+      host.route.limits.admit(request);
+      return { value: await server.command(request as CommandRequest<unknown, unknown>) };
     } catch (error) {
       return door.errorReply(error);
     }
@@ -142,20 +143,25 @@ async function answerCall(
   const answerer: Answerer = call.leaderOnly === true ? server : route;
   const request = requestOf(host, call);
   const { endpoint } = request;
+  const admitted = (): AnyRequest => {
+    route.limits.admit(request);
+    return request;
+  };
   if (endpoint.kind === "action") {
-    const act = (): unknown => route.act(request as ActionRequest<unknown, unknown>);
+    const act = (): unknown => route.act(admitted() as ActionRequest<unknown, unknown>);
     if (!isRequestId(id)) drain.admit();
     const value = await (isRequestId(id) ? outcomes.once(id, () => drain.run(act), callerOf(host, request)) : act());
     return write({ value: endpoint.wire === undefined ? (value ?? null) : endpoint.wire.pack(value, host.agent) });
   }
   const { pack } = valueForm(name);
   if (endpoint.kind === "command") {
-    const run = (): unknown => drain.run(() => answerer.command(request as CommandRequest<unknown, unknown>));
+    const run = (): unknown => drain.run(() => answerer.command(admitted() as CommandRequest<unknown, unknown>));
     if (call.local === true) return write({ value: pack(await run()) });
     if (!isRequestId(id)) throw new OperationalError("invalid-request", `${name} was called without an id`);
     return write({ value: pack(await outcomes.once(id, run, callerOf(host, request))) });
   }
   drain.admit();
+  route.limits.admit(request);
   const { shared, index, knownLeader, lastContactMs } = await answerer.query(request as QueryRequest<unknown, unknown>);
   const reply: WireReply = { value: pack(shared.read.value), index, knownLeader, lastContactMs };
   if (shared.replaced === true) reply.replaced = true;

@@ -31,6 +31,8 @@ export interface CallTarget extends Callee {
   readonly leaderOnly: boolean;
   /** How long the peer may hold the request while there is no leader. */
   readonly holdMs: number;
+  /** `limits.rpc_client_timeout`. If positive, it replaces the usual timeout and `holdMs`. */
+  readonly timeoutMs?: number;
 }
 
 /** A request on the wire. */
@@ -73,7 +75,8 @@ export async function callQuery<A, R>(target: CallTarget, request: QueryRequest<
   const call = onWire(target, request);
   call.options =
     fingerprint === undefined ? { consistency, index, waitMs } : { consistency, index, waitMs, fingerprint };
-  const bytes = await send(target, call, QUERY_TIMEOUT_MS + (index === 0 ? 0 : waitMs * (1 + JITTER_SHARE)));
+  const blockedMs = index === 0 ? 0 : waitMs * (1 + JITTER_SHARE);
+  const bytes = await send(target, call, timeoutOf(target, QUERY_TIMEOUT_MS) + blockedMs);
   return readable(() => {
     const reply = decode(bytes) as WireReply;
     assert(Number.isSafeInteger(reply.index), "the answer to a query has an index");
@@ -101,7 +104,7 @@ export async function callCommand<A, R>(target: CallTarget, request: CommandRequ
       call.agent = request.source.agentName ?? "";
     }
   }
-  const bytes = await send(target, call, COMMAND_TIMEOUT_MS);
+  const bytes = await send(target, call, timeoutOf(target, COMMAND_TIMEOUT_MS));
   return readable(() => valueForm(call.name).unpack((decode(bytes) as WireReply).value) as R);
 }
 
@@ -119,7 +122,7 @@ export const batchItem = ({ endpoint, args, asker, write, source }: AnyRequest):
 export async function callBatch(target: CallTarget, items: readonly Uint8Array[]): Promise<BatchOutcome[] | null> {
   const call: WireRequest = { name: BATCH, args: items, id: target.client.requestIds.next() };
   try {
-    const bytes = await send(target, call, COMMAND_TIMEOUT_MS);
+    const bytes = await send(target, call, timeoutOf(target, COMMAND_TIMEOUT_MS));
     return readable(() => {
       const outcomes = decode(bytes);
       assert(Array.isArray(outcomes) && outcomes.length === items.length, "each write of a batch has an outcome");
@@ -143,7 +146,7 @@ export async function callAction<A, R>(target: CallTarget, request: ActionReques
   else call.local = true;
   let value: unknown;
   try {
-    const bytes = await send(target, call, timeoutMs);
+    const bytes = await send(target, call, timeoutMs + target.holdMs);
     value = readable(() => (decode(bytes) as WireReply).value);
   } catch (error) {
     const legacy = isUnknownEndpoint(error, name) ? legacyCallOf(name, target.leaderOnly) : undefined;
@@ -175,6 +178,9 @@ function onWire({ leaderOnly }: CallTarget, { endpoint, args, asker, datacenter,
   return call;
 }
 
-function send({ client, peer, holdMs }: CallTarget, call: WireRequest, timeoutMs: number): Promise<Uint8Array> {
-  return client.call(peer, FORWARD_PATH, encode(call), timeoutMs + holdMs);
+const timeoutOf = ({ timeoutMs = 0, holdMs }: CallTarget, usualMs: number): number =>
+  timeoutMs > 0 ? timeoutMs : usualMs + holdMs;
+
+function send({ client, peer }: CallTarget, call: WireRequest, timeoutMs: number): Promise<Uint8Array> {
+  return client.call(peer, FORWARD_PATH, encode(call), timeoutMs);
 }

@@ -2,8 +2,10 @@
 // unavailable, the cached answer is returned with its age
 // (https://developer.hashicorp.com/consul/api-docs/features/caching). The wait before that fallback follows the advice
 // for DNS resolvers: https://www.rfc-editor.org/rfc/rfc8767#section-5.
+import type { FetchLimit } from "../config/config-types.ts";
 import type { Timer, Timers } from "../host/timers.ts";
 import { type ErrorCode, OperationalError } from "../types/error.ts";
+import { TokenBucket } from "../util/token-bucket.ts";
 import { answerWeight } from "./answer-weight.ts";
 import type { Answer, CacheUse, QueryOptions } from "./answer.ts";
 
@@ -25,6 +27,7 @@ export interface Question<R> {
 export interface KeptAnswerHost {
   readonly timers: Timers;
   now(): number;
+  fetchLimit(): FetchLimit | null;
   /** Called when the entry's weight may have changed. */
   weighed(): void;
   /** Called when the servers refuse the question, which invalidates the entry. */
@@ -85,6 +88,7 @@ export class KeptAnswer<R> {
   #hasFailed = false;
   #asked: { readonly answer: Promise<Answer<R>>; readonly atMs: number } | null = null;
   #isDropped = false;
+  #pace: { readonly limit: FetchLimit; readonly bucket: TokenBucket } | null = null;
   /** Why the servers refused the asker. Waiting requests fail with it. */
   #refusal: unknown = null;
 
@@ -163,7 +167,7 @@ export class KeptAnswer<R> {
 
   async #fetch(options: QueryOptions): Promise<Answer<R>> {
     try {
-      const answer = await this.#question.ask(options);
+      const answer = await this.#askServers(options);
       this.#take(answer);
       return answer;
     } catch (error) {
@@ -185,9 +189,7 @@ export class KeptAnswer<R> {
       try {
         const index = this.#hasFailed ? 0 : (this.#answer?.index ?? 0);
         const fingerprint = this.#answer?.shared.fingerprint;
-        this.#take(
-          await this.#question.ask({ consistency: "default", index, fingerprint, waitMs: WAIT_MS, holdMs: 0 }),
-        );
+        this.#take(await this.#askServers({ consistency: "default", index, fingerprint, waitMs: WAIT_MS, holdMs: 0 }));
         retryMs = RETRY_MIN_MS;
       } catch (error) {
         this.#failed(error);
@@ -197,6 +199,17 @@ export class KeptAnswer<R> {
     }
     this.#trueAtMs = now() - this.#ageMs;
     this.#isFollowed = false;
+  }
+
+  /** Asks as soon as `cache.entry_fetch_rate` allows. */
+  #askServers(options: QueryOptions): Answer<R> | Promise<Answer<R>> {
+    const { timers, now, fetchLimit } = this.#host;
+    const limit = fetchLimit();
+    if (limit === null) return this.#question.ask(options);
+    if (this.#pace?.limit !== limit) this.#pace = { limit, bucket: new TokenBucket(limit.rate, limit.burst, now()) };
+    const delayMs = this.#pace.bucket.reserve(now());
+    if (delayMs === 0) return this.#question.ask(options);
+    return new Promise<void>((resolve) => void timers.after(delayMs, resolve)).then(() => this.#question.ask(options));
   }
 
   #take(answer: Answer<R>): void {

@@ -1,6 +1,7 @@
 // Every request passes through here, whether it comes from HTTP, DNS, the agent itself or another agent. The route
 // picks the datacenter and the agent that run the endpoint. A server answers queries itself and sends commands to its
 // leader. A client agent sends both to a server. See DESIGN.md.
+import type { FetchLimit } from "../config/config-types.ts";
 import { keyOf } from "../endpoint/endpoint.ts";
 import type { ForPrimary } from "../endpoint/federation.ts";
 import { type ErrorCode, OperationalError } from "../types/error.ts";
@@ -14,6 +15,7 @@ import type { DatacenterRouter } from "./datacenter-router.ts";
 import type { Gate } from "./gate.ts";
 import { isSilence, type Question } from "./kept-answer.ts";
 import type { Peer, PeerClient } from "./peer-door.ts";
+import type { RequestLimits } from "./request-limits.ts";
 import type { ActionRequest, AnyRequest, CommandRequest, Origin, QueryRequest, Source } from "./request.ts";
 import { retry } from "./retry.ts";
 import { type UpstreamHost, UpstreamLink, whileUpstream } from "./upstream-link.ts";
@@ -27,6 +29,7 @@ export interface RouteOptions extends UpstreamHost {
   readonly router: DatacenterRouter | null;
   readonly client: PeerClient;
   readonly gate: Gate;
+  readonly limits: RequestLimits;
   /** The agent that actions run on. */
   readonly agent: unknown;
   /** Counts the requests for servers that start at this agent. */
@@ -72,7 +75,12 @@ export class Route {
     this.#batcher = new WriteBatcher(options);
     const { timers, topology } = options;
     const canFollow = (datacenter: string): boolean => topology.sleeps?.(datacenter) !== true;
-    this.#cache = new AnswerCache({ timers, now: () => options.now(), canFollow });
+    const fetchLimit = (): FetchLimit | null => options.limits.settings.cacheFetch;
+    this.#cache = new AnswerCache({ timers, now: () => options.now(), canFollow, fetchLimit });
+  }
+
+  get limits(): RequestLimits {
+    return this.#options.limits;
   }
 
   get topology(): Topology {
@@ -292,7 +300,8 @@ export class Route {
       // A follower answers queries itself. It only needs to know a leader.
       if (server !== null && endpoint.kind === "query") return here(server);
       const holdMs = server !== null ? 0 : options.holdMs * (isRemote ? REMOTE_HOLDS : 1);
-      const reply = call({ client, peer, leaderOnly: server !== null, holdMs }, request);
+      const timeoutMs = server === null ? options.limits.settings.rpcClientTimeoutMs : 0;
+      const reply = call({ client, peer, leaderOnly: server !== null, holdMs, timeoutMs }, request);
       if (server === null) reply.catch(() => options.callFailed?.(peer));
       // Two cases skip `whileUpstream`. On a server, the batcher already watches the leader. And an action such as a
       // restore can keep a healthy server busy for so long that it seems lost.

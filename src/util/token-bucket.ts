@@ -23,4 +23,11 @@ export class TokenBucket {
     this.#tokens -= 1;
     return true;
   }
+
+  /** Takes the next token, even a future one. Returns the milliseconds until it is due. */
+  reserve(nowMs: number): number {
+    if (this.take(nowMs)) return 0;
+    this.#tokens -= 1;
+    return -this.#tokens / this.#ratePerMs;
+  }
 }

@@ -25,7 +25,12 @@ class Setting {
 
   constructor(canFollow = true) {
     const { time } = this;
-    this.cache = new AnswerCache({ timers: time.timers, now: () => time.now(), canFollow: () => canFollow });
+    this.cache = new AnswerCache({
+      timers: time.timers,
+      now: () => time.now(),
+      canFollow: () => canFollow,
+      fetchLimit: () => null,
+    });
   }
 
   ask(

@@ -9,12 +9,14 @@ import { ChangeSignal } from "../../src/rpc/change-signal.ts";
 import { Gate } from "../../src/rpc/gate.ts";
 import type { Peer, PeerClient } from "../../src/rpc/peer-door.ts";
 import { RequestIds } from "../../src/rpc/request-ids.ts";
+import { RequestLimits } from "../../src/rpc/request-limits.ts";
 import { askedBy, newRequest } from "../../src/rpc/request.ts";
 import { Route } from "../../src/rpc/route.ts";
 import { ServerList } from "../../src/rpc/server-list.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import { Random } from "../../src/util/random.ts";
 import { VirtualTime } from "../agent/local-fixture.ts";
+import { testConfig } from "../support/agent.ts";
 
 test("route: a read to which no server has an answer in time is given up", async () => {
   const time = new VirtualTime();
@@ -35,6 +37,11 @@ test("route: a read to which no server has an answer in time is given up", async
     router: null,
     gate: new Gate(null),
     agent: null,
+    limits: new RequestLimits(
+      testConfig({}),
+      () => 0,
+      () => {},
+    ),
     client: { call } as unknown as PeerClient,
     timers,
     now: () => time.now(),
@@ -78,6 +85,11 @@ test("route: a server that loses sight of its leader and finds the same one agai
     router: null,
     gate: new Gate(null),
     agent: null,
+    limits: new RequestLimits(
+      testConfig({}),
+      () => 0,
+      () => {},
+    ),
     client: client as unknown as PeerClient,
     timers,
     now: () => time.now(),

@@ -31,6 +31,7 @@ export class AgentDns {
 
   constructor(agent: DnsAgent) {
     const { config, platform, random, metrics } = agent;
+    const { limits } = agent.route;
     const { domain, altDomain, datacenter } = config;
     this.#read = dnsQueryOptions(config);
     this.#service = new DnsService({
@@ -41,6 +42,8 @@ export class AgentDns {
       source: dnsSource(agent, () => this.#read),
       random,
       wall: () => platform.wall(),
+      // `rpc_rate` protects the servers, so it does not apply to a client agent that answers from its cache.
+      admit: () => (!config.server && this.#read.cache !== undefined) || limits.refusal("read", "dns") === null,
     });
     this.#timing = new DnsTiming(metrics, config.nodeName, () => platform.now());
   }

@@ -178,7 +178,8 @@ export class LocalAgent {
   ): ServiceRegistration[] {
     const ports = new SidecarPorts(this.state, this.#config.ports, this.#options.random);
     for (const { id, port } of definitions) ports.reserve(id, port);
-    return definitions.flatMap((definition) => {
+    return definitions.flatMap((given) => {
+      const definition = { ...given, locality: given.locality ?? this.#config.locality };
       const service = serviceRegistration(definition, source, "", replaceExistingChecks);
       const sidecar = sidecarDefinition(definition, ports);
       if (sidecar === null) return [service];
