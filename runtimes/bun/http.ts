@@ -2,7 +2,7 @@
 // limitations. Bun itself closes a connection whose headers are incomplete after about ten seconds.
 import http from "node:http";
 import type { Handle, HttpListener, HttpListenerOptions } from "../node/http.ts";
-import { HEADERS_BYTES_MAX, IDLE_MS } from "../node/http.ts";
+import { HEADERS_BYTES_MAX, IDLE_MS, listenHttpOnSockets, needsSockets } from "../node/http.ts";
 import { listenError } from "../node/listener.ts";
 import { WebAnswers } from "../web-answers.ts";
 
@@ -29,6 +29,7 @@ const IDLE_SECONDS_MAX = 255;
 
 /** Starts the listener. @throws OperationalError with the address if it cannot be bound. */
 export function listenHttp(handle: Handle, options: HttpListenerOptions): Promise<HttpListener> {
+  if (needsSockets(options)) return listenHttpOnSockets(handle, options);
   // 0 disables the idle timeout, as in node:http.
   const idleSeconds = Math.min(IDLE_SECONDS_MAX, Math.ceil((options.idleTimeoutMs ?? IDLE_MS) / 1000));
   const facts = {

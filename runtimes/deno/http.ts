@@ -1,7 +1,7 @@
 // The HTTP listener on Deno. Loopback addresses use `Deno.serve`, which is about twice as fast as Deno's node:http. But
 // `Deno.serve` has no timeouts and no connection limit, so all other addresses use node:http, which has both.
 import type { Handle, HttpListener, HttpListenerOptions } from "../node/http.ts";
-import { listenNodeHttp } from "../node/http.ts";
+import { listenHttpOnSockets, listenNodeHttp, needsSockets } from "../node/http.ts";
 import { listenError } from "../node/listener.ts";
 import { toResponse, textReply } from "../../src/http/reply.ts";
 import { WebAnswers } from "../web-answers.ts";
@@ -15,6 +15,7 @@ const LOOPBACK = /^(?:127\.\d+\.\d+\.\d+|::1|localhost)$/;
 
 /** Starts the listener. @throws OperationalError with the address if it cannot be bound. */
 export async function listenHttp(handle: Handle, options: HttpListenerOptions): Promise<HttpListener> {
+  if (needsSockets(options)) return listenHttpOnSockets(handle, options);
   const { address, port, connectionsPerClientMax, room } = options;
   // Only node:http can refuse connections, so also use it if one client could exhaust the descriptors.
   const isTight = room !== undefined && room.complaint(connectionsPerClientMax) !== null;

@@ -4,7 +4,7 @@ import type { Socket } from "node:net";
 import { CERTIFICATE_REQUIRED } from "../../src/rpc/tls-policy.ts";
 import type { DescriptorBudget } from "./descriptors.ts";
 import { apiIsElsewhere } from "../peer-handle.ts";
-import { listen, type TlsAcceptor } from "./listener.ts";
+import { listen, type TlsAcceptor, withoutHandshake } from "./listener.ts";
 import type { PeerListener } from "./peers.ts";
 
 const CONNECTIONS_MAX = 8192;
@@ -26,6 +26,8 @@ export interface CallListenerOptions {
   /** The process's descriptor budget. If absent, no connection is refused for lack of descriptors. */
   room?: DescriptorBudget;
   security?: CallSecurity | undefined;
+  /** Returns false for a new connection that must be closed. The native servers of Bun and Deno ignore it. */
+  admit?(socket: Socket): boolean;
 }
 
 /**
@@ -35,17 +37,18 @@ export interface CallListenerOptions {
  */
 export async function openCallListener(
   server: Server,
-  { address, port, room, security }: CallListenerOptions,
+  { address, port, room, security, admit }: CallListenerOptions,
   closed: () => void = () => {},
 ): Promise<PeerListener> {
   const listener = await listen(server, {
     address,
     port,
     backlog: BACKLOG,
-    tls: security?.accept,
+    tls: security?.accept ?? (admit && withoutHandshake),
     guard: (owner) => {
       owner.maxConnections = CONNECTIONS_MAX;
       room?.guard(owner, "agent");
+      if (admit !== undefined) owner.on("connection", (socket) => admit(socket) || socket.destroy());
     },
   });
   return {

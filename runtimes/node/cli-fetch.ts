@@ -57,7 +57,7 @@ function sender(options: TransportOptions): Fetch {
           );
         },
       );
-      request.once("error", reject);
+      request.once("error", (error) => reject(Object.assign(error, { unixSocket: options.unixSocket })));
       const { body, signal } = init;
       // For a DELETE with a body, node:http sets neither Content-Length nor chunked encoding.
       if (typeof body === "string") request.setHeader("Content-Length", Buffer.byteLength(body));

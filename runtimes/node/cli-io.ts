@@ -69,6 +69,10 @@ export function nodeCliIo(
         for (const off of offs) off();
       };
     },
+    async checkCertificates(config) {
+      const { Certificates } = await import("./tls/certificates.ts");
+      void new Certificates(config);
+    },
     runAgent,
   };
 }

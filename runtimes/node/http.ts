@@ -6,23 +6,29 @@ import type { Reply } from "../../src/http/reply.ts";
 import type { HttpRequest } from "../../src/http/request.ts";
 import { joined, tooLarge } from "../../src/http/web-request.ts";
 import { OperationalError } from "../../src/types/error.ts";
+import { ConnectionCounts, WriteTimeout } from "./connection-limits.ts";
 import type { DescriptorBudget } from "./descriptors.ts";
-import { listen, type TlsAcceptor } from "./listener.ts";
+import { listen, type TlsAcceptor, withoutHandshake } from "./listener.ts";
 import { PlainConnection } from "./plain-connection.ts";
 import { LastLines } from "./plain-reply.ts";
 import { pump } from "./stream-body.ts";
 import { encodeTargets } from "./raw-targets.ts";
 import { httpServer } from "./http-server.ts";
+import type { UnixSocket } from "./unix-socket.ts";
 
 export interface HttpListenerOptions {
   address: string;
   port: number;
+  /** Listen here instead of on the address and port. */
+  unix?: UnixSocket;
   /** Connection limit per client address. Further connections get a 429 and are closed. */
   connectionsPerClientMax: number;
   headersMaxBytes?: number;
   readTimeoutMs?: number;
   headersTimeoutMs?: number;
   idleTimeoutMs?: number;
+  /** How long a client may take to read a reply. */
+  writeTimeoutMs?: number;
   /** The process's descriptor budget. If absent, no connection is refused for lack of descriptors. */
   room?: DescriptorBudget;
   /** Called with the address of a client that attempts TLS, at most once a minute. Only works with `node:http`. */
@@ -85,6 +91,14 @@ export const listenHttpWithTls = (
   tls: TlsAcceptor,
 ): Promise<HttpListener> => listenWith(handle, options, true, tls);
 
+/** Like `listenHttp`, for Bun and Deno when `needsSockets` is true. */
+export const listenHttpOnSockets = (handle: Handle, options: HttpListenerOptions): Promise<HttpListener> =>
+  listenWith(handle, options, true, withoutHandshake);
+
+/** Whether the options ask for something that the faster native servers of Bun and Deno cannot do. */
+export const needsSockets = ({ unix, writeTimeoutMs = 0 }: HttpListenerOptions): boolean =>
+  unix !== undefined || writeTimeoutMs > 0;
+
 /** @param takesPlain whether `PlainConnection` serves simple requests, bypassing `node:http` */
 async function listenWith(
   handle: Handle,
@@ -127,6 +141,8 @@ async function listenWith(
     };
     server.on("connection", (socket: Socket) => void new PlainConnection(socket, plain));
   }
+  const writes = new WriteTimeout(options.writeTimeoutMs);
+  server.on("connection", (socket: Socket) => writes.watch(socket));
   let tellTlsAt = 0;
   server.on("clientError", (error: NodeJS.ErrnoException, socket) => {
     const status = BROKEN.get(error.code ?? "") ?? "400 Bad Request";
@@ -142,7 +158,7 @@ async function listenWith(
     else if (socket.writable) socket.end(words);
   });
   const guard = (owner: Server): void => limitConnections(owner, () => max, options.room);
-  const listener = await listen(server, { address: options.address, port: options.port, backlog: BACKLOG, tls, guard });
+  const listener = await listen(server, { ...options, backlog: BACKLOG, tls, guard });
   return {
     port: listener.port,
     limit: (value) => {
@@ -158,7 +174,7 @@ async function listenWith(
 }
 
 function limitConnections(server: Server, max: () => number, room: DescriptorBudget | undefined): void {
-  const open = new Map<string, number>();
+  const counts = new ConnectionCounts();
   server.on("connection", (socket: Socket) => {
     if (room?.isFull(socket, "client")) {
       socket.on("error", () => {});
@@ -167,19 +183,9 @@ function limitConnections(server: Server, max: () => number, room: DescriptorBud
       socket.destroy();
       return;
     }
-    const address = socket.remoteAddress ?? "";
-    const count = (open.get(address) ?? 0) + 1;
-    if (max() > 0 && count > max()) {
-      socket.end(BUSY);
-      socket.destroySoon();
-      return;
-    }
-    open.set(address, count);
-    socket.once("close", () => {
-      const left = (open.get(address) ?? 1) - 1;
-      if (left === 0) open.delete(address);
-      else open.set(address, left);
-    });
+    if (counts.admit(socket, max())) return;
+    socket.end(BUSY);
+    socket.destroySoon();
   });
 }
 

@@ -1,7 +1,8 @@
-// Opens every TCP port of an agent, with TLS as an option. The protocol's server does not know about TLS: it is given
-// each connection after the handshake.
+// Opens every TCP port and Unix socket of an agent, with TLS as an option. The protocol's server does not know about
+// TLS: it is given each connection after the handshake.
 import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
 import { OperationalError } from "../../src/types/error.ts";
+import { bindUnix, type UnixSocket } from "./unix-socket.ts";
 
 /** Performs the handshake on a new connection. Calls `ready` with the socket to serve, or closes the connection. */
 export type TlsAcceptor = (socket: Socket, ready: (socket: Socket) => void) => void;
@@ -10,6 +11,8 @@ export type TlsAcceptor = (socket: Socket, ready: (socket: Socket) => void) => v
 export interface ListenOptions {
   address: string;
   port: number;
+  /** Listen here instead of on the address and port. */
+  unix?: UnixSocket | undefined;
   /** Length of the kernel's queue of pending connections. */
   backlog?: number;
   tls?: TlsAcceptor | undefined;
@@ -61,18 +64,23 @@ export async function listen(server: Server, options: ListenOptions): Promise<Li
   };
 }
 
-function bind(server: Server, { address, port, backlog }: ListenOptions): Promise<Listener> {
+async function bind(server: Server, { address, port, backlog, unix }: ListenOptions): Promise<Listener> {
+  const close = (): Promise<void> => new Promise((closed) => server.close(() => closed()));
+  if (unix !== undefined) {
+    await bindUnix(server, unix);
+    return { port: 0, close };
+  }
   return new Promise((resolve, reject) => {
     // The handler stays. A later error is a failed accept, which leaves the port open.
     server.on("error", (error) => reject(listenError(error, address, port)));
     server.listen({ host: address, port, backlog }, () =>
-      resolve({
-        port: (server.address() as AddressInfo).port,
-        close: () => new Promise((closed) => server.close(() => closed())),
-      }),
+      resolve({ port: (server.address() as AddressInfo).port, close }),
     );
   });
 }
+
+/** Accepts every connection without TLS. With it, `node:net` owns the port, which works alike on all runtimes. */
+export const withoutHandshake: TlsAcceptor = (socket, ready) => ready(socket);
 
 /** Builds an error that names the address that could not be bound, and how to fix it. */
 export function listenError(error: NodeJS.ErrnoException, address: string, port: number): OperationalError {

@@ -1,10 +1,12 @@
-// Writes log lines to standard output and to a file rotated by size and age (Consul: log_file, log_rotate_*).
+// Writes log lines to standard output, syslog and a file rotated by size and age (Consul: log_file, log_rotate_*).
 import { fstatSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import { isatty } from "node:tty";
+import type { SyslogConfig } from "../../src/config/syslog.ts";
 import type { LogEvent, LogLevel, ReportEvent } from "../../src/platform.ts";
 import { atLeast, formatJson, formatText } from "../../src/agent/telemetry/logs.ts";
 import { LogFile } from "./log-file.ts";
+import type { Syslog } from "./syslog.ts";
 
 export interface LogSinkOptions {
   level: LogLevel;
@@ -39,12 +41,27 @@ export function print(text: string): void {
 export class LogSink {
   #options: LogSinkOptions;
   readonly #file: LogFile | null;
+  #syslog: Syslog | null = null;
 
   /** @throws OperationalError when the file cannot be written to. */
   constructor(options: LogSinkOptions) {
     this.#options = options;
     const path = options.file.endsWith("/") ? join(options.file, "consul.log") : options.file;
     this.#file = path === "" ? null : new LogFile({ ...options, path, mode: 0o640 });
+  }
+
+  /** Also sends the lines to syslog from now on. */
+  async openSyslog(config: SyslogConfig): Promise<Syslog> {
+    const { Syslog } = await import("./syslog.ts");
+    return (this.#syslog = new Syslog(config, (error) =>
+      this.report({
+        type: "log",
+        level: "error",
+        module: "agent",
+        message: "cannot write to syslog",
+        fields: { error },
+      }),
+    ));
   }
 
   /** A reload may change the level. */
@@ -60,6 +77,8 @@ export class LogSink {
     const now = Date.now();
     const line = `${this.#options.json ? formatJson(event, now) : formatText(event, now)}\n`;
     print(line);
+    // Syslog has its own fields for the time and the level.
+    this.#syslog?.write(event.level, line.slice(this.#options.json ? 0 : line.indexOf("]") + 1).trim());
     try {
       this.#file?.write(line);
     } catch {

@@ -50,7 +50,7 @@ export async function listenPeers(handle: PeerHandle, options: CallListenerOptio
   const server = httpServer(
     { keepAliveTimeout: LISTENER_IDLE_MS, requestTimeout: BODY_MS, headersTimeout: HEADERS_MS, noDelay: true },
     (message, response) => admitCall(options.security, message, response) && void serve(handle, message, response),
-    options.security !== undefined,
+    options.security !== undefined || options.admit !== undefined,
   );
   const streams = new Set<Socket>();
   const requests = server.listeners("connection") as ((socket: Socket) => void)[];

@@ -12,9 +12,9 @@ import { MemoryBlobs, MemoryLogStore } from "../../src/host/memory-store.ts";
 import { createAgent, type RunningAgent } from "../../src/index.ts";
 import type { Blobs, LogStore, Peers } from "../../src/platform.ts";
 import { OperationalError } from "../../src/types/error.ts";
-import { CONSUL_VERSION, levelsText, VERSION } from "../../src/version.ts";
 import { whenShellEnds } from "../script-shell.ts";
 import { readIntroToken, settingsFromServers } from "./auto-config.ts";
+import { banner } from "./banner.ts";
 import type { CallListenerOptions } from "./call-listener.ts";
 import { interfaceAddresses, readConfig } from "./config-files.ts";
 import { ConfigWatch, tlsPaths } from "./config-watch.ts";
@@ -27,9 +27,11 @@ import type { Handle, HttpListener, HttpListenerOptions } from "./http.ts";
 import { LogSink, print } from "./log-output.ts";
 import { listenPeers, type PeerHandle, type PeerListener } from "./peers.ts";
 import { NodePlatform } from "./platform.ts";
+import { serverPortLimit } from "./server-port-limit.ts";
 import { keepSpareDescriptors } from "./spare-descriptors.ts";
 import { openBlobs } from "./storage/blobs.ts";
 import { acquireDataDir, type DataDirLock } from "./storage/data-dir-lock.ts";
+import { trackLastSeen } from "./storage/last-seen.ts";
 import { openLogStore } from "./storage/log-store.ts";
 import { withNodeId } from "./storage/node-id.ts";
 import type { NodeTls } from "./tls/agent-tls.ts";
@@ -98,6 +100,8 @@ class AgentProcess {
   /** The TLS files of the configuration that was read last. */
   #tlsPaths: readonly string[];
   #tls: NodeTls | undefined;
+  #syslog: Closable | null = null;
+  #lastSeen: Closable | null = null;
   #lock: DataDirLock | null = null;
   /** The PID file's path; "" until it has been written. */
   #pidFile = "";
@@ -122,6 +126,7 @@ class AgentProcess {
       rotateDurationMs: this.#config.logRotateDurationMs,
       rotateMaxFiles: this.#config.logRotateMaxFiles,
     });
+    if (this.#config.syslog !== null) this.#syslog = await sink.openSyslog(this.#config.syslog);
     // Watch the heap during startup too. Bun is skipped because it does not use V8.
     const warn = (message: string): void => sink.report({ type: "log", level: "warn", module: "agent", message });
     if (this.#runtime.name !== "bun") setInterval(heapWatch(warn), HEAP_CHECK_MS).unref();
@@ -132,6 +137,7 @@ class AgentProcess {
     const { raftFiles, ...stores } = await this.#storage((message) =>
       sink.report({ type: "log", level: "warn", module: "agent.server.raft", message }),
     );
+    this.#lastSeen = await trackLastSeen(this.#config, stores.blobs, warn);
     if (this.#config.enrolment.mode === "auto_config") await this.#autoConfigure(stores.blobs, sink);
     const advice = (await stores.blobs.read(CLUSTER_ID_BLOB)) === null ? lonelyAdvice(this.#config) : null;
     const config = await withNodeId(this.#config, stores.blobs);
@@ -148,7 +154,7 @@ class AgentProcess {
       tls: this.#tls,
       watchesConfig: true,
     });
-    print(`==> Starting Proconsul agent...\n${banner(config, this.#runtime)}\n`);
+    print(`==> Starting Proconsul agent...\n${banner(config, this.#runtime.name)}\n`);
     if (advice !== null) print(`==> ${advice}\n`);
     // Listen first: other agents may call as soon as this one starts, and bind errors must surface before then. Early
     // calls wait until it has started.
@@ -195,7 +201,9 @@ class AgentProcess {
     await this.#running?.stop();
     // Remove the PID file before unlocking the data directory, because the next agent writes its own.
     if (this.#pidFile !== "") removePid(this.#pidFile);
+    await this.#lastSeen?.close();
     await this.#lock?.release();
+    await this.#syslog?.close();
   }
 
   async #autoConfigure(blobs: Blobs, { report }: LogSink): Promise<void> {
@@ -217,43 +225,48 @@ class AgentProcess {
     if (dataDir === "") return { log: new MemoryLogStore(), blobs: new MemoryBlobs() };
     this.#lock = await acquireDataDir(dataDir);
     keepSpareDescriptors();
-    const log = await openLogStore(join(dataDir, "raft"), { notice });
+    const log = await openLogStore(join(dataDir, "raft"), { notice, segmentBytes: this.#config.raft.segmentBytes });
     return { log, blobs: await openBlobs(dataDir), raftFiles: await openBlobs(join(dataDir, "raft")) };
   }
 
   async #listen(running: RunningAgent, config: AgentConfig): Promise<void> {
     const { httpConfig, limits } = config;
-    const httpOptions = (at: { host: string; port: number }): HttpListenerOptions => ({
-      address: at.host,
-      port: at.port,
+    const httpOptions = (at: ListenAddress): HttpListenerOptions => ({
+      ...(at.type === "tcp"
+        ? { address: at.host, port: at.port }
+        : { address: "", port: 0, unix: { ...config.unixSockets, path: at.path } }),
       connectionsPerClientMax: limits.httpMaxConnsPerClient,
       readTimeoutMs: httpConfig.readTimeoutMs,
       headersTimeoutMs: httpConfig.readHeaderTimeoutMs,
+      writeTimeoutMs: httpConfig.writeTimeoutMs,
       idleTimeoutMs: httpConfig.idleTimeoutMs,
       room: this.#room,
       ...(httpConfig.headerBytesMax > 0 ? { headersMaxBytes: httpConfig.headerBytesMax } : {}),
     });
-    for (const at of config.addresses.http.map(tcpOnly)) {
+    for (const at of config.addresses.http) {
+      const advice =
+        at.type === "tcp"
+          ? `the client's URL for this agent must begin with http://, as in http://${at.host}:${at.port}`
+          : `the client's address for this agent must be unix://${at.path}`;
       this.#http.push(
         await this.#runtime.listenHttp(running.handle, {
           ...httpOptions(at),
           spokeTls: (from) =>
             running.agent.logs.log("warn", "agent.http", "a client attempted TLS on a plain HTTP port", {
               from,
-              advice: `the client's URL for this agent must begin with http://, as in http://${at.host}:${at.port}`,
+              advice,
             }),
         }),
       );
     }
-    for (const at of config.addresses.dns.map(tcpOnly)) {
+    for (const at of config.addresses.dns.filter((each) => each.type === "tcp")) {
       const options = { address: at.host, port: at.port, room: this.#room };
       this.#listeners.push(await this.#runtime.listenDns(running.dns, options));
     }
     const tls = this.#tls;
     if (tls === undefined) return;
-    for (const at of config.addresses.https.map(tcpOnly))
-      this.#http.push(await tls.listenHttps(running.handle, httpOptions(at)));
-    for (const at of config.addresses.dnsTls.map(tcpOnly)) {
+    for (const at of config.addresses.https) this.#http.push(await tls.listenHttps(running.handle, httpOptions(at)));
+    for (const at of config.addresses.dnsTls.filter((each) => each.type === "tcp")) {
       const options = { address: at.host, port: at.port, room: this.#room };
       await this.#open("ports.dns_tls", listenDnsTcp(running.dns, options, tls.dnsAcceptor()));
     }
@@ -265,12 +278,14 @@ class AgentProcess {
   }
 
   async #listenToPeers(peer: PeerHandle, config: AgentConfig): Promise<void> {
-    // The native servers of Bun and Deno do not reveal the caller's certificate.
-    const listen = usesTlsBetweenAgents(config) ? listenPeers : this.#runtime.listenPeers;
+    const max = config.limits.rpcMaxConnsPerClient;
+    const limit = max > 0 ? { admit: serverPortLimit(max, () => this.#running?.agent) } : {};
+    // The native servers of Bun and Deno reveal neither connections nor the caller's certificate.
+    const listen = max > 0 || usesTlsBetweenAgents(config) ? listenPeers : this.#runtime.listenPeers;
     if (config.server && config.ports.server > 0)
       await this.#open(
         "-server-port, -bind",
-        listen(peer, { address: config.bindAddress, port: config.ports.server, ...this.#protection() }),
+        listen(peer, { address: config.bindAddress, port: config.ports.server, ...this.#protection(), ...limit }),
       );
     if (config.gossipLan.port > 0) await this.#listenGossip(peer, "lan", config.gossipLan);
     if (config.server && config.gossipWan !== null) await this.#listenGossip(peer, "wan", config.gossipWan);
@@ -386,11 +401,6 @@ function refuseEnablingTls(before: AgentConfig, after: AgentConfig): void {
     throw new OperationalError("refused", "tls: a reload cannot turn TLS on; restart the agent");
 }
 
-function tcpOnly(at: ListenAddress): { host: string; port: number } {
-  if (at.type === "tcp") return at;
-  throw new OperationalError("unsupported", `Unix sockets are not supported in this build: unix://${at.path}`);
-}
-
 function writePid(path: string): void {
   try {
     writeFileSync(path, String(process.pid));
@@ -407,38 +417,4 @@ function removePid(path: string): void {
   } catch {
     // Permission to write a file does not imply permission to delete it.
   }
-}
-
-function banner(config: AgentConfig, runtime: Runtime): string {
-  const { ports } = config;
-  const rows: [string, string][] = [
-    ["Version", `'${VERSION}' (level ${levelsText()}, Consul ${CONSUL_VERSION}, ${runtime.name})`],
-    ["Node ID", `'${config.nodeId}'`],
-    ["Node name", `'${config.nodeName}'`],
-    ["Datacenter", `'${config.datacenter}' (Segment: '<all>')`],
-    ["Server", `${config.server} (Bootstrap: ${config.bootstrap})`],
-    [
-      "Client Addr",
-      `[${config.clientAddresses.join(" ")}] (HTTP: ${ports.http}, HTTPS: ${ports.https}, gRPC: ${ports.grpc}, DNS: ${ports.dns})`,
-    ],
-    ["Cluster Addr", `${config.advertiseAddress} (LAN: ${ports.serfLan}, WAN: ${ports.serfWan})`],
-    ["Gossip Encryption", String(config.encrypt !== "")],
-    ["Auto-Encrypt-TLS", String(config.settings.get("auto_encrypt.tls") === true)],
-    ...(tlsSettingInUse(config) === null ? [] : tlsRows(config)),
-    ["ACL Enabled", String(config.acl.enabled)],
-    ["ACL Default Policy", config.acl.defaultPolicy],
-  ];
-  const width = Math.max(...rows.map(([name]) => name.length)) + 6;
-  return `${rows.map(([name, value]) => `${name.padStart(width)}: ${value}`).join("\n")}\n\n==> Log data will now stream in as it occurs:\n`;
-}
-
-function tlsRows({ tls: { https, internalRpc: rpc, verifyGossip } }: AgentConfig): [string, string][] {
-  const outgoing = `Verify Outgoing: ${rpc.verifyOutgoing} (Verify Hostname: ${rpc.verifyServerHostname})`;
-  return [
-    ["HTTPS TLS", `Verify Incoming: ${https.verifyIncoming}, Min Version: ${https.minVersion}`],
-    [
-      "Internal RPC TLS",
-      `Verify Incoming: ${rpc.verifyIncoming}, ${outgoing}, Verify Gossip: ${verifyGossip}, Min Version: ${rpc.minVersion}`,
-    ],
-  ];
 }

@@ -158,6 +158,7 @@ export async function resolveConnection(io: ConnectionIo, settings: ConnectionSe
   if (scheme !== "http" && scheme !== "https" && scheme !== "unix")
     throw new CliError(`Error connecting to Consul agent: Unknown protocol scheme: ${scheme}`);
   const transport: TransportOptions = {};
+  if (scheme === "unix" && rest === "") throw new CliError("Error connecting to Consul agent: unix:// needs a path");
   if (scheme === "unix") transport.unixSocket = rest;
   if (scheme === "https") await readTls(io, settings, transport);
   const headers: Record<string, string> = {};

@@ -9,6 +9,7 @@ const reasons: readonly [RegExp, string][] = [
   [/ECONNRESET|EPIPE|ConnectionClosed|connection reset|socket hang up|other side closed/i, RESET],
   [/EHOSTUNREACH|no route to host/i, "connect: no route to host"],
   [/ENOENT/, "connect: no such file or directory"],
+  [/EACCES/, "connect: permission denied"],
   [/ETIMEDOUT|timed out|Timeout/i, "i/o timeout"],
 ];
 
@@ -39,7 +40,7 @@ export function errorText(error: unknown): string {
   if (!(error instanceof ClientError) || error.status !== 0 || error.cause === undefined) return error.message;
   const [, request, url] = /^(\w+ "([^"]*)"): /.exec(error.message) ?? [];
   if (request === undefined || url === undefined) return error.message;
-  const { code } = error.cause as { code?: string };
+  const { code, unixSocket } = error.cause as { code?: string; unixSocket?: string };
   const inner = (error.cause as { cause?: { code?: string } }).cause?.code;
   const detail = `${code ?? ""} ${inner ?? ""} ${error.message.slice(request.length + 2)}`;
   if (PLAIN.test(detail))
@@ -52,7 +53,8 @@ export function errorText(error: unknown): string {
   if (found === undefined) return error.message;
   // Some servers refuse a client certificate by closing the connection, without an alert.
   const hint = url.startsWith("https:") && found[1] === RESET ? ". Check -client-cert and -client-key." : "";
-  return `${request}: dial tcp ${hostPort(url)}: ${found[1]}${hint}`;
+  const place = unixSocket === undefined ? `tcp ${hostPort(url)}` : `unix ${unixSocket}`;
+  return `${request}: dial ${place}: ${found[1]}${hint}`;
 }
 
 function hostPort(url: string): string {

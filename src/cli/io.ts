@@ -3,6 +3,7 @@
 
 import type { ClientStorage } from "../client/storage.ts";
 import type { InterfaceAddress } from "../config/address-template/network-interface.ts";
+import type { AgentConfig } from "../config/config-types.ts";
 
 /** The subset of `fetch` that we use: an absolute URL and the usual options. */
 export type Fetch = (url: string, init?: RequestInit) => Promise<Response>;
@@ -68,6 +69,9 @@ export interface CliIo {
 
   /** Returns the host name and interface addresses. Absent if the runtime does not expose them. */
   machine?(): MachineInfo;
+
+  /** Loads the certificates of a configuration as an agent would. @throws OperationalError if they are unusable. */
+  checkCertificates?(config: AgentConfig): Promise<void>;
 
   /** Runs an agent with these arguments until it stops, and returns the exit code. */
   runAgent(args: readonly string[]): Promise<number>;

@@ -62,6 +62,7 @@ export class AddressResolver {
     };
     if ([...addresses.dns, ...addresses.dnsTls].some(({ type }) => type === "unix"))
       this.#fault("DNS address cannot be a unix socket");
+    this.#checkUnixSockets([...addresses.http, ...addresses.https]);
     this.#refuseDuplicates(addresses, formatIp(lan), formatIp(wan), ports);
     return {
       bindAddress: formatIp(bind),
@@ -231,6 +232,14 @@ export class AddressResolver {
       }
     }
     return [...found];
+  }
+
+  #checkUnixSockets(addresses: readonly ListenAddress[]): void {
+    const paths = addresses.flatMap((each) => (each.type === "unix" ? [each.path] : []));
+    const mode = this.#reader.string("unix_sockets.mode");
+    if (paths.includes("")) this.#fault("addresses: unix:// needs a path, as in unix:///run/consul/http.sock");
+    if (paths.length > 0 && !/^0*[0-7]{0,3}$/.test(mode))
+      this.#fault(`unix_sockets.mode must be octal permission bits such as "0660", not ${quote(mode)}`);
   }
 
   /** Two listeners must not share an address. */

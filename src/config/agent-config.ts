@@ -32,6 +32,7 @@ import { type ConfigSource, type EnterpriseKeys, mergeSources } from "./merge.ts
 import { remoteDatacenters } from "./remote-datacenters.ts";
 import { SettingReader } from "./setting-reader.ts";
 import type { RawObject } from "./syntax/raw-value.ts";
+import { syslogConfig } from "./syslog.ts";
 import { tlsConfig } from "./tls-config.ts";
 import { validateConfig } from "./validate-config.ts";
 import { witnessOf } from "./witness.ts";
@@ -138,6 +139,7 @@ function assemble({ reader, hostname, dev, ports, addresses: resolved, resolver,
     logRotateMaxFiles: reader.number("log_rotate_max_files"),
     enableSyslog: reader.bool("enable_syslog"),
     syslogFacility: reader.string("syslog_facility"),
+    syslog: syslogConfig(reader, warnings),
     pidFile: reader.string("pid_file"),
     telemetry: telemetryConfig(reader, warnings),
     enableDebug: reader.bool("enable_debug"),

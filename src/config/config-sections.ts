@@ -141,7 +141,7 @@ export function limitsOf(reader: SettingReader): Limits {
       readRate: reader.rate("limits.request_limits.read_rate"),
       writeRate: reader.rate("limits.request_limits.write_rate"),
     },
-    cacheFetch: rate > 0 ? { rate, burst: Math.max(1, reader.number("cache.entry_fetch_max_burst")) } : null,
+    cacheFetch: rate > 0 ? { rate, burst: reader.number("cache.entry_fetch_max_burst") } : null,
   };
 }
 
@@ -163,6 +163,7 @@ export function raftConfig(reader: SettingReader, dev: boolean): RaftConfig {
     snapshotThreshold: reader.number("raft_snapshot_threshold"),
     snapshotIntervalMs: reader.durationMs("raft_snapshot_interval"),
     trailingLogs: reader.number("raft_trailing_logs"),
+    segmentBytes: reader.number("raft_logstore.wal.segment_size_mb") * 1024 * 1024,
     preVoteDisabled: reader.bool("raft_prevote_disabled"),
     protocol: reader.number("raft_protocol"),
   };

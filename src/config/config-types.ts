@@ -10,6 +10,7 @@ import type { EnrolmentConfig } from "./enrolment.ts";
 import type { LogLevel } from "./log-level.ts";
 import type { Settings } from "./settings.ts";
 import type { RawObject } from "./syntax/raw-value.ts";
+import type { SyslogConfig } from "./syslog.ts";
 
 /** Where to listen: a TCP (and for DNS also UDP) address, or a Unix socket. */
 export type ListenAddress = { type: "tcp"; host: string; port: number } | { type: "unix"; path: string };
@@ -73,6 +74,7 @@ export interface HttpConfig {
   headerBytesMax: number;
   readTimeoutMs: number;
   readHeaderTimeoutMs: number;
+  /** 0 for no limit. */
   writeTimeoutMs: number;
   idleTimeoutMs: number;
 }
@@ -111,6 +113,8 @@ export interface RaftConfig {
   snapshotThreshold: number;
   snapshotIntervalMs: number;
   trailingLogs: number;
+  /** The size at which a new log file starts. */
+  segmentBytes: number;
   preVoteDisabled: boolean;
   protocol: number;
 }
@@ -296,6 +300,8 @@ export interface AgentConfig {
   logRotateMaxFiles: number;
   enableSyslog: boolean;
   syslogFacility: string;
+  /** Null while syslog is off. */
+  syslog: SyslogConfig | null;
   pidFile: string;
   telemetry: TelemetryConfig;
   enableDebug: boolean;
@@ -331,6 +337,7 @@ export interface AgentConfig {
   rejoinAfterLeave: boolean;
   leaveOnTerminate: boolean;
   skipLeaveOnInterrupt: boolean;
+  /** 0 for no limit. */
   serverRejoinAgeMaxMs: number;
   /** Client agents only: overrides the servers' reconnect timeout for this agent. 0 for no override. */
   advertiseReconnectTimeoutMs: number;

@@ -119,11 +119,9 @@ add("supported", "", "bool", {
   leave_on_terminate: {},
   skip_leave_on_interrupt: {},
   rejoin_after_leave: {},
-});
-add("accepted", "", "bool", {
   disable_host_node_id: { default: true },
-  raft_prevote_disabled: { default: false },
 });
+add("accepted", "", "bool", { raft_prevote_disabled: { default: false } });
 add("supported", "", "int", {
   bootstrap_expect: { default: 0 },
   protocol: { default: 2 },
@@ -141,6 +139,7 @@ add("supported", "", "duration", {
   retry_interval: { default: "30s" },
   retry_interval_wan: { default: "30s" },
   session_ttl_min: {},
+  server_rejoin_age_max: {},
   default_query_time: { default: "300s" },
   max_query_time: { default: "600s" },
   discovery_max_stale: {},
@@ -148,7 +147,6 @@ add("supported", "", "duration", {
 add("supported", "", "strings", names("retry_join retry_join_wan serf_lan_allowed_cidrs serf_wan_allowed_cidrs"));
 add("supported", "performance.", "int", { raft_multiplier: { default: 5, dev: 1 } });
 add("supported", "performance.", "duration", { rpc_hold_timeout: { default: "7s" }, leave_drain_time: {} });
-add("accepted", "", "duration", { server_rejoin_age_max: { default: "168h" } });
 add("accepted", "performance.", "duration", {
   grpc_keepalive_interval: { default: "30s" },
   grpc_keepalive_timeout: { default: "20s" },
@@ -157,7 +155,7 @@ add("accepted", "performance.", "bool", { enable_xds_load_balancing: { default: 
 add("accepted", "raft_logstore.", "string", { backend: {} });
 add("accepted", "raft_logstore.", "bool", names("disable_log_cache verification.enabled boltdb.no_freelist_sync"));
 add("accepted", "raft_logstore.", "duration", { "verification.interval": {} });
-add("accepted", "raft_logstore.", "int", { "wal.segment_size_mb": { default: 64 } });
+add("supported", "raft_logstore.", "int", { "wal.segment_size_mb": { default: 16 } });
 add("supported", "autopilot.", "bool", { cleanup_dead_servers: { default: true } });
 add("supported", "autopilot.", "duration", {
   last_contact_threshold: { default: "200ms" },
@@ -262,8 +260,8 @@ add("supported", "http_config.", "duration", {
   read_timeout: { default: "15m" },
   read_header_timeout: { default: "10s" },
   idle_timeout: { default: "120s" },
+  write_timeout: {},
 });
-add("accepted", "http_config.", "duration", { write_timeout: { default: "15m" } });
 
 // ---- Limits
 add("supported", "limits.", "int", {
@@ -272,8 +270,8 @@ add("supported", "limits.", "int", {
   kv_max_value_size: { default: 524_288 },
   txn_max_req_len: { default: 524_288 },
   rpc_max_burst: { default: 1000, reload },
+  rpc_max_conns_per_client: {},
 });
-add("accepted", "limits.", "int", { rpc_max_conns_per_client: { default: 100, reload } });
 add("supported", "limits.", "float", { rpc_rate: { default: -1, reload } });
 add("supported", "limits.", "duration", { rpc_client_timeout: { reload } });
 add("supported", "limits.request_limits.", "string", { mode: { default: "disabled", reload } });
@@ -289,8 +287,10 @@ add("supported", "", "string", { log_level: { default: "INFO", dev: "DEBUG", rel
 add("supported", "", "bool", { log_json: { default: false } });
 add("supported", "", "duration", { log_rotate_duration: {} });
 add("supported", "", "int", names("log_rotate_bytes log_rotate_max_files"));
-add("accepted", "", "bool", { enable_syslog: { default: false } });
-add("accepted", "", "string", { syslog_facility: { default: "LOCAL0" } });
+add("supported", "", "bool", { enable_syslog: { default: false } });
+add("supported", "", "string", { syslog_facility: { default: "LOCAL0" } });
+// Not in Consul, which always uses the local daemon.
+add("supported", "", "string", { syslog_address: { default: "unix:///dev/log" } });
 add("supported", "telemetry.", "string", { metrics_prefix: { default: "consul" } });
 add("supported", "telemetry.", "bool", { filter_default: { default: true }, disable_hostname: { default: false } });
 add("supported", "telemetry.", "strings", { prefix_filter: { reload } });

@@ -62,7 +62,7 @@ export class SettingReader {
   durationMs(path: string, fallbackMs: number = 0, minMs: number | null = null): number {
     const value = this.#read(path, "duration") as string | undefined;
     const ms = value === undefined ? fallbackMs : this.parseMs(path, value);
-    if (minMs !== null && ms < minMs) {
+    if (value !== undefined && minMs !== null && ms < minMs) {
       const [given, least] = [ms, minMs].map((each) => formatDuration(each * nsPerMs));
       this.errors.push(`${path}: duration '${given}' cannot be less than: ${least}`);
     }

@@ -59,6 +59,7 @@ test("the defaults of a client", () => {
     snapshotThreshold: 16_384,
     snapshotIntervalMs: 30_000,
     trailingLogs: 10_240,
+    segmentBytes: 16 * 1024 * 1024,
     preVoteDisabled: false,
     protocol: 3,
   });
@@ -70,7 +71,7 @@ test("the defaults of a client", () => {
     cacheFetch: null,
     rpcHandshakeTimeoutMs: 5000,
     rpcMaxBurst: 1000,
-    rpcMaxConnsPerClient: 100,
+    rpcMaxConnsPerClient: 0,
     rpcRate: Number.POSITIVE_INFINITY,
     requestLimits: { mode: "disabled", readRate: Number.POSITIVE_INFINITY, writeRate: Number.POSITIVE_INFINITY },
   });
@@ -887,9 +888,9 @@ const doubts: readonly [string, Given, string[]][] = [
     ["these configuration keys have no effect in this build: telemetry.statsd_address, xds.update_max_per_second"],
   ],
   [
-    "limits that nobody keeps to",
-    client({ auto_reload_config: true, limits: { rpc_max_conns_per_client: 5 } }),
-    ["these configuration keys have no effect in this build: limits.rpc_max_conns_per_client"],
+    "an unused key beside a used one",
+    client({ auto_reload_config: true, raft_prevote_disabled: true }),
+    ["these configuration keys have no effect in this build: raft_prevote_disabled"],
   ],
   [
     "metrics in the web page",

@@ -66,7 +66,7 @@ test("sanitise: values as Consul writes them", () => {
   assert.deepEqual(shown["HTTPAddrs"], ["tcp://1.2.3.4:8500", "unix:///run/x"]);
   assert.equal(shown["SerfAdvertiseAddrLAN"], "tcp://127.0.0.1:8301");
   assert.deepEqual(shown["SerfAllowedCIDRsLAN"], ["10.0.0.0/8"]);
-  assert.equal(shown["ServerRejoinAgeMax"], "168h0m0s");
+  assert.equal(shown["ServerRejoinAgeMax"], "0s");
   assert.equal(shown["DNSMaxStale"], "87600h0m0s");
   assert.equal(shown["ConsulRaftElectionTimeout"], "52ms");
   assert.equal(shown["NodeName"], "n1");

@@ -1,7 +1,7 @@
 // The listening side of the handshake. The first byte of a connection tells TLS from plain text, so one port can take
 // both while a datacenter migrates.
 import type { Socket } from "node:net";
-import { createServer, type TlsOptions, type TLSSocket } from "node:tls";
+import { createServer, type Server, type TlsOptions, type TLSSocket } from "node:tls";
 import { tlsReason } from "../dialler.ts";
 import type { TlsAcceptor } from "../listener.ts";
 import type { Certificates, TlsBlock, TlsState } from "./certificates.ts";
@@ -27,14 +27,13 @@ export function tlsAcceptor(certificates: Certificates, options: AcceptorOptions
   const { block, handshakeMs, plainReply, failed } = options;
   /** Handshakes in progress. No portable API leads from a TLS socket to the socket that it wraps. */
   const pending = new Map<string, (socket: Socket) => void>();
-  // Each state gets its own server and new ticket keys, so no session can be resumed after its root CA is removed.
-  const currentServer = certificates.derive((state) => {
+  const serverFor = (state: TlsState, only?: (socket: Socket) => void): Server | null => {
     if (state[block].pair === null) return null;
     const server = createServer({ ...state[block].options, ...options.serverOptions(state) }, (socket) => {
       socket.on("error", () => socket.destroy());
       // Renegotiation could replace the certificate that is inspected here.
       socket.disableRenegotiation();
-      const ready = pending.get(endpoints(socket));
+      const ready = only ?? pending.get(endpoints(socket));
       const why = options.secured(socket, state);
       if (why !== null) failed(socket.remoteAddress ?? "", why);
       if (why === null && ready !== undefined) ready(socket);
@@ -44,7 +43,9 @@ export function tlsAcceptor(certificates: Certificates, options: AcceptorOptions
       failed(socket.remoteAddress ?? "", String(socket.authorizationError ?? tlsReason(error)));
       socket.destroy();
     });
-  });
+  };
+  // Each state gets its own server and new ticket keys, so no session can be resumed after its root CA is removed.
+  const currentServer = certificates.derive(serverFor);
   return (raw, ready) => {
     const key = endpoints(raw);
     const close = (): void => void raw.destroy();
@@ -63,7 +64,8 @@ export function tlsAcceptor(certificates: Certificates, options: AcceptorOptions
       if (!isTls && plainReply !== null) return void raw.end(plainReply);
       raw.off("end", close).pause().unshift(first);
       if (!isTls) return serve(raw);
-      const server = currentServer();
+      // Connections to a Unix socket have no ports to tell them apart, so each gets its own server.
+      const server = raw.remotePort ? currentServer() : serverFor(certificates.state, serve);
       if (server === null) {
         if (plainReply !== null) failed(raw.remoteAddress ?? "", "this agent has no certificate (cert_file)");
         return close();

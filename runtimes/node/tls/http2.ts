@@ -6,6 +6,7 @@ import type { Reply } from "../../../src/http/reply.ts";
 import type { HttpRequest } from "../../../src/http/request.ts";
 import { joined, tooLarge } from "../../../src/http/web-request.ts";
 import { OperationalError } from "../../../src/types/error.ts";
+import { WriteTimeout } from "../connection-limits.ts";
 import { type Handle, HEADERS_BYTES_MAX, type HttpListenerOptions, IDLE_MS, READ_MS } from "../http.ts";
 import { percentEncoded } from "../raw-targets.ts";
 import { pump } from "../stream-body.ts";
@@ -27,6 +28,7 @@ export function http2Server(handle: Handle, options: HttpListenerOptions): (sock
     maxSessionMemory: SESSION_MEGABYTES_MAX,
     settings: { maxConcurrentStreams: STREAMS_MAX, maxHeaderListSize: headersMaxBytes },
   });
+  const writes = new WriteTimeout(options.writeTimeoutMs);
   server.on("sessionError", ignore).on("session", (session) => {
     const from = session.socket.remoteAddress ?? "";
     let active = 0;
@@ -39,6 +41,7 @@ export function http2Server(handle: Handle, options: HttpListenerOptions): (sock
     session.on("stream", (stream, headers, flags) => {
       active += 1;
       stream.on("error", ignore).on("close", finished);
+      writes.watch(stream);
       const hasBody = (flags & constants.NGHTTP2_FLAG_END_STREAM) === 0;
       const request = new Http2Request(stream, headers, from, hasBody ? readTimeoutMs : null);
       const answer = handle(request);

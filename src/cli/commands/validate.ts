@@ -3,6 +3,7 @@ import { bootstrapEntries } from "../../agent/serving/bootstrap-config-entries.t
 import { refuseUnsupported } from "../../agent/unsupported-settings.ts";
 import type { ConfigFormat } from "../../config/merge.ts";
 import { buildConfig } from "../../config/agent-config.ts";
+import { tlsSettingInUse } from "../../config/tls-config.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { Command, Invocation } from "../command.ts";
 import { CliError, UsageError } from "../command.ts";
@@ -23,6 +24,11 @@ when it starts. The exit code is 0 when it would start with them.`,
       usage: '"hcl" or "json": the format of all files, whatever their extension.',
     },
     { name: "quiet", type: "bool", usage: "Print only errors." },
+    {
+      name: "skip-certificates",
+      type: "bool",
+      usage: "Do not open certificate and key files, for example because they are on another machine.",
+    },
   ],
   async run(call) {
     const { flags, args } = call;
@@ -55,5 +61,7 @@ async function judge(call: Invocation, format: ConfigFormat | null): Promise<str
   if ("errors" in result) throw new CliError(result.errors.join("\n"));
   refuseUnsupported(result.config);
   bootstrapEntries(result.config);
+  if (tlsSettingInUse(result.config) !== null && !call.flags.bool("skip-certificates"))
+    await call.io.checkCertificates?.(result.config);
   return [...warnings, ...result.warnings];
 }

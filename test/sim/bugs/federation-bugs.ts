@@ -58,7 +58,7 @@ export const FEDERATION_BUGS: readonly Bug[] = [
   bug(
     "datacenter-forgotten",
     "a client agent does not tell its server which datacenter a request is for",
-    edit("rpc/route.ts", "holdMs }, request);", 'holdMs }, { ...request, datacenter: "" });'),
+    edit("rpc/route.ts", "timeoutMs }, request);", 'timeoutMs }, { ...request, datacenter: "" });'),
   ),
   bug(
     "far-wait-skipped",
