@@ -350,6 +350,8 @@ export interface ExecResult {
 export interface HostFacts {
   readonly hostname: string;
   facts(): Record<string, unknown>;
+  /** The architecture, CPU count, operating system and runtime version. */
+  runtime?(): Record<string, string | number>;
   /** Resident memory and heap, in bytes. */
   memory(): { rss: number; heapUsed: number; heapTotal: number };
 }

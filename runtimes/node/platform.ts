@@ -3,7 +3,7 @@ import { lookup } from "node:dns/promises";
 import { readFile } from "node:fs/promises";
 import { connect } from "node:net";
 import { connect as connectTls, type ConnectionOptions } from "node:tls";
-import { arch, cpus, freemem, hostname, loadavg, platform as osPlatform, release, totalmem, uptime } from "node:os";
+import { hostname } from "node:os";
 import { TIMER_MS_MAX } from "../../src/util/duration.ts";
 import type {
   AgentTls,
@@ -22,6 +22,7 @@ import type {
   RotatedFileOptions,
   TcpProbe,
 } from "../../src/platform.ts";
+import { hostFacts, runtimeFacts } from "./host-facts.ts";
 import { checkLookup } from "./checks/check-lookup.ts";
 import { checkTlsOptions } from "./checks/check-tls.ts";
 import { cipher } from "./cipher.ts";
@@ -70,7 +71,12 @@ export class NodePlatform implements Platform {
   readonly watchesConfig: boolean;
   readonly dns: DnsClient = { recurse };
   readonly exec: Exec = { run: runProgram };
-  readonly host: HostFacts = { hostname: hostname(), facts: hostFacts, memory: () => this.#memory() };
+  readonly host: HostFacts = {
+    hostname: hostname(),
+    facts: hostFacts,
+    runtime: runtimeFacts,
+    memory: () => this.#memory(),
+  };
   readonly readFile: NonNullable<Platform["readFile"]> = (path) => readFile(path).catch(() => null);
   readonly systemCheck: typeof systemCheck = systemCheck;
   readonly checkRefusal: typeof checkRefusal = checkRefusal;
@@ -170,46 +176,4 @@ function connectTcp(host: string, port: number, timeoutMs: number, tls?: Connect
       reject(dialError(address, error));
     });
   });
-}
-
-function hostFacts(): Record<string, unknown> {
-  const total = totalmem();
-  const free = freemem();
-  return {
-    Memory: { total, available: free, used: total - free, usedPercent: ((total - free) / total) * 100, free },
-    CPU: cpus().map((cpu, at) => ({
-      cpu: at,
-      vendorId: "",
-      family: "",
-      model: "",
-      stepping: 0,
-      physicalId: "",
-      coreId: "",
-      cores: 1,
-      modelName: cpu.model,
-      mhz: cpu.speed,
-      cacheSize: 0,
-      flags: null,
-      microcode: "",
-    })),
-    Host: {
-      hostname: hostname(),
-      uptime: Math.round(uptime()),
-      bootTime: Math.round(Date.now() / 1000 - uptime()),
-      procs: 0,
-      os: osPlatform(),
-      platform: osPlatform(),
-      platformFamily: "",
-      platformVersion: "",
-      kernelVersion: release(),
-      kernelArch: arch(),
-      virtualizationSystem: "",
-      virtualizationRole: "",
-      hostId: "",
-    },
-    Disk: null,
-    CollectionTime: Date.now() * 1e6,
-    Errors: null,
-    Load: loadavg(),
-  };
 }

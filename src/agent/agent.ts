@@ -382,6 +382,7 @@ export class Agent implements Topology {
       datacenters: this.datacenters().length,
       heapUsed: memory.heapUsed,
       rss: memory.rss,
+      runtime: this.platform.host?.runtime?.() ?? {},
     });
   }
 

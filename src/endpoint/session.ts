@@ -9,7 +9,6 @@ import { anyToken, type CommandEndpoint, keyOf, type Prepared, type QueryEndpoin
 import { isPassing } from "./health.ts";
 import { keep } from "./visible.ts";
 
-const LOCK_DELAY_MAX_NS = 60e9;
 const TTL_MAX_NS = 24 * 3600e9;
 const NANOSECONDS_PER_MS = 1e6;
 
@@ -39,7 +38,8 @@ export const sessionCreate: CommandEndpoint<SessionDraft, string> = {
       Node: node,
       ID: context.newId(),
       Behavior: Behavior === "delete" ? ("delete" as const) : ("release" as const),
-      LockDelay: Math.min(Math.max(0, draft.LockDelay), LOCK_DELAY_MAX_NS),
+      // The delay is shown as given. `releasedLocks` limits its effect to a minute.
+      LockDelay: Math.min(Math.max(0, draft.LockDelay), Number.MAX_SAFE_INTEGER),
     };
     return {
       command: { type: "session.create", session },

@@ -23,6 +23,7 @@ import {
   TEXT,
   textReply,
   toResponse,
+  withFinalNewline,
 } from "./reply.ts";
 import type { HttpRequest } from "./request.ts";
 import { RouteMetrics } from "./route-metrics.ts";
@@ -38,7 +39,7 @@ export class HttpApp {
   readonly #hono: Hono;
   readonly #cache: HttpReplyCache;
   readonly #guard: Guard;
-  /** `http_config.response_headers`, added to every reply. */
+  /** The headers that the configuration adds to every reply. */
   readonly #headers: readonly string[];
   readonly #deniesByDefault: boolean;
   readonly #audit: AuditLog | null;
@@ -53,7 +54,11 @@ export class HttpApp {
     const { responseHeaders } = agent.config.httpConfig;
     this.#deniesByDefault = agent.config.acl.defaultPolicy === "deny" && agent.gate.isOn;
     this.#cors = new Cors(responseHeaders);
-    this.#headers = [...Object.entries(responseHeaders).flatMap(wireHeader), ...this.#cors.headers];
+    this.#headers = [
+      ...Object.entries(responseHeaders).flatMap(wireHeader),
+      ...this.#cors.headers,
+      ...(agent.config.translateWanAddrs ? ["X-Consul-Translate-Addresses", "true"] : []),
+    ];
     this.#hono = new Hono({ getPath: (request) => pathOf((request as unknown as HttpRequest).target) });
     for (const [path, servers] of this.#groups(rows)) {
       const serve =
@@ -209,8 +214,8 @@ export class HttpApp {
 
   #answered(context: Context, answer: Reply, metrics: RouteMetrics, startedMs: number): Reply | Promise<Reply> {
     metrics.record(this.#agent.platform.now() - startedMs, answer.status < 400);
-    const { kept, request } = context;
-    const dressed = this.#dress(answer);
+    const { kept, request, query } = context;
+    const dressed = this.#dress(query.text !== "" && query.has("pretty") ? withFinalNewline(answer) : answer);
     const large = isLarge(dressed);
     if (kept !== null) this.#cache.add(context, { reply: dressed, ...kept, metrics, large });
     return large && acceptsGzip(request) ? gzipped(dressed) : dressed;

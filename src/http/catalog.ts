@@ -19,7 +19,7 @@ import { knownDatacenters } from "./datacenters.ts";
 import { asIs, jsonEncoding } from "./json-encoding.ts";
 import { narrowingOf, serviceArgs } from "./narrowing.ts";
 import { type Reply, TRUE } from "./reply.ts";
-import { LIST_PARAMS, type RouteRow } from "./route-table.ts";
+import { LIST_PARAMS, READ_PARAMS, type RouteRow } from "./route-table.ts";
 import { instancesSeenFrom, nodeServicesSeenFrom, nodesSeenFrom, withWanAddresses } from "./wan-addresses.ts";
 
 export const catalogRoutes: readonly RouteRow[] = [
@@ -54,7 +54,7 @@ export const catalogRoutes: readonly RouteRow[] = [
   {
     method: "GET",
     path: "/v1/catalog/services",
-    params: LIST_PARAMS,
+    params: ["node-meta", "filter", ...READ_PARAMS],
     summary: "Lists service names with their tags",
     handle: (c) => c.read(catalogServices, narrowingOf(c), services(c.pretty), CATALOG),
   },
@@ -78,7 +78,7 @@ export const catalogRoutes: readonly RouteRow[] = [
     method: "GET",
     path: "/v1/catalog/node/*",
     tail: "node",
-    params: LIST_PARAMS,
+    params: ["filter", ...READ_PARAMS],
     summary: "Reads a node and its services, by service ID",
     handle: (c) =>
       c.read(
@@ -92,7 +92,7 @@ export const catalogRoutes: readonly RouteRow[] = [
     method: "GET",
     path: "/v1/catalog/gateway-services/*",
     tail: "gateway",
-    params: [],
+    params: READ_PARAMS,
     summary: "Lists the services behind a gateway",
     handle: (c) => c.read(catalogGatewayServices, c.requireTail("Missing gateway name"), asIs(c.pretty)),
   },
@@ -100,7 +100,7 @@ export const catalogRoutes: readonly RouteRow[] = [
     method: "GET",
     path: "/v1/catalog/node-services/*",
     tail: "node",
-    params: ["merge-central-config", ...LIST_PARAMS],
+    params: ["merge-central-config", "filter", ...READ_PARAMS],
     summary: "Reads a node and the list of its services",
     handle: (c) =>
       c.read(

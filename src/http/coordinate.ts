@@ -1,5 +1,6 @@
 // /v1/coordinate: https://developer.hashicorp.com/consul/api-docs/coordinate.
 import { coordinateNode, coordinateNodes, coordinateUpdate } from "../endpoint/coordinate.ts";
+import { OperationalError } from "../types/error.ts";
 import type { NodeCoordinate } from "../types/records.ts";
 import { float, list, raw, string } from "../util/decode.ts";
 import { stringifyJson } from "../util/json.ts";
@@ -16,14 +17,14 @@ export const coordinateRoutes: readonly RouteRow[] = [
     path: "/v1/coordinate/datacenters",
     params: [],
     summary: "Lists the server coordinates in each known datacenter",
-    handle: async (c) => c.reply((await knownDatacenters(c)).coordinates),
+    handle: ifEnabled(async (c) => c.reply((await knownDatacenters(c)).coordinates)),
   },
   {
     method: "GET",
     path: "/v1/coordinate/nodes",
     params: ["segment", ...READ_PARAMS],
     summary: "Lists the coordinates of all nodes",
-    handle: (c) => c.readJson(coordinateNodes, c.query.get("segment") ?? ""),
+    handle: ifEnabled((c) => c.readJson(coordinateNodes, c.query.get("segment") ?? "")),
   },
   {
     method: "GET",
@@ -31,8 +32,7 @@ export const coordinateRoutes: readonly RouteRow[] = [
     tail: "node",
     params: ["segment", ...READ_PARAMS],
     summary: "Reads the coordinates of a node",
-    handle: (c) =>
-      c.read(coordinateNode, c.requireTail("Missing node name"), ofNode(c.pretty), { headersIfDenied: true }),
+    handle: ifEnabled(readNode),
   },
   {
     method: "PUT",
@@ -44,6 +44,28 @@ export const coordinateRoutes: readonly RouteRow[] = [
 ];
 
 const ofNode = jsonEncoding<readonly NodeCoordinate[]>("coordinates", stringifyJson, (value) => value.length === 0);
+
+function ifEnabled(handle: RouteRow["handle"]): RouteRow["handle"] {
+  return (c) => {
+    // An anchor never measures its own coordinate, but it serves those that others have stored.
+    if (c.agent.config.disableCoordinates && c.agent.platform.anchor === undefined)
+      throw new OperationalError("refused", "Coordinate support disabled", { status: 401 });
+    return handle(c);
+  };
+}
+
+function readNode(c: Context): Reply | Promise<Reply> {
+  const node = c.requireTail("Missing node name");
+  const segment = c.query.get("segment");
+  const all = ofNode(c.pretty);
+  if (segment === null) return c.read(coordinateNode, node, all, { headersIfDenied: true });
+  const encode: typeof all.encode = (rows, headers) =>
+    all.encode(
+      rows.filter(({ Segment }) => Segment === segment),
+      headers,
+    );
+  return c.read(coordinateNode, node, { form: "", encode }, { headersIfDenied: true, shared: false });
+}
 
 const body = record(
   {

@@ -20,7 +20,7 @@ export const eventRoutes: readonly RouteRow[] = [
   {
     method: "GET",
     path: "/v1/event/list",
-    params: ["name", "node", "service", "tag", "index", "wait"],
+    params: ["name", "index", "wait"],
     summary: "Lists the newest events this agent has seen",
     handle: list,
   },

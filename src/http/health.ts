@@ -83,7 +83,15 @@ function checksArgs(c: Context, missing: string): ChecksArgs {
 
 /** Parses the arguments of a service health request. */
 export function healthArgs(c: Context, connect: boolean): HealthServiceArgs {
+  if (c.query.text !== "") refuseSamenessGroup(c);
   return { ...serviceArgs(c, connect), passing: passingOf(c) };
+}
+
+function refuseSamenessGroup({ query }: Context): void {
+  if (!query.get("sg") && !query.get("sameness-group")) return;
+  if (query.get("peer"))
+    throw new OperationalError("invalid-request", "peer-name and sameness-group are mutually exclusive");
+  throw new OperationalError("refused", "sameness groups are a Consul Enterprise feature");
 }
 
 function instances(c: Context, connect: boolean, of = healthService): Reply | Promise<Reply> {

@@ -44,14 +44,14 @@ export const internalRoutes: readonly RouteRow[] = [
     tail: "node",
     params: ["peer", ...READ_PARAMS],
     summary: "Reads a node with its services and checks",
-    handle: (c) => c.read(uiNode, c.requireTail("Missing node name"), node(c.pretty)),
+    handle: (c) => c.read(uiNode, c.requireTail("Missing node name"), unlessPeer(c, node(c.pretty), null)),
   },
   {
     method: "GET",
     path: "/v1/internal/ui/services",
     params: ["filter", "peer", ...READ_PARAMS],
     summary: "Lists services with counts of their checks",
-    handle: (c) => c.read(uiServices, filterOf(c), services(c.pretty)),
+    handle: (c) => c.read(uiServices, filterOf(c), unlessPeer(c, services(c.pretty), [])),
   },
   {
     method: "GET",
@@ -65,7 +65,10 @@ export const internalRoutes: readonly RouteRow[] = [
     path: "/v1/internal/ui/exported-services",
     params: ["peer"],
     summary: "Lists the services exported to a peer (always empty: peering is not supported)",
-    handle: (c) => c.reply([]),
+    handle(c) {
+      if (!c.query.get("peer")) throw new OperationalError("refused", "must provide PeerName");
+      return c.reply([]);
+    },
   },
   {
     method: "GET",
@@ -143,6 +146,10 @@ async function forOperators(c: Context, value: unknown): Promise<Reply> {
   await c.act(authorize, [toRead("operator")]);
   return c.reply(value);
 }
+
+/** There are no peers, so a request for a peer's data gets `nothing`. */
+const unlessPeer = <R>(c: Context, encoding: Encoding<R>, nothing: R): Encoding<R> =>
+  c.query.get("peer") ? { form: "peer", encode: (_value, headers) => encoding.encode(nothing, headers) } : encoding;
 
 const filterOf = (c: Context): string => c.query.get("filter") ?? "";
 

@@ -1,5 +1,5 @@
 // An HTTP reply as plain data, so that many clients can share it and a runtime can write it without a `Response`.
-import { utf8 } from "../util/bytes.ts";
+import { concat, utf8 } from "../util/bytes.ts";
 
 export type ReplyBody = string | Uint8Array<ArrayBuffer> | ReadableStream<Uint8Array<ArrayBuffer>> | null;
 
@@ -108,6 +108,15 @@ export const denyingByDefault = (headers: readonly string[]): string[] =>
 /** A reply with an already serialised JSON body. */
 export function jsonReply(body: string, headers: readonly string[] = [], status = 200): Reply {
   return { status, headers: ["Content-Type", JSON_TYPE, ...POLICY, ...headers], body };
+}
+
+/** Ends a JSON body with a newline, for terminals. Other replies are returned unchanged. */
+export function withFinalNewline(reply: Reply): Reply {
+  const { status, headers, body } = reply;
+  if (headers[0] !== "Content-Type" || !headers[1]?.startsWith(JSON_TYPE)) return reply;
+  if (typeof body === "string") return { status, headers, body: `${body}\n` };
+  if (!(body instanceof Uint8Array)) return reply;
+  return { status, headers, body: concat([body, utf8("\n")]) as Uint8Array<ArrayBuffer> };
 }
 
 export function textReply(status: number, body: string, headers: readonly string[] = []): Reply {

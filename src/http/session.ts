@@ -74,6 +74,9 @@ const lockDelay: Decoder<number | undefined> = optional(
   mapped(duration, (ns) => (ns > 0 && ns < SECONDS_BELOW_NS ? ns * 1e9 : ns)),
 );
 
+/** Null if the field is absent. As in Consul, an explicit null is an empty list, and so turns the default check off. */
+const checkIds: Decoder<string[] | null> = (value, path) => (value === undefined ? null : list(string)(value, path));
+
 /** Unknown fields are ignored, as in Consul. */
 const sessionBody = object({
   Name: string,
@@ -81,8 +84,8 @@ const sessionBody = object({
   LockDelay: lockDelay,
   Behavior: string,
   TTL: string,
-  Checks: nullable(list(string)),
-  NodeChecks: nullable(list(string)),
+  Checks: checkIds,
+  NodeChecks: checkIds,
   ServiceChecks: nullable(list(object({ ID: string, Namespace: string }))),
 });
 

@@ -1,5 +1,5 @@
 // With `translate_wan_addrs`, nodes and services in other datacenters are returned with their WAN addresses and ports,
-// if they have any. A header tells the client that translation is on. See
+// if they have any. See
 // https://developer.hashicorp.com/consul/docs/reference/agent/configuration-file/general#translate_wan_addrs
 import type { NodeServices, ServiceInstance } from "../state/read.ts";
 import type { Node, NodeService } from "../types/records.ts";
@@ -8,7 +8,6 @@ import type { Encoding } from "./json-encoding.ts";
 
 /** The WAN address tags, in order of preference. */
 const TAGS = ["wan", "wan_ipv4", "wan_ipv6"] as const;
-const HEADER: readonly string[] = ["X-Consul-Translate-Addresses", "true"];
 
 /** Wraps an encoding so that it translates addresses. Returns it unchanged if translation is off. */
 export function withWanAddresses<R>(
@@ -20,7 +19,7 @@ export function withWanAddresses<R>(
   if (!config.translateWanAddrs) return encoding;
   return {
     form: `${encoding.form}-wan`,
-    encode: (value, headers) => encoding.encode(seenFrom(value, datacenter), [...headers, ...HEADER]),
+    encode: (value, headers) => encoding.encode(seenFrom(value, datacenter), headers),
   };
 }
 

@@ -64,6 +64,7 @@ export function statistics(config: AgentConfig, server: Server | null, counts: A
         ["prerelease", ""],
         ["revision", ""],
         ["version", CONSUL_VERSION],
+        ["version_metadata", ""],
         ["proconsul", VERSION],
         ["levels", levelsText()],
       ]),
@@ -73,6 +74,7 @@ export function statistics(config: AgentConfig, server: Server | null, counts: A
     [
       "runtime",
       section([
+        ...Object.entries(counts.runtime),
         ["heap_used", counts.heapUsed],
         ["rss", counts.rss],
         ["blocked_queries", server?.blocked ?? 0],
@@ -121,6 +123,10 @@ function raftSection({ raft, leading, appliedIndex }: Server, now: number): User
     ["latest_configuration_index", raft.configurationIndex],
     ["num_peers", Math.max(0, raft.configuration.servers.filter(({ voter }) => voter).length - 1)],
     ["protocol_version", 3],
+    ["protocol_version_max", 3],
+    ["protocol_version_min", 3],
+    ["snapshot_version_max", 1],
+    ["snapshot_version_min", 1],
     ["state", raft.role === "leader" ? "Leader" : raft.role === "follower" ? "Follower" : "Candidate"],
     ["term", raft.term],
   ]);
@@ -141,4 +147,5 @@ export interface AgentCounts {
   datacenters: number;
   heapUsed: number;
   rss: number;
+  runtime: Record<string, string | number>;
 }

@@ -55,6 +55,8 @@ with each new one.`,
     const read = watched(call, client);
     // Fail now if the agent is unreachable, instead of retrying.
     await client.agent.self();
+    // Retrying would not help either if the servers have no certificate authority.
+    if (call.flags.string("type").startsWith("connect_")) await client.ca.roots();
     return call.interruptible((signal) => follow(call, read, signal));
   },
 };
