@@ -195,6 +195,10 @@ export const keyEffects: Record<string, Record<string, string>> = {
   "Certificate authority and intentions": {
     "connect.enabled": "Enables the certificate authority and intentions.",
     default_intention_policy: "The result if no [intention](../intentions.md) matches. Default: `acl.default_policy`.",
+    "connect.virtual_ip_cidr_v4": "The range of [virtual IPs](../intentions.md#virtual-ips). Default: `240.0.0.0/4`.",
+    "connect.virtual_ip_cidr_v6": "The range if the leader advertises an IPv6 address. Default: `2000::/3`.",
+    enable_central_service_config:
+      "Applies [central defaults](../intentions.md#central-defaults) when a proxy reads its registration.",
     "connect.ca_provider": "The CA provider. Only `consul` is supported.",
     "connect.ca_config": "The CA's initial configuration.",
     "connect.ca_secrets": "Secrets that encrypt the CA's private key in the store.",

@@ -117,6 +117,8 @@ const VARIANTS: Record<string, Variant[]> = {
   "/v1/operator/keyring": [{ body: KEY }],
   "PUT /v1/operator/primary": [{ suffix: "?to=dc1" }],
   "/v1/internal/ui/service-topology/*": [{ suffix: "?kind=" }],
+  "/v1/internal/ui/exported-services": [{ suffix: "?peer=east" }],
+  "/v1/internal/service-virtual-ip": [{ body: { Service: "web", ManualVIPs: ["10.0.0.9"] } }],
   "/v1/internal/acl/authorize": [{ body: [{ Resource: "key", Segment: "web", Access: "read" }] }],
   "/v1/acl/explain": [{ body: [] }, { label: "`?accessor`", suffix: `?accessor=${TOKEN}`, body: [] }],
   "/v1/agent/connect/authorize": [

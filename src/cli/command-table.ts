@@ -30,6 +30,7 @@ import { operatorPrimary } from "./commands/operator-primary.ts";
 import { operatorRaft } from "./commands/operator-raft.ts";
 import { reload } from "./commands/reload.ts";
 import { rtt } from "./commands/rtt.ts";
+import { serviceExports } from "./commands/services-export.ts";
 import { services } from "./commands/services.ts";
 import { snapshots } from "./commands/snapshot.ts";
 import { tls } from "./commands/tls.ts";
@@ -84,6 +85,7 @@ export const commandTable: readonly Command[] = [
   reload,
   rtt,
   ...services,
+  ...serviceExports,
   ...snapshots,
   ...tls,
   ui,

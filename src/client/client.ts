@@ -8,6 +8,7 @@ import { configArea, type ConfigArea } from "./config.ts";
 import { coordinateArea, type CoordinateArea } from "./coordinate.ts";
 import { type Client as EdgeClient, type ClientOptions, createClient as createEdgeClient } from "./edge.ts";
 import { eventArea, type EventArea } from "./event.ts";
+import { intentionArea, type IntentionArea } from "./intention.ts";
 import { operatorArea, type OperatorArea } from "./operator.ts";
 import { queryAdminArea, type QueryAdminArea } from "./query-admin.ts";
 import type { QueryArea } from "./query.ts";
@@ -22,6 +23,7 @@ export interface Client extends EdgeClient {
   readonly changes: ChangesArea;
   readonly event: EventArea;
   readonly config: ConfigArea;
+  readonly intention: IntentionArea;
   readonly operator: OperatorArea;
   readonly snapshot: SnapshotArea;
   readonly coordinate: CoordinateArea;
@@ -40,6 +42,7 @@ export function createClient(options: ClientOptions = {}): Client {
     changes: changesArea(transport),
     event: eventArea(transport),
     config: configArea(transport),
+    intention: intentionArea(transport),
     operator: operatorArea(transport),
     snapshot: snapshotArea(transport),
     coordinate: coordinateArea(transport),

@@ -194,6 +194,7 @@ function assemble({ reader, hostname, dev, ports, addresses: resolved, resolver,
     encryptVerifyIncoming: reader.bool("encrypt_verify_incoming"),
     encryptVerifyOutgoing: reader.bool("encrypt_verify_outgoing"),
     disableKeyringFile: reader.bool("disable_keyring_file"),
+    enableCentralServiceConfig: reader.bool("enable_central_service_config"),
     disableCoordinates: reader.bool("disable_coordinates"),
 
     ...definitionsOf(reader),

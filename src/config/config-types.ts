@@ -347,6 +347,7 @@ export interface AgentConfig {
   encryptVerifyOutgoing: boolean;
   disableKeyringFile: boolean;
   disableCoordinates: boolean;
+  enableCentralServiceConfig: boolean;
 
   // Services, checks, sessions
   services: ServiceDefinition[];

@@ -16,6 +16,9 @@ export interface ConnectConfig {
    * generate a secret.
    */
   caSecrets: string[];
+  /** The ranges of virtual IPs. They are read only when the first one is assigned. */
+  virtualIpCidrV4: string;
+  virtualIpCidrV6: string;
 }
 
 /** Reads the `connect` block. */
@@ -26,6 +29,8 @@ export function connectConfig(reader: SettingReader): ConnectConfig {
     caProvider: reader.string("connect.ca_provider") || "consul",
     caConfig: plainObject((reader.settings.get("connect.ca_config") ?? {}) as RawObject),
     caSecrets: reader.strings("connect.ca_secrets"),
+    virtualIpCidrV4: reader.string("connect.virtual_ip_cidr_v4") || "240.0.0.0/4",
+    virtualIpCidrV6: reader.string("connect.virtual_ip_cidr_v6") || "2000::/3",
   };
 }
 

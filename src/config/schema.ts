@@ -206,13 +206,13 @@ add("supported", "", "bool", {
   discard_check_output: { default: false, reload },
   enable_script_checks: { default: false },
   enable_local_script_checks: {},
+  enable_central_service_config: { default: true },
   translate_wan_addrs: { default: false },
   disable_kv_key_validation: { default: false },
   disable_http_unprintable_char_filter: { default: false },
 });
 add("accepted", "", "bool", {
   enable_debug: { default: false, dev: true, reload },
-  enable_central_service_config: { default: true },
   use_streaming_backend: { default: true },
   "rpc.enable_streaming": {},
   disable_anonymous_signature: { default: false, dev: true },
@@ -369,7 +369,7 @@ add("supported", "connect.", "bool", { enabled: { dev: true } });
 add("accepted", "connect.", "bool", {
   enable_mesh_gateway_wan_federation: { default: false },
 });
-add("accepted", "connect.", "string", names("virtual_ip_cidr_v4 virtual_ip_cidr_v6"));
+add("supported", "connect.", "string", names("virtual_ip_cidr_v4 virtual_ip_cidr_v6"));
 add("supported", "connect.", "string", { ca_provider: {} });
 add("supported", "connect.", "any-map", { ca_config: {} });
 // Not in Consul, which stores the authority's key in the clear.

@@ -3,13 +3,14 @@ import { type Need, type Rights, toRead } from "../acl/rights.ts";
 import { nodeFields, nodeServiceFields, serviceNodeFields } from "../filter/fields.ts";
 import { compileFilter } from "../filter/filter.ts";
 import type { CatalogDeregister, CatalogRegister } from "../state/command.ts";
-import type { NodeServices, ServiceInstance } from "../state/read.ts";
+import type { NodeServices, Read, ServiceInstance } from "../state/read.ts";
 import type { StateStore } from "../state/store.ts";
 import { OperationalError } from "../types/error.ts";
 import type { Node, NodeService } from "../types/records.ts";
 import { isUuid } from "../util/bytes.ts";
 import { userMap } from "../util/user-map.ts";
 import { deregisterNeeds, refuseDeregister, registerNeeds } from "./catalog-needs.ts";
+import { withCentralConfig } from "./central-config.ts";
 import { anyToken, type CommandEndpoint, keyOf, type Prepared, type QueryEndpoint } from "./endpoint.ts";
 import { hasMeta, isNarrowed, narrowed, type Narrowing, narrowingKey } from "./narrowing.ts";
 import { nodeServiceShape, serviceNodeShape } from "./shape.ts";
@@ -147,11 +148,15 @@ export interface ServiceArgs extends Narrowing {
   service: string;
   tags: readonly string[];
   connect: boolean;
+  /** Apply central defaults to proxies and gateways. */
+  isMerged?: boolean;
 }
 
 export const serviceKey = (name: string, args: ServiceArgs, ...more: readonly (string | boolean)[]): string | null => {
   const narrowing = narrowingKey(args);
-  return narrowing === null ? null : keyOf(name, args.service, args.connect, ...more, narrowing, ...args.tags);
+  return narrowing === null
+    ? null
+    : keyOf(name, args.service, args.connect, Boolean(args.isMerged), ...more, narrowing, ...args.tags);
 };
 
 /** Implements `visible` for the endpoints that list one service's instances. */
@@ -178,7 +183,8 @@ export const catalogServiceNodes: QueryEndpoint<ServiceArgs, readonly ServiceIns
   denied: () => [],
   visible: visibleOfService,
   run(state, args) {
-    const read = state.serviceNodes(args.service, { tags: args.tags, connect: args.connect });
+    const stored = state.serviceNodes(args.service, { tags: args.tags, connect: args.connect });
+    const read = args.isMerged ? withCentralConfig(state, stored) : stored;
     return {
       ...read,
       value: narrowed(state, read.value, args, serviceNodeFields, (row) => row.Node, serviceNodeShape),
@@ -229,6 +235,17 @@ export interface NodeServicesArgs {
   filter: string;
   /** Apply service rules to IDs instead of names, as Consul does for /v1/catalog/node. */
   byId?: boolean;
+  /** Apply central defaults to proxies and gateways. */
+  isMerged?: boolean;
+}
+
+function mergedNodeServices(state: StateStore, node: string): Read<NodeServices | null> {
+  const read = state.nodeServices(node);
+  const merged = withCentralConfig(state, {
+    ...read,
+    value: (read.value?.Services ?? []).map((Service) => ({ Service })),
+  });
+  return { ...merged, value: read.value && { ...read.value, Services: merged.value.map(({ Service }) => Service) } };
 }
 
 /** A node with its services, or null. */
@@ -242,14 +259,14 @@ export const catalogNodeServices: QueryEndpoint<NodeServicesArgs, NodeServices |
     const isVisible = ({ ID, Service }: NodeService): boolean => seesService(rights, byId ? ID : Service);
     return withFields(found, { Services: visibleAmong(found.Services, whole, isVisible) });
   },
-  run(state, { node, filter }) {
-    const read = state.nodeServices(node);
+  run(state, { node, filter, isMerged }) {
+    const read = isMerged ? mergedNodeServices(state, node) : state.nodeServices(node);
     if (read.value === null || filter === "") return read;
     const matches = compileFilter(filter, nodeServiceFields);
     const Services = read.value.Services.filter((service) => matches(nodeServiceShape(service)));
     return { ...read, value: { Node: read.value.Node, Services } };
   },
-  key: ({ node, filter, byId }) => keyOf("catalog.node", node, filter, Boolean(byId)),
+  key: ({ node, filter, byId, isMerged }) => keyOf("catalog.node", node, filter, Boolean(byId), Boolean(isMerged)),
 };
 
 const prefixed = (name: string, narrowing: string | null): string | null =>

@@ -4,6 +4,7 @@ import type { InstanceHealth, Read } from "../state/read.ts";
 import type { StateStore } from "../state/store.ts";
 import type { HealthCheck, Node } from "../types/records.ts";
 import { connectNeeds, type ServiceArgs, serviceKey, visibleOfService } from "./catalog.ts";
+import { withCentralConfig } from "./central-config.ts";
 import { anyToken, keyOf, type QueryEndpoint } from "./endpoint.ts";
 import { isNarrowed, narrowed, type Narrowing, narrowingKey } from "./narrowing.ts";
 import { nodeServiceShape } from "./shape.ts";
@@ -21,7 +22,8 @@ export const healthService: QueryEndpoint<HealthServiceArgs, readonly InstanceHe
   needs: connectNeeds,
   visible: visibleOfService,
   run(state, args) {
-    const read = state.healthService(args.service, { tags: args.tags, connect: args.connect });
+    const stored = state.healthService(args.service, { tags: args.tags, connect: args.connect });
+    const read = args.isMerged ? withCentralConfig(state, stored) : stored;
     const rows = args.passing ? read.value.filter(isPassing) : read.value;
     return { ...read, value: narrowed(state, rows, args, checkServiceNodeFields, (row) => row.Node, healthShape) };
   },

@@ -1,6 +1,8 @@
 // Answers that are derived from configuration entries: https://developer.hashicorp.com/consul/api-docs/discovery-chain
 // and https://developer.hashicorp.com/consul/api-docs/exported-services.
 import { toRead } from "../acl/rights.ts";
+import { exportedServiceFields } from "../filter/fields.ts";
+import { compileFilter } from "../filter/filter.ts";
 import type { Read } from "../state/read.ts";
 import { type ChainRequest, compileChain } from "./config-entry/chain-compiler.ts";
 import { storedEntryNeeds } from "./config-entry/needs.ts";
@@ -25,18 +27,20 @@ export const discoveryChain: QueryEndpoint<ChainRequest, object> = {
       reads.set(keyOf(kind, name), read);
       return read.value;
     });
-    return joined({ Chain: chain }, ...reads.values());
+    const ips = state.virtualIp(request.service);
+    const addresses = ips.value && { AutoVirtualIPs: [ips.value.Address], ManualVirtualIPs: ips.value.Manual };
+    return joined({ Chain: { ...chain, ...addresses } }, ips, ...reads.values());
   },
   key: (request) => keyOf("mesh.discovery-chain", JSON.stringify(request)),
 };
 
-/** The services in the `exported-services` entry, with `*` expanded, sorted by name. */
-export const exportedServiceList: QueryEndpoint<null, { Service: string; Consumers: { Peers: string[] } }[]> = {
+/** The services in the `exported-services` entry, with `*` expanded, sorted by name. Takes a filter. */
+export const exportedServiceList: QueryEndpoint<string, { Service: string; Consumers: { Peers: string[] } }[]> = {
   kind: "query",
   name: "mesh.exported-services",
   needs: () => [toRead("mesh")],
   visible: everything,
-  run(state) {
+  run(state, filter) {
     const [entry, all] = [state.configEntry("exported-services", "default"), typicalServices(state)];
     const peers = new Map<string, string[]>();
     for (const { Name, Consumers = [] } of items<{ Name: string; Consumers?: { Peer: string }[] }>(
@@ -48,7 +52,7 @@ export const exportedServiceList: QueryEndpoint<null, { Service: string; Consume
     const rows = [...peers.keys()]
       .sort()
       .map((Service) => ({ Service, Consumers: { Peers: [...new Set(peers.get(Service))].sort() } }));
-    return joined(rows, entry, all);
+    return joined(filter ? rows.filter(compileFilter(filter, exportedServiceFields)) : rows, entry, all);
   },
-  key: () => "mesh.exported-services",
+  key: (filter) => keyOf("mesh.exported-services", filter),
 };

@@ -8,6 +8,7 @@ import * as aclReplication from "./acl/replication.ts";
 import * as aclTokenReads from "./acl/token-reads.ts";
 import * as aclTokenWrites from "./acl/token-writes.ts";
 import * as catalog from "./catalog.ts";
+import * as centralConfig from "./central-config.ts";
 import * as configEntry from "./config-entry.ts";
 import * as coordinate from "./coordinate.ts";
 import * as federation from "./federation.ts";
@@ -27,6 +28,7 @@ import * as txn from "./txn.ts";
 import * as ui from "./ui.ts";
 import * as uiKeys from "./ui-keys.ts";
 import * as uiMesh from "./ui-mesh.ts";
+import * as virtualIp from "./virtual-ip.ts";
 
 /** Any query or command. */
 type StoreEndpoint = QueryEndpoint<unknown, unknown> | CommandEndpoint<unknown, unknown>;
@@ -48,6 +50,7 @@ const areas: readonly object[] = [
   aclTokenReads,
   aclTokenWrites,
   catalog,
+  centralConfig,
   configEntry,
   coordinate,
   federation,
@@ -67,6 +70,7 @@ const areas: readonly object[] = [
   ui,
   uiKeys,
   uiMesh,
+  virtualIp,
 ];
 
 /** Every query and command, by name. */

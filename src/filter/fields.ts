@@ -254,3 +254,9 @@ export const intentionFields: FieldSet = fieldSet({
   Meta: map(string),
   Precedence: int,
 });
+
+/** A row of /v1/exported-services. */
+export const exportedServiceFields: FieldSet = fieldSet({
+  Service: string,
+  Consumers: object(fieldSet({ Peers: list(string) })),
+});

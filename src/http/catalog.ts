@@ -105,7 +105,11 @@ export const catalogRoutes: readonly RouteRow[] = [
     handle: (c) =>
       c.read(
         catalogNodeServices,
-        { node: c.requireTail("Missing node name"), filter: filterOf(c) },
+        {
+          node: c.requireTail("Missing node name"),
+          filter: filterOf(c),
+          isMerged: c.query.has("merge-central-config"),
+        },
         withWanAddresses(c, asList(c.pretty), nodeServicesSeenFrom),
         CATALOG,
       ),

@@ -1,11 +1,15 @@
-// /v1/discovery-chain and /v1/exported-services. Both are computed from configuration entries:
+// /v1/discovery-chain and /v1/exported-services, which are computed from configuration entries, and virtual IPs:
 // https://developer.hashicorp.com/consul/api-docs/discovery-chain
 import { readRoots } from "../agent/actions/ca.ts";
+import { virtualIpEnsure } from "../agent/actions/virtual-ips.ts";
 import type { ChainOverrides } from "../endpoint/config-entry/chain-compiler.ts";
 import { meshGatewayMode } from "../endpoint/config-entry/field-rules.ts";
 import { durationText, lowerText, struct, unknownKey } from "../endpoint/config-entry/field-types.ts";
 import { discoveryChain, exportedServiceList } from "../endpoint/mesh.ts";
+import { virtualIpSet } from "../endpoint/virtual-ip.ts";
 import { READ_STALE } from "../rpc/request.ts";
+import { list, string } from "../util/decode.ts";
+import { record, tenancy } from "./body.ts";
 import type { Context } from "./context.ts";
 import { withMesh } from "./mesh-settings.ts";
 import type { Reply } from "./reply.ts";
@@ -13,7 +17,7 @@ import { READ_PARAMS, type RouteRow } from "./route-table.ts";
 
 const CHAIN = { path: "/v1/discovery-chain/*", tail: "service", params: ["compile-dc", ...READ_PARAMS] };
 
-/** The routes of discovery chains and exported services. */
+/** The routes of discovery chains, exported services and virtual IPs. */
 export const meshDataRoutes: readonly RouteRow[] = [
   { ...CHAIN, method: "GET", summary: "Compiles a service's discovery chain", handle: withMesh((c) => chain(c, {})) },
   {
@@ -25,11 +29,32 @@ export const meshDataRoutes: readonly RouteRow[] = [
   {
     method: "GET",
     path: "/v1/exported-services",
-    params: READ_PARAMS,
+    params: ["filter", ...READ_PARAMS],
     summary: "Lists the services that the exported-services entry names",
-    handle: (c) => c.readJson(exportedServiceList, null),
+    handle: (c) => c.readJson(exportedServiceList, c.query.get("filter") ?? ""),
+  },
+  {
+    method: "PUT",
+    path: "/v1/internal/service-virtual-ip",
+    params: [],
+    summary: "Replaces the manual virtual IPs of a service",
+    handle: withMesh(setVirtualIps),
   },
 ];
+
+const virtualIpBody = record({ Service: string, ManualVIPs: list(string) }, tenancy);
+
+async function setVirtualIps(c: Context): Promise<Reply> {
+  const { Service: service, ManualVIPs: addresses } = await c.json(virtualIpBody);
+  let outcome = await c.command(virtualIpSet, { service, addresses });
+  if (!outcome.isFound) {
+    // This may be the first use of virtual IPs.
+    await c.act(virtualIpEnsure, service);
+    outcome = await c.command(virtualIpSet, { service, addresses });
+  }
+  const UnassignedFrom = outcome.takenFrom.map((Name) => ({ ServiceName: { Name }, Peer: "" }));
+  return c.reply({ Found: outcome.isFound, UnassignedFrom });
+}
 
 const overrideFields = struct({
   OverrideProtocol: lowerText,

@@ -1,4 +1,4 @@
-// Routes of features that this build lacks: virtual IPs and cluster peering.
+// The routes of cluster peering, which this build lacks.
 import { toRead, toWrite } from "../acl/rights.ts";
 import { authorize } from "../agent/actions/action.ts";
 import { OperationalError } from "../types/error.ts";
@@ -9,8 +9,6 @@ interface Absent {
   methods: readonly Method[];
   tail?: string;
 }
-
-const VIRTUAL_IPS: readonly Absent[] = [{ path: "/v1/internal/service-virtual-ip", methods: ["PUT"] }];
 
 const PEERING: readonly Absent[] = [
   { path: "/v1/peering/token", methods: ["POST"] },
@@ -32,14 +30,9 @@ const rows = (absent: readonly Absent[], summary: string, handle: RouteRow["hand
     })),
   );
 
-export const meshRoutes: readonly RouteRow[] = [
-  ...rows(VIRTUAL_IPS, "Virtual IPs (not supported)", () => {
-    throw new OperationalError("refused", "Virtual IPs are not supported in this build");
-  }),
-  ...rows(PEERING, "Cluster peering (not supported)", async (c) => {
-    await c.act(authorize, [c.request.method === "GET" ? toRead("peering") : toWrite("peering")]);
-    throw new OperationalError("unsupported", "Peering between clusters is not supported in this build", {
-      status: 501,
-    });
-  }),
-];
+export const meshRoutes: readonly RouteRow[] = rows(PEERING, "Cluster peering (not supported)", async (c) => {
+  await c.act(authorize, [c.request.method === "GET" ? toRead("peering") : toWrite("peering")]);
+  throw new OperationalError("unsupported", "Peering between clusters is not supported in this build", {
+    status: 501,
+  });
+});

@@ -28,5 +28,11 @@ export function serviceArgs(c: Context, connect: boolean): ServiceArgs {
   const service = c.requireTail("Missing service name");
   const { query } = c;
   const tags = query.text === "" ? [] : query.get("peer") ? [NO_TAG] : query.all("tag");
-  return { ...narrowingOf(c), service, connect, tags };
+  return {
+    ...narrowingOf(c),
+    service,
+    connect,
+    tags,
+    isMerged: query.text !== "" && query.has("merge-central-config"),
+  };
 }

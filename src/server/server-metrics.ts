@@ -76,6 +76,8 @@ const APPLIES: Record<Command["type"], readonly [name: string, op: string]> = {
   "acl.bootstrap": ["acl.token", "bootstrap"],
   "acl.initialize": ["acl", "initialize"],
   "acl.replicate": ["acl", "replicate"],
+  "virtual-ip.start": ["virtual_ip", "start"],
+  "virtual-ip.assign": ["virtual_ip", "assign"],
   "ca.set": ["ca", "set"],
   "level.set": ["level", "set"],
 };

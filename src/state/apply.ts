@@ -16,12 +16,14 @@ import { queryDelete, querySet } from "./prepared-query.ts";
 import { endSessions, sessionCreate, sessionDestroy } from "./session.ts";
 import type { Transaction } from "./transaction.ts";
 import { runTxn } from "./txn.ts";
+import { settleVirtualIps, virtualIpAssign, virtualIpStart } from "./virtual-ip.ts";
 
 /** Applies a command; a refusal or a failed transaction leaves no change. */
 export function applyCommand(tx: Transaction, topics: IndexTable, command: Command): CommandResult {
   const result = dispatch(tx, topics, command);
   if (result.ok) {
     endSessions(tx);
+    settleVirtualIps(tx);
     // Replicated versions already have their stamps.
     if (tx.tables.federation.twoWay.length > 0 && command.type !== "kv.replicate") stampWrites(tx, command.atMs ?? 0);
   } else tx.rollback();
@@ -77,6 +79,10 @@ function dispatch(tx: Transaction, topics: IndexTable, command: Command): Comman
       return done(autopilotSet(tx, command.config, command.cas));
     case "ca.set":
       return done(caSet(tx, command));
+    case "virtual-ip.start":
+      return done(virtualIpStart(tx, command.cidr));
+    case "virtual-ip.assign":
+      return done(virtualIpAssign(tx, command));
     case "txn": {
       const outcome = runTxn(tx, command.operations);
       if (outcome.Errors !== null) tx.rollback();

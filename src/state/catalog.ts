@@ -9,6 +9,7 @@ import { sameData } from "./equal.ts";
 import { fold, isKeyPart, keyOf } from "./key.ts";
 import { casMatches } from "./kv.ts";
 import type { Transaction } from "./transaction.ts";
+import { withVirtualIp } from "./virtual-ip.ts";
 
 /** The check that the leader maintains for each member. It reserves the node's name unless it is critical. */
 const SERF_HEALTH = "serfHealth";
@@ -122,8 +123,9 @@ export function ensureService(tx: Transaction, input: Unindexed<NodeService>): R
   if (!parts.every(isKeyPart)) return refuseNul("service");
   const key = keyOf(node.Node, id);
   const before = tx.tables.services.records.get(key) ?? null;
-  if (before !== null && before.ID === id && sameService(before, input)) return null;
-  tx.writeService(key, before, makeService(input, node.Node, id, before?.CreateIndex ?? tx.index, tx.index));
+  const tagged = withVirtualIp(tx, input);
+  if (before !== null && before.ID === id && sameService(before, tagged)) return null;
+  tx.writeService(key, before, makeService(tagged, node.Node, id, before?.CreateIndex ?? tx.index, tx.index));
   return null;
 }
 

@@ -41,6 +41,7 @@ import { nodeForm } from "./tables/nodes.ts";
 import { queryForm } from "./tables/queries.ts";
 import { serviceForm } from "./tables/services.ts";
 import { sessionForm } from "./tables/sessions.ts";
+import { cidrForm } from "./tables/virtual-ip-range.ts";
 
 const seen = optional(record<LockSeen>({ lockIndex: uint64, holder: optional(text) }));
 const put = { key: text, value: bytes, flags: uint64 };
@@ -116,6 +117,8 @@ const form: Form<Action> = oneOf<Action, "type">("type", {
   "kv.forget": { beforeMs: number },
   "level.set": { level: integer },
   ...ACL_COMMAND_FIELDS,
+  "virtual-ip.start": { cidr: cidrForm },
+  "virtual-ip.assign": { service: text, addresses: list(text) },
   "ca.set": { authority: caForm, cas: integer },
 });
 
@@ -124,7 +127,10 @@ const form: Form<Action> = oneOf<Action, "type">("type", {
  * which is proposed before the level rises.
  */
 export const SINCE: Map<Action["type"], number> = new Map(
-  [...Object.keys(ACL_COMMAND_FIELDS), "ca.set"].map((type) => [type as Action["type"], 2]),
+  [...Object.keys(ACL_COMMAND_FIELDS), "ca.set", "virtual-ip.start", "virtual-ip.assign"].map((type) => [
+    type as Action["type"],
+    2,
+  ]),
 );
 
 /**

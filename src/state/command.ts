@@ -250,6 +250,8 @@ export type Action =
   | CoordinateUpdate
   | AutopilotSet
   | CaSet
+  | VirtualIpStart
+  | VirtualIpAssign
   | Txn
   | TombstoneReap
   | FederationSet
@@ -369,6 +371,8 @@ export interface CommandValues extends Record<AclAction["type"], AclReceipt> {
   /** False if the group had already reached that level. */
   "level.set": boolean;
   "ca.set": boolean;
+  "virtual-ip.start": boolean;
+  "virtual-ip.assign": ManualVirtualIps;
 }
 
 export type CommandValue = CommandValues[Command["type"]];
@@ -380,6 +384,27 @@ export interface Refusal {
 }
 
 export type CommandResult<V = CommandValue> = { ok: true; value: V } | { ok: false; error: Refusal };
+
+/** Starts assigning virtual IPs from a range. */
+interface VirtualIpStart {
+  type: "virtual-ip.start";
+  cidr: string;
+}
+
+/** Replaces the manual virtual IPs of a service. */
+export interface VirtualIpAssign {
+  type: "virtual-ip.assign";
+  service: string;
+  addresses: string[];
+}
+
+/** The outcome of `VirtualIpAssign`. */
+export interface ManualVirtualIps {
+  /** False if the service is not in the mesh. Nothing has changed then. */
+  isFound: boolean;
+  /** The services that lost an address. */
+  takenFrom: string[];
+}
 
 /** Replaces the certificate authority if its ModifyIndex is `cas`, which is 0 if there is none. */
 export interface CaSet {

@@ -11,6 +11,7 @@ import type { Change } from "./change.ts";
 import type { Command, CommandResult, CommandValues, TxnOperation, TxnOutcome, WriteName } from "./command.ts";
 import { federationRestored } from "./federation.ts";
 import { Journal } from "./journal.ts";
+import { fold } from "./key.ts";
 import type { Read, ResolvedQuery, Usage } from "./read.ts";
 import { AclReads } from "./reads/acl.ts";
 import { topicsOf } from "./schema.ts";
@@ -27,9 +28,12 @@ import { NODES_TOPIC } from "./tables/nodes.ts";
 import { isTemplate, QUERIES_TOPIC, queryTopic } from "./tables/queries.ts";
 import { INSTANCES_TOPIC } from "./tables/services.ts";
 import { nodeSessionsTopic, SESSIONS_TOPIC, sessionTopic } from "./tables/sessions.ts";
-import { COORDINATES_TOPIC, KV_TOPIC, kvPrefixTopic } from "./topic.ts";
+import { VIRTUAL_IP_RANGE_TOPIC } from "./tables/virtual-ip-range.ts";
+import { type VirtualIp, virtualIpTopic } from "./tables/virtual-ips.ts";
+import { connectTopic, COORDINATES_TOPIC, KV_TOPIC, kvPrefixTopic } from "./topic.ts";
 import { Transaction } from "./transaction.ts";
 import { runTxn } from "./txn.ts";
+import { isInMesh } from "./virtual-ip.ts";
 
 /** The outcome of applying a command. */
 export interface Applied<V = CommandValues[Command["type"]]> {
@@ -198,6 +202,18 @@ export class StateStore extends AclReads {
   }
   autopilotConfig(): Read<AutopilotConfig | null> {
     return this.read(this.tables.autopilot.record, AUTOPILOT_TOPIC);
+  }
+  /** Null until virtual IPs are first needed. */
+  get virtualIpRange(): string | null {
+    return this.tables.virtualIpRange.record?.Cidr ?? null;
+  }
+  virtualIp(service: string): Read<VirtualIp | null> {
+    return this.read(this.tables.virtualIps.records.get(fold(service)) ?? null, virtualIpTopic(service));
+  }
+  /** True if the service lacks a virtual IP only because the range is not set yet. */
+  awaitsVirtualIp(service: string): Read<boolean> {
+    const awaits = this.virtualIpRange === null && isInMesh(this.tables, service);
+    return this.read(awaits, VIRTUAL_IP_RANGE_TOPIC, CONFIG_TOPIC, connectTopic(service));
   }
   ca(): Read<CaRecord | null> {
     return this.read(this.tables.ca.record, CA_TOPIC);

@@ -39,7 +39,7 @@ export function connectTopic(service: string): string {
  * The service that an instance accepts Connect traffic for. This is the destination of a proxy, or the instance's own
  * service if it is Connect-native. Null for other instances.
  */
-export function connectTarget(service: NodeService): string | null {
+export function connectTarget(service: Pick<NodeService, "Kind" | "Service" | "Proxy" | "Connect">): string | null {
   if (service.Kind === "connect-proxy") {
     const destination = service.Proxy["DestinationServiceName"];
     return typeof destination === "string" && destination !== "" ? destination : null;

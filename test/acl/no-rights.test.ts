@@ -33,7 +33,6 @@ const PUBLIC_ROUTES = new Set([
   // These only say that a feature is missing.
   "GET internal/ui/exported-services",
   "GET internal/ui/metrics-proxy/*",
-  "PUT internal/service-virtual-ip",
   "GET operator/utilization",
 ]);
 const PUBLIC_ENDPOINTS = new Set([
@@ -113,6 +112,9 @@ const ARGS: Record<string, unknown> = {
   "catalog.node-by-address": NODE.Address,
   "catalog.service-by-address": "10.0.0.9",
   "ca.sign": { kind: "service", name: "hush" },
+  "mesh.proxy-defaults": { service: "hush", upstreams: [] },
+  "virtual-ip.get": "hush",
+  "virtual-ip.ensure": "hush",
   "kv.changes": { prefix: "" },
   "kv.range": { prefix: "" },
   "operator.raft-configuration": null,

@@ -47,7 +47,7 @@ test("a coordinate that the catalog has lost is written anew within half a minut
 test("with disable_coordinates none is sent", () =>
   withAgent({ disable_coordinates: true }, async (agent) => {
     await agent.advance(600_000);
-    assert.deepEqual(await nodes(agent), []);
+    assert.deepEqual(agent.agent.server.state.coordinates().value, []);
   }));
 
 for (const [clusterSize, most] of [

@@ -61,6 +61,7 @@ const COMMANDS: Command[] = [
   { type: "level.set", level: LEVELS.max },
   ...Object.values(ACL_COMMANDS).filter(({ type }) => !type.endsWith("-delete")),
   CA_SET,
+  { type: "virtual-ip.start", cidr: "240.0.0.0/4" },
 ];
 
 const log = new Log();

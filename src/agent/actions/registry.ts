@@ -11,6 +11,7 @@ import { queryFailover } from "./query-failover.ts";
 import { rightsCheck, rightsExplain, tokenResolve, tokenRules } from "./rights.ts";
 import { sessionExpiry } from "./session-expiry.ts";
 import { snapshotMayRestore, snapshotRestore, snapshotSave } from "./snapshots.ts";
+import { virtualIpEnsure } from "./virtual-ips.ts";
 
 const FORWARDED_ACTIONS: readonly AnyEndpoint[] = [
   caConfigGet,
@@ -33,6 +34,7 @@ const FORWARDED_ACTIONS: readonly AnyEndpoint[] = [
   snapshotSave,
   tokenResolve,
   tokenRules,
+  virtualIpEnsure,
 ];
 
 /** All queries and commands, and the actions that can be forwarded, by name. */

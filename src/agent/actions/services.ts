@@ -4,12 +4,11 @@ import type { ServiceDefinition } from "../../config/definitions/service-definit
 import { anyToken } from "../../endpoint/endpoint.ts";
 import { seesService } from "../../endpoint/visible.ts";
 import { askedBy, newRequest } from "../../rpc/request.ts";
-import { OperationalError } from "../../types/error.ts";
 import type { Agent } from "../agent.ts";
-import { agentServices, hashedAgentService, serviceHealth, serviceHealthByName } from "../local/local-view.ts";
+import { agentServices, type hashedAgentService, serviceHealth, serviceHealthByName } from "../local/local-view.ts";
 import { type AgentAction, type Keyed, LOCAL_READ, LOCAL_WRITE, visibleById } from "./action.ts";
-import { untilChanged } from "./local-wait.ts";
 import { definitionNeeds, sidecarNeeds, tokenToStore } from "./registration-needs.ts";
+import { readLocalService } from "./service-read.ts";
 
 type ShownService = ReturnType<typeof agentServices>[string];
 type HashedService = ReturnType<typeof hashedAgentService>;
@@ -35,16 +34,7 @@ export const localServiceGet: AgentAction<{ id: string; hash: string }, HashedSe
   ...LOCAL_READ,
   name: "agent.service",
   needs: ({ id }, agent) => localServiceNeeds(agent, id, "read"),
-  run({ local: { state }, timers, datacenter }, { id, hash }, { read }) {
-    const current = (): HashedService => {
-      const record = state.services.get(id);
-      if (record === undefined) throw new OperationalError("not-found", `unknown service ID: ${id}`);
-      return hashedAgentService(record.service, datacenter);
-    };
-    const hasChanged = (): boolean => !state.services.has(id) || current().ContentHash !== hash;
-    if (hash === "" || hasChanged()) return current();
-    return untilChanged(timers, read, (listener) => state.watchService(id, listener), hasChanged).then(current);
-  },
+  run: (agent, { id, hash }, { read }) => readLocalService(agent, id, hash, read),
 };
 
 /** The health of the service with an ID, or null. */

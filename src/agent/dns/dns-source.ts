@@ -6,10 +6,12 @@ import type { QueryEndpoint } from "../../endpoint/endpoint.ts";
 import { healthIngress } from "../../endpoint/gateways.ts";
 import { healthService } from "../../endpoint/health.ts";
 import { queryExecute, type QueryExecution } from "../../endpoint/query.ts";
+import { virtualIpGet } from "../../endpoint/virtual-ip.ts";
 import type { Answer, QueryOptions } from "../../rpc/answer.ts";
-import { newRequest } from "../../rpc/request.ts";
+import { askedBy, newRequest } from "../../rpc/request.ts";
 import { OperationalError } from "../../types/error.ts";
 import { nsPerMs, parseDuration } from "../../util/duration.ts";
+import { virtualIpEnsure } from "../actions/virtual-ips.ts";
 import { executeQuery } from "../serving/prepared-queries.ts";
 import type { DnsAgent } from "./agent-dns.ts";
 
@@ -80,7 +82,22 @@ export function dnsSource(
       ask(catalogServiceByAddress, address, "", (service) => ({
         service: service === null ? null : { Name: service.Service, Datacenter: route.topology.datacenter },
       })),
-    virtualAddress: () => ({ address: "" }),
+    async virtualAddress(service, peer) {
+      if (peer !== "") return { address: "" };
+      try {
+        const found = await ask(virtualIpGet, service, "", (value) => ({ ...value }));
+        if (!found.isAwaited) return found;
+        const origin = askedBy(tokens.dns);
+        await inTime(Promise.resolve(route.act(newRequest(virtualIpEnsure, service, origin))));
+        // Ask the leader, because this server may not have the new address yet.
+        const { shared } = await inTime(Promise.resolve(route.query(newRequest(virtualIpGet, service, origin))));
+        return shared.read.value;
+      } catch (error) {
+        // Servers of version 0.1.0 have no virtual IPs.
+        if (error instanceof OperationalError && error.code === "unsupported") return { address: "" };
+        throw error;
+      }
+    },
     preparedQuery(nameOrId, { datacenter, from }) {
       const where = datacenter === "" ? route.topology.datacenter : datacenter;
       const args = { idOrName: nameOrId, near: "", agent: config.nodeName, connect: false };

@@ -1,18 +1,12 @@
 // `intention`: which services may connect to each other.
 // https://developer.hashicorp.com/consul/commands/intention
-import { segment } from "../../client/transport.ts";
-import type { Intention } from "../../types/intention.ts";
+import type { IntentionInput, IntentionPair } from "../../client/intention.ts";
 import { CliError, type Command, type Invocation, UsageError } from "../command.ts";
 import { readText } from "../config-files.ts";
 import { errorText } from "../error-text.ts";
 import { columns } from "../table.ts";
 
-const PATH = "connect/intentions";
-
-type Draft = Pick<Intention, "SourceName" | "DestinationName" | "Action" | "Permissions" | "Meta">;
-type Pair = Record<"source" | "destination", string>;
-
-const shown = ({ SourceName, DestinationName, Action, Permissions = [] }: Draft): string =>
+const shown = ({ SourceName, DestinationName, Action, Permissions = [] }: IntentionInput): string =>
   `${SourceName} => ${DestinationName} (${Action || `${Permissions.length} permission${Permissions.length === 1 ? "" : "s"}`})`;
 
 const failed =
@@ -21,15 +15,15 @@ const failed =
     throw new CliError(`Error ${what}: ${errorText(error)}`, { cause: error });
   };
 
-function pairOf({ args: [source, destination, extra] }: Invocation): Pair {
+function pairOf({ args: [source, destination, extra] }: Invocation): IntentionPair {
   if (source === undefined || destination === undefined || extra !== undefined)
     throw new UsageError("Must specify two arguments: source and destination");
   return { source, destination };
 }
 
-/** The path and query of the intention that the operands name: an ID, or a source and a destination. */
-const addressOf = (call: Invocation): [path: string, query?: Pair] =>
-  call.args.length < 2 ? [`${PATH}/${segment(call.operand("ID"))}`] : [`${PATH}/exact`, pairOf(call)];
+/** The intention that the operands name: an ID, or a source and a destination. */
+const namedBy = (call: Invocation): string | IntentionPair =>
+  call.args.length < 2 ? call.operand("ID") : pairOf(call);
 
 const create: Command = {
   name: "intention create",
@@ -61,22 +55,21 @@ const create: Command = {
   },
 };
 
-async function store(call: Invocation, draft: Draft): Promise<void> {
-  const { transport } = await call.client();
+async function store(call: Invocation, draft: IntentionInput): Promise<void> {
+  const { intention } = await call.client();
   const pair = { source: draft.SourceName, destination: draft.DestinationName };
-  if (call.flags.bool("replace") && (await transport.read(`${PATH}/exact`, {}, pair, null)).value !== null)
-    return transport.write("PUT", `${PATH}/exact`, {}, pair, draft);
-  await transport.write("POST", PATH, {}, {}, draft);
+  if (call.flags.bool("replace") && (await intention.get(pair)).value !== null) return intention.set(draft);
+  await intention.create(draft);
   call.print(`Created: ${shown(draft)}`);
 }
 
-async function draftsOf(call: Invocation): Promise<Draft[]> {
+async function draftsOf(call: Invocation): Promise<IntentionInput[]> {
   if (call.flags.bool("file")) {
     call.operand("FILE");
     return Promise.all(
       call.args.map((path) =>
         readText(call, path)
-          .then((json) => ({ ...(JSON.parse(json) as Draft) }))
+          .then((json) => ({ ...(JSON.parse(json) as IntentionInput) }))
           .catch(failed(`reading ${path}`)),
       ),
     );
@@ -101,9 +94,10 @@ const get: Command = {
   operands: "[options] SRC|ID [DST]",
   http: true,
   async run(call) {
-    const [path, query] = addressOf(call);
-    const { transport } = await call.client();
-    const { value } = await transport.read<Intention>(path, call.reads, query).catch(failed("reading the intention"));
+    const which = namedBy(call);
+    const { intention } = await call.client();
+    const { value } = await intention.get(which, call.reads).catch(failed("reading the intention"));
+    if (value === null) throw new CliError("Error reading the intention: Intention not found");
     const rows = [
       ["Source:", value.SourceName],
       ["Destination:", value.DestinationName],
@@ -124,9 +118,9 @@ const remove: Command = {
   operands: "[options] SRC|ID [DST]",
   http: true,
   async run(call) {
-    const [path, query] = addressOf(call);
-    const { transport } = await call.client();
-    await transport.write("DELETE", path, {}, query).catch(failed("deleting the intention"));
+    const which = namedBy(call);
+    const { intention } = await call.client();
+    await intention.delete(which).catch(failed("deleting the intention"));
     call.print("Intention deleted.");
     return 0;
   },
@@ -138,8 +132,8 @@ const list: Command = {
   help: "Lists intentions, highest precedence first. Exits with 2 if there are none.",
   http: true,
   async run(call) {
-    const { transport } = await call.client();
-    const { value } = await transport.read<Intention[]>(PATH, call.reads).catch(failed("listing intentions"));
+    const { intention } = await call.client();
+    const { value } = await intention.list(call.reads).catch(failed("listing intentions"));
     if (value.length === 0) {
       call.warn("There are no intentions.");
       return 2;
@@ -170,11 +164,9 @@ const match: Command = {
     if (call.flags.bool("source") && call.flags.bool("destination"))
       throw new UsageError("Only one of -source or -destination may be specified.");
     const by = call.flags.bool("source") ? "source" : "destination";
-    const { transport } = await call.client();
-    const { value } = await transport
-      .read<Record<string, Intention[]>>(`${PATH}/match`, call.reads, { by, name })
-      .catch(failed("matching intentions"));
-    for (const row of value[name] ?? []) call.print(shown(row));
+    const { intention } = await call.client();
+    const { value } = await intention.match(by, name, call.reads).catch(failed("matching intentions"));
+    for (const row of value) call.print(shown(row));
     return 0;
   },
 };
@@ -188,10 +180,10 @@ const check: Command = {
   async run(call) {
     const pair = pairOf(call);
     try {
-      const { transport } = await call.client();
-      const { value } = await transport.read<{ Allowed: boolean }>(`${PATH}/check`, call.reads, pair);
-      call.print(value.Allowed ? "Allowed" : "Denied");
-      return value.Allowed ? 0 : 1;
+      const { intention } = await call.client();
+      const isAllowed = await intention.check(pair, call.reads);
+      call.print(isAllowed ? "Allowed" : "Denied");
+      return isAllowed ? 0 : 1;
     } catch (error) {
       call.warn(`Error checking the connection: ${errorText(error)}`);
       return 2;

@@ -12,8 +12,6 @@ const names: readonly [name: string, what: string][] = [
   ["operator utilization", "usage reports"],
   ["peering", "cluster peering"],
   ["resource", "the resource API"],
-  ["services export", "cluster peering"],
-  ["services exported-services", "cluster peering"],
   ["services imported-services", "cluster peering"],
   ["troubleshoot", "diagnosis of the mesh"],
 ];

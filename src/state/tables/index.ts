@@ -20,3 +20,5 @@ export { aclAuthMethods } from "./acl-auth-methods.ts";
 export { aclBindingRules } from "./acl-binding-rules.ts";
 export { aclBootstrap } from "./acl-bootstrap.ts";
 export { ca } from "./ca.ts";
+export { virtualIpRange } from "./virtual-ip-range.ts";
+export { virtualIps } from "./virtual-ips.ts";

@@ -1,0 +1,182 @@
+// Virtual IPs, central defaults and exported services.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { runCli } from "../../src/cli/run.ts";
+import { FakeIo } from "../cli/fake-io.ts";
+import { decode, queryPacket } from "../dns/ask.ts";
+import { startTestAgent, type TestAgent } from "../support/agent.ts";
+
+function withAgent(
+  name: string,
+  settings: Record<string, unknown>,
+  run: (agent: ReturnType<typeof helpers>) => Promise<void>,
+) {
+  test(name, async () => {
+    const agent = await startTestAgent({ settings });
+    await run(helpers(agent)).finally(agent.stop);
+  });
+}
+
+function helpers(agent: TestAgent) {
+  const call = async (method: string, path: string, body?: object) => {
+    const { status, text } = await agent.fetch(method, `/v1/${path}`, body);
+    assert.equal(status, 200, text);
+    return JSON.parse(text || "null");
+  };
+  return {
+    ...agent,
+    get: (path: string) => call("GET", path),
+    put: (path: string, body: object) => call("PUT", path, body),
+    native: (Service: string) =>
+      call("PUT", "catalog/register", {
+        Node: "m",
+        Address: "10.0.0.1",
+        Service: { Service, Port: 80, Connect: { Native: true } },
+      }),
+    async virtual(service: string) {
+      const reply = decode(
+        (await agent.running.dns(queryPacket("A", `${service}.virtual.consul`), "udp", "127.0.0.1"))!,
+      );
+      assert.equal(reply.rcode, "NOERROR");
+      return reply.answers[0]?.data;
+    },
+  };
+}
+
+withAgent("virtual IPs start at their first use, and last while a service is in the mesh", {}, async (mesh) => {
+  const { native, virtual, get, put, fetch, agent } = mesh;
+  assert.equal(await virtual("db"), undefined);
+  await native("db");
+  assert.equal(agent.server.state.level, 1);
+  assert.equal((await get("catalog/service/db"))[0].ServiceTaggedAddresses, undefined);
+  assert.equal(await virtual("db"), "240.0.0.1");
+  const listed = await get("catalog/service/db");
+  assert.deepEqual(listed[0].ServiceTaggedAddresses, { "consul-virtual": { Address: "240.0.0.1", Port: 80 } });
+  await native("db");
+  assert.deepEqual(await get("catalog/service/db"), listed);
+  await put("config", { Kind: "service-resolver", Name: "db" });
+  await put("catalog/deregister", { Node: "m" });
+  assert.equal(await virtual("db"), "240.0.0.1");
+  await fetch("DELETE", "/v1/config/service-resolver/db");
+  assert.equal(await virtual("db"), undefined);
+  await put("config", { Kind: "terminating-gateway", Name: "out", Services: [{ Name: "billing" }] });
+  assert.equal(await virtual("billing"), "240.0.0.2");
+});
+
+withAgent(
+  "a full range assigns only freed addresses",
+  { connect: { virtual_ip_cidr_v4: "10.9.0.0/30" } },
+  async ({ native, virtual, put }) => {
+    for (const name of ["a", "b", "c"]) await native(name);
+    assert.deepEqual(await Promise.all(["a", "b", "c"].map(virtual)), ["10.9.0.1", "10.9.0.2", undefined]);
+    await put("catalog/deregister", { Node: "m", ServiceID: "b" });
+    await native("c");
+    assert.equal(await virtual("c"), "10.9.0.2");
+  },
+);
+
+withAgent("there are no virtual IPs without connect.enabled", { connect: { enabled: false } }, async (mesh) => {
+  await mesh.native("db");
+  assert.equal(await mesh.virtual("db"), undefined);
+  assert.equal(mesh.agent.server.state.level, 1);
+});
+
+withAgent("a manual virtual IP belongs to one service", {}, async ({ native, get, put }) => {
+  const assign = (Service: string, ...ManualVIPs: string[]) =>
+    put("internal/service-virtual-ip", { Service, ManualVIPs });
+  for (const name of ["a", "b"]) await native(name);
+  assert.equal((await assign("a", "10.1.0.1", "10.1.0.2")).Found, true);
+  assert.equal((await assign("none", "10.1.0.1")).Found, false);
+  assert.deepEqual((await assign("b", "10.1.0.2")).UnassignedFrom, [{ ServiceName: { Name: "a" }, Peer: "" }]);
+  const { Chain } = await get("discovery-chain/a");
+  assert.deepEqual([Chain.AutoVirtualIPs, Chain.ManualVirtualIPs], [["240.0.0.1"], ["10.1.0.1"]]);
+  await assert.rejects(assign("a", "x"), /not a valid IP/);
+  await assert.rejects(assign("a", "240.0.0.2"), /outside it/);
+});
+
+const PROXY = {
+  Name: "proxy",
+  Kind: "connect-proxy",
+  Port: 1,
+  Proxy: {
+    DestinationServiceName: "web",
+    Config: { own: false },
+    Upstreams: [{ DestinationName: "db", LocalBindPort: 2 }],
+  },
+};
+const GLOBAL = {
+  Kind: "proxy-defaults",
+  Name: "global",
+  Config: { own: true, protocol: "http" },
+  MeshGateway: { Mode: "local" },
+};
+
+withAgent(
+  "central defaults fill a proxy's gaps, and the most specific value wins",
+  {},
+  async ({ get, put, advance }) => {
+    await put("agent/service/register", PROXY);
+    await put("config", GLOBAL);
+    await put("config", { Kind: "service-defaults", Name: "db", Protocol: "grpc" });
+    const UpstreamConfig = {
+      Defaults: { ConnectTimeoutMs: 5 },
+      Overrides: [{ Name: "cache", ConnectTimeoutMs: 7, MeshGateway: { Mode: "none" } }],
+    };
+    await put("config", {
+      Kind: "service-defaults",
+      Name: "web",
+      Protocol: "http2",
+      Mode: "transparent",
+      UpstreamConfig,
+    });
+    await advance(5000);
+    const { Proxy } = await get("agent/service/proxy");
+    assert.deepEqual(Proxy.Config, { own: false, protocol: "http2" });
+    assert.deepEqual(
+      Proxy.Upstreams.map((each: Record<string, unknown>) => [each.DestinationName, each.Config, each.MeshGateway]),
+      [
+        ["db", { protocol: "grpc", connect_timeout_ms: 5 }, { Mode: "local" }],
+        ["cache", { protocol: "http", connect_timeout_ms: 7 }, { Mode: "none" }],
+        ["*", { protocol: "http", connect_timeout_ms: 5 }, { Mode: "local" }],
+      ],
+    );
+    assert.deepEqual((await get("health/connect/web?merge-central-config"))[0].Service.Proxy, Proxy);
+    assert.deepEqual((await get("catalog/service/proxy?merge-central-config"))[0].ServiceProxy, Proxy);
+    assert.deepEqual((await get("catalog/node-services/n1?merge-central-config")).Services[1].Proxy, Proxy);
+    assert.deepEqual((await get("health/connect/web"))[0].Service.Proxy.Config, { own: false });
+  },
+);
+
+withAgent("a change of the defaults wakes blocking reads", {}, async ({ get, put, fetch, advance }) => {
+  await put("agent/service/register", PROXY);
+  await advance(5000);
+  const path = "health/connect/web?merge-central-config";
+  const byIndex = get(`${path}&index=${(await fetch("GET", `/v1/${path}`)).header("x-consul-index")}`);
+  const byHash = get(`agent/service/proxy?hash=${(await get("agent/service/proxy")).ContentHash}`);
+  await advance(100);
+  await put("config", GLOBAL);
+  assert.equal((await byIndex)[0].Service.Proxy.Config.protocol, "http");
+  assert.equal((await byHash).Proxy.Config.protocol, "http");
+});
+
+withAgent("central defaults can be turned off", { enable_central_service_config: false }, async ({ get, put }) => {
+  await put("config", GLOBAL);
+  await put("agent/service/register", PROXY);
+  assert.deepEqual((await get("agent/service/proxy")).Proxy.Config, { own: false });
+});
+
+withAgent("services export adds peers to the entry, and exported-services lists them", {}, async (agent) => {
+  const fetch = (url: string, init: RequestInit) => agent.running.fetch(new Request(url, init));
+  for (const [line, expected] of [
+    ["exported-services", /^0 No exported/],
+    ["export -name=web", /^1 .*-consumer-peers/],
+    ["export -name=web -consumer-peers=a", /^0 Success/],
+    ["export -name=db -consumer-peers=a", /^0 Success/],
+    ["export -name=web -consumer-peers=b,a", /^0 Success/],
+    ["exported-services", /\ndb +a\nweb +a, b\n$/],
+    ["exported-services -filter=Service==db", /Peers\ndb +a\n$/],
+  ] as const) {
+    const io = Object.defineProperty(new FakeIo(["services", ...line.split(" ")], {}), "fetch", { value: fetch });
+    assert.match(`${await runCli(io)} ${io.out}${io.err}`, expected);
+  }
+});
