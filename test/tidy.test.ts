@@ -24,6 +24,7 @@ const ORDER: readonly string[] = [
   "platform",
   "codec",
   "replicator",
+  "consul",
   "endpoint",
   "check",
   "dns",

@@ -1,12 +1,13 @@
 // Snapshots of all replicated state, as streams: https://developer.hashicorp.com/consul/api-docs/snapshot
+import type { LeftOut } from "../types/left-out.ts";
 import type { Read, ReadOptions, RequestOptions, Transport } from "./transport.ts";
 import { readMeta } from "./transport.ts";
 
 export interface SnapshotArea {
   /** Streams the archive, a gzipped tar file. The caller must verify its SHA256SUMS. */
   save(options?: ReadOptions): Promise<Read<ReadableStream<Uint8Array>>>;
-  /** Replaces everything the cluster holds. */
-  restore(archive: Uint8Array | ReadableStream<Uint8Array>, options?: RequestOptions): Promise<void>;
+  /** Replaces everything the cluster holds. For a snapshot of Consul, returns what could not be restored. */
+  restore(archive: Uint8Array | ReadableStream<Uint8Array>, options?: RequestOptions): Promise<LeftOut[]>;
 }
 
 export function snapshotArea(transport: Transport): SnapshotArea {
@@ -17,7 +18,8 @@ export function snapshotArea(transport: Transport): SnapshotArea {
     },
     async restore(archive, options) {
       const response = await transport.send({ method: "PUT", path: "snapshot", options, body: archive });
-      await response.arrayBuffer();
+      const report = await response.text();
+      return report.startsWith("{") ? ((JSON.parse(report) as { LeftOut?: LeftOut[] }).LeftOut ?? []) : [];
     },
   };
 }

@@ -22,7 +22,7 @@ import {
 } from "../util/decode.ts";
 import { toUserMap, userMap } from "../util/user-map.ts";
 import { indexes, noPeer, record, tenancy } from "./body.ts";
-import { checkDefinition } from "./catalog-check-body.ts";
+import { checkDefinition } from "../endpoint/check-definition.ts";
 
 /** A node in a request. CAS operations compare against `ModifyIndex`. */
 export interface NodeBody {

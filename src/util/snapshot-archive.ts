@@ -23,6 +23,11 @@ const SUMS = "SHA256SUMS";
 /** The size limit for files other than the state, which are small in a valid archive. */
 const SIDE_FILE_MAX = 1024 * 1024;
 
+/** True if Consul wrote this `state.bin`. Its state starts with a MessagePack map that holds `LastIndex`. */
+export function isConsulState(state: Uint8Array): boolean {
+  return state[0] === 0x81 && text(state.subarray(2, 11)) === "LastIndex";
+}
+
 /**
  * Returns the uncompressed archive as a list of chunks, without copying `state`. Fills in `Size`.
  * @param mtime the files' modification time, in seconds since the epoch.

@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { gunzipSync, gzipSync } from "node:zlib";
 import { afterEach, beforeEach, test } from "node:test";
-import { readSnapshot } from "../../src/cli/snapshot-file.ts";
+import { recordsOf } from "../../src/cli/snapshot-file.ts";
+import { unpackArchive } from "../../src/server/snapshots/archive-file.ts";
 import { FrameReader, FrameWriter } from "../../src/codec/frame.ts";
 import { decode, encode } from "../../src/codec/value.ts";
 import { packSnapshotArchive } from "../../src/util/snapshot-archive.ts";
@@ -32,11 +33,9 @@ test("a snapshot: is an archive as Consul's, which the tool reads", async () => 
   assert.equal(reply.header("x-consul-knownleader"), "true");
   const files = unpackTar(gunzipSync(reply.bytes));
   assert.deepEqual([...files.keys()], ["meta.json", "state.bin", "SHA256SUMS"]);
-  const keys: string[] = [];
-  const { meta, readable, stateBytes } = await readSnapshot(reply.bytes, (record) => {
-    if (record.table === "kv") keys.push(record.record.Key);
-  });
-  assert.deepEqual([readable, keys, meta.Size], [true, ["a"], stateBytes]);
+  const { meta, state } = await unpackArchive(reply.bytes);
+  const keys = [...recordsOf(state)].flatMap((record) => (record.table === "kv" ? [record.record.Key] : []));
+  assert.deepEqual([keys, meta.Size], [["a"], state.length]);
   assert.equal(String(meta.Index), reply.header("x-consul-index"));
 });
 
@@ -170,23 +169,7 @@ test("writes during a save: are not in it", async () => {
   for (let i = 0; i < 50; i++) await agent.fetch("PUT", `/v1/kv/k/${i}`, "1");
   const saving = agent.fetch("GET", "/v1/snapshot");
   await agent.fetch("PUT", "/v1/kv/late", "1");
-  const keys: string[] = [];
-  await readSnapshot((await saving).bytes, (record) => {
-    if (record.table === "kv") keys.push(record.record.Key);
-  });
+  const { state } = await unpackArchive((await saving).bytes);
+  const keys = [...recordsOf(state)].filter(({ table }) => table === "kv");
   assert.equal(keys.length, 50);
-});
-
-test("a restore: a snapshot of Consul is refused, with the way to take its keys over", async () => {
-  await agent.fetch("PUT", "/v1/kv/a", "1");
-  // Its archive has the same form, and MessagePack for its state.
-  const meta = { Version: 1, ID: "2-9-1", Index: 9, Term: 2 };
-  const archive = gzipSync(concat(packSnapshotArchive(meta, [Uint8Array.of(0x81, 0xa9), utf8("LastIndex\t")], 0)));
-  const { status, text } = await agent.fetch("PUT", "/v1/snapshot", archive);
-  assert.equal(status, 500);
-  assert.match(
-    text,
-    /^failed to restore from snapshot: Proconsul cannot read Consul snapshots\. .*"consul kv export > kv\.json" .* "proconsul kv import @kv\.json"/,
-  );
-  assert.equal(await value("a"), "1");
 });

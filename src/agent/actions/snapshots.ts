@@ -2,6 +2,8 @@
 // Both need `acl:write`, because a snapshot holds the secrets of tokens.
 import { toWrite } from "../../acl/rights.ts";
 import { malformedCall } from "../../rpc/legacy-calls.ts";
+import type { LeftOut } from "../../types/left-out.ts";
+import { isConsulState } from "../../util/snapshot-archive.ts";
 import { BACKUP_TIMEOUT_MS, type BackupOffer, type OpenBackup, pulledBackup } from "../serving/backups.ts";
 import type { AgentAction } from "./action.ts";
 
@@ -22,17 +24,24 @@ export const snapshotSave: AgentAction<{ stale: boolean }, OpenBackup> = {
   run: ({ serverRole }, { stale }) => serverRole.backups.open(stale === true),
 };
 
-/** Replaces the store with the state of a snapshot. */
-export const snapshotRestore: AgentAction<Uint8Array, void> = {
+/** Replaces the store with the state of a snapshot. For a snapshot of Consul, it reports what was left out. */
+export const snapshotRestore: AgentAction<Uint8Array, { LeftOut: LeftOut[] } | void> = {
   kind: "action",
   at: "leader",
   isWrite: true,
   name: "snapshot.restore",
   needs: () => [toWrite("acl")],
   timeoutMs: RESTORE_TIMEOUT_MS,
-  run({ serverRole }, snapshot) {
+  async run({ serverRole, log }, snapshot) {
     if (!(snapshot instanceof Uint8Array)) throw malformedCall();
-    return serverRole.restore(snapshot);
+    if (!isConsulState(snapshot)) return serverRole.restore(snapshot);
+    const { convertConsulState } = await import("../../server/snapshots/consul-archive.ts");
+    const converted = await convertConsulState(serverRole.server.timers, snapshot);
+    await serverRole.restore(converted.snapshot);
+    // Consul's own command line ignores the reply.
+    for (const { What, Count } of converted.leftOut)
+      log.warn("left out of the restored Consul snapshot", { what: What, count: Count });
+    return { LeftOut: converted.leftOut };
   },
 };
 

@@ -1,12 +1,14 @@
 // `snapshot inspect`: summarises a snapshot file without contacting a cluster.
+import { startsAsFrames } from "../../codec/frame.ts";
+import { encode } from "../../codec/value.ts";
+import { unpackArchive } from "../../server/snapshots/archive-file.ts";
 import { TABLES } from "../../state/schema.ts";
 import { stringifyJson } from "../../util/json.ts";
+import { isConsulState, type SnapshotMeta } from "../../util/snapshot-archive.ts";
 import type { Command } from "../command.ts";
 import { CliError } from "../command.ts";
 import { errorText } from "../error-text.ts";
-import type { SnapshotContent } from "../snapshot-file.ts";
-import { readSnapshot } from "../snapshot-file.ts";
-import { isPlace, localPath, readPlace } from "../snapshot-place.ts";
+import { openSnapshot, recordsOf } from "../snapshot-file.ts";
 import { wideColumns } from "../table.ts";
 
 /** Maps our tables to Consul's record type names. */
@@ -15,6 +17,13 @@ const typeNames: ReadonlyMap<string, string> = new Map([
   ["tombstones", "Tombstone"],
   ["topics", "Index"],
 ]);
+
+interface SnapshotContent {
+  meta: SnapshotMeta;
+  stateBytes: number;
+  /** False if the records are neither ours nor Consul's. */
+  readable: boolean;
+}
 
 interface Sum {
   Name: string;
@@ -28,7 +37,7 @@ export const snapshotInspect: Command = {
   synopsis: "Shows what a snapshot file holds",
   operands: "[options] FILE",
   help: `Shows a snapshot's log position and its size by record type; "-" reads
-standard input.
+standard input. The file may also be a snapshot of Consul.
 
     $ proconsul snapshot inspect -kvdetails backup.snap`,
   flags: [
@@ -38,22 +47,21 @@ standard input.
     { name: "kvfilter", type: "string", placeholder: "prefix", usage: "With -kvdetails: only keys with this prefix." },
   ],
   async run(call) {
-    const { flags, io } = call;
-    const path = localPath(call.operand("FILE"));
+    const { flags } = call;
+    const path = call.operand("FILE");
     const format = flags.string("format", "pretty");
     if (format !== "pretty" && format !== "json") throw new CliError(`Invalid format: ${format}`);
     const kvDepth = flags.number("kvdepth", 2);
     const kvFilter = flags.string("kvfilter");
     const types = new Map<string, Sum>();
     const keys = new Map<string, Sum>();
+    const file = await openSnapshot(call, path);
     let content: SnapshotContent;
     try {
-      const file = path === "-" ? await io.stdin() : await (isPlace(path) ? readPlace(io, path) : io.readFile(path));
-      content = await readSnapshot(file, (record, bytes) => {
-        const name = typeNames.get(record.table);
-        if (name !== undefined) add(types, name, bytes);
-        if (record.table === "kv" && record.record.Key.startsWith(kvFilter))
-          add(keys, record.record.Key.split("/").slice(0, kvDepth).join("/"), bytes);
+      content = await measure(file, (type, bytes, key) => {
+        add(types, type, bytes);
+        if (typeof key === "string" && key.startsWith(kvFilter))
+          add(keys, key.split("/").slice(0, kvDepth).join("/"), bytes);
       });
     } catch (error) {
       throw new CliError(`Error reading snapshot: ${errorText(error)}`, { cause: error });
@@ -65,6 +73,28 @@ standard input.
     return 0;
   },
 };
+
+/** Calls `count` with the type and size of each record, and with its name if it is a key. */
+async function measure(
+  file: Uint8Array,
+  count: (type: string, bytes: number, key: unknown) => void,
+): Promise<SnapshotContent> {
+  const { meta, state } = await unpackArchive(file);
+  const content = { meta, stateBytes: state.length, readable: true };
+  if (isConsulState(state)) {
+    const { TYPE, typeName, visitRecords } = await import("../../consul/records.ts");
+    await visitRecords(state, ({ type, value, bytes }) =>
+      count(typeName(type), bytes.length, type === TYPE.KVS ? (value as { Key?: unknown } | null)?.Key : null),
+    );
+    return content;
+  }
+  if (!startsAsFrames(state)) return { ...content, readable: false };
+  for (const record of recordsOf(state)) {
+    const type = typeNames.get(record.table);
+    if (type !== undefined) count(type, encode(record).length, record.table === "kv" ? record.record.Key : null);
+  }
+  return content;
+}
 
 function add(sums: Map<string, Sum>, name: string, bytes: number): void {
   const sum = sums.get(name) ?? { Name: name, Count: 0, Sum: 0 };

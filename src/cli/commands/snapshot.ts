@@ -1,13 +1,13 @@
 // `snapshot`: saves, restores and inspects snapshot files.
-import type { SnapshotRecord } from "../../state/snapshot.ts";
+import { unpackArchive } from "../../server/snapshots/archive-file.ts";
 import { stringifyJson } from "../../util/json.ts";
-import type { SnapshotMeta } from "../../util/snapshot-archive.ts";
+import { isConsulState, type SnapshotMeta } from "../../util/snapshot-archive.ts";
 import type { Client } from "../../client/client.ts";
 import type { Command, Invocation } from "../command.ts";
 import { CliError, UsageError } from "../command.ts";
 import { errorText } from "../error-text.ts";
-import { readSnapshot, verifying } from "../snapshot-file.ts";
-import { isPlace, localPath, readPlace, writePlace } from "../snapshot-place.ts";
+import { fetchSnapshot, openSnapshot, recordsOf, verifying, warnLeftOut } from "../snapshot-file.ts";
+import { isPlace, localPath, writePlace } from "../snapshot-place.ts";
 import { snapshotInspect } from "./snapshot-inspect.ts";
 
 const nameParts = ["version", "dc", "node", "status"];
@@ -27,7 +27,13 @@ https://host/path/name, or a presigned URL as it is. Keys come from the
 environment: AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_SESSION_TOKEN,
 AWS_REGION, AWS_ENDPOINT_URL; CLOUDFLARE_ACCOUNT_ID, R2_ACCESS_KEY_ID,
 R2_SECRET_ACCESS_KEY, R2_SESSION_TOKEN. redis://host:6379/0/path/name needs
-the packages "unstorage" and "ioredis".`,
+the packages "unstorage" and "ioredis".
+
+With -format=consul, the file is one that "consul snapshot restore" accepts.
+Pass a snapshot of that Consul as -base, so that the file suits its version
+and keeps its Connect CA and peerings:
+
+    $ proconsul snapshot save -format=consul -base=consul.snap back.snap`,
   flags: [
     {
       name: "append-filename",
@@ -35,14 +41,30 @@ the packages "unstorage" and "ioredis".`,
       placeholder: "parts",
       usage: "Details to add to the file's name, separated by commas: version, dc, node, status.",
     },
+    {
+      name: "base",
+      type: "string",
+      placeholder: "file",
+      usage: "With -format=consul: a snapshot of the Consul that will restore the file.",
+    },
+    {
+      name: "format",
+      type: "string",
+      placeholder: "format",
+      usage: '"proconsul" or "consul". The default is proconsul.',
+    },
   ],
   http: true,
   async run(call) {
+    const format = call.flags.string("format", "proconsul");
+    if (format !== "proconsul" && format !== "consul") throw new UsageError('-format must be "proconsul" or "consul"');
+    if (format !== "consul" && call.flags.string("base") !== "") throw new UsageError("-base needs -format=consul");
     const client = await call.client();
     const file = await fileName(call, client, localPath(call.operand("FILE")));
     let meta: SnapshotMeta | null = null;
     try {
-      const { value } = await client.snapshot.save(call.reads);
+      const value =
+        format === "consul" ? await forConsul(call, client) : (await client.snapshot.save(call.reads)).value;
       const checked = value.pipeThrough(
         verifying((found) => {
           meta = found;
@@ -59,20 +81,44 @@ the packages "unstorage" and "ioredis".`,
   },
 };
 
+/** Fetches a snapshot and converts it here, so that the servers do no extra work. */
+async function forConsul(call: Invocation, client: Client): Promise<ReadableStream<Uint8Array>> {
+  const { readConsulArchive, writeConsulArchive } = await import("../../server/snapshots/consul-archive.ts");
+  const basePath = call.flags.string("base");
+  const readBase = async () =>
+    readConsulArchive(await openSnapshot(call, basePath)).catch((error: unknown) => {
+      throw new CliError(`-base: ${errorText(error)}`, { cause: error });
+    });
+  const base = basePath === "" ? undefined : await readBase();
+  const fetched = await fetchSnapshot(call, client);
+  const { state } = await unpackArchive(fetched);
+  if (isConsulState(state)) return new Blob([fetched as BlobPart]).stream();
+  const records = [...recordsOf(state)];
+  // After a restore, the store's index can be ahead of the log's index in meta.json.
+  const { index } = records.find((record) => record.table === "header")!;
+  const source = { index, records: () => records };
+  const { file, leftOut, oldestConsul } = await writeConsulArchive(source, { wallMs: call.io.wall(), base });
+  warnLeftOut(call, leftOut);
+  if (base === undefined)
+    call.warn(`This file needs Consul ${oldestConsul} or later. Restoring it can crash an older one: see -base.`);
+  return new Blob([file as BlobPart]).stream();
+}
+
 const restore: Command = {
   name: "snapshot restore",
   synopsis: "Restores the state of the cluster from a file",
   operands: "[options] FILE",
   help: `Replaces the cluster's entire state with the snapshot in FILE. Meant for
-a new cluster after a disaster.
+a new cluster after a disaster. FILE may also be a snapshot of Consul. The
+command then lists anything that it could not restore.
 
     $ proconsul snapshot restore backup.snap`,
   http: true,
   async run(call) {
-    const bytes = await openFile(call, localPath(call.operand("FILE")));
+    const bytes = await openSnapshot(call, call.operand("FILE"));
     const { snapshot } = await call.client();
     try {
-      await snapshot.restore(bytes);
+      warnLeftOut(call, await snapshot.restore(bytes));
     } catch (error) {
       throw new CliError(`Error restoring snapshot: ${errorText(error)}`, { cause: error });
     }
@@ -85,27 +131,21 @@ const decodeRecords: Command = {
   name: "snapshot decode",
   synopsis: "Prints the records of a snapshot file as JSON",
   operands: "[options] FILE",
-  help: `Prints one line of JSON for each record of a file that this program wrote;
-"-" reads standard input. Values are base64.`,
+  help: `Prints one line of JSON for each record; "-" reads standard input. Values
+are base64. A snapshot of Consul is shown as it would be restored here.`,
   async run(call) {
-    const bytes = await openFile(call, localPath(call.operand("FILE")));
-    const show = (record: SnapshotRecord): void => call.print(stringifyJson(record));
-    const { readable } = await readSnapshot(bytes, show).catch((error: unknown) => {
+    const bytes = await openSnapshot(call, call.operand("FILE"));
+    try {
+      const { state } = await unpackArchive(bytes);
+      const consul = isConsulState(state) ? await (await import("../../consul/read.ts")).readConsulState(state) : null;
+      for (const record of consul?.rows.records(consul.index) ?? recordsOf(state)) call.print(stringifyJson(record));
+      warnLeftOut(call, consul?.leftOut ?? []);
+    } catch (error) {
       throw new CliError(`Error decoding snapshot: ${errorText(error)}`, { cause: error });
-    });
-    if (!readable) throw new CliError("Error decoding snapshot: another program wrote its records");
+    }
     return 0;
   },
 };
-
-async function openFile(call: Invocation, path: string): Promise<Uint8Array> {
-  if (path === "-") return call.io.stdin();
-  try {
-    return isPlace(path) ? await readPlace(call.io, path) : await call.io.readFile(path);
-  } catch (error) {
-    throw new CliError(`Error opening snapshot file: ${(error as Error).message}`, { cause: error });
-  }
-}
 
 /** Applies `-append-filename`: "backup.snap" becomes "backup-1.2.3-dc1.snap". */
 async function fileName(call: Invocation, { agent }: Client, file: string): Promise<string> {

@@ -3,7 +3,7 @@
 // https://developer.hashicorp.com/consul/docs/reference/proxy/connect-proxy
 import { quote } from "../../util/quote.ts";
 import { userMap } from "../../util/user-map.ts";
-import { bool, type Decoder, int, object, raw, string } from "../../util/decode.ts";
+import { bool, type Decoder, int, object, type ObjectOptions, raw, string } from "../../util/decode.ts";
 import { joinHostPort } from "../../util/ip-address.ts";
 import type { ServicePort, UserMap } from "../../types/records.ts";
 import { blocks, strictFields } from "./definition-decoder.ts";
@@ -70,65 +70,72 @@ export interface ProxyDefinition {
 const opaque: Decoder<UserMap<unknown> | undefined> = (value) =>
   typeof value === "object" && value !== null && !Array.isArray(value) ? (value as UserMap<unknown>) : undefined;
 
-const meshGateway = object({ Mode: string }, strictFields);
-const upstream = object(
-  {
-    DestinationType: string,
-    DestinationNamespace: string,
-    DestinationPartition: string,
-    DestinationPeer: string,
-    DestinationName: string,
-    Datacenter: string,
-    LocalBindAddress: string,
-    LocalBindPort: int,
-    LocalBindSocketPath: string,
-    LocalBindSocketMode: string,
-    Config: opaque,
-    MeshGateway: meshGateway,
-    CentrallyConfigured: bool,
-  },
-  strictFields,
-);
-const exposePath = object(
-  { ListenerPort: int, Path: string, LocalPathPort: int, Protocol: string, ParsedFromCheck: bool },
-  strictFields,
-);
-const accessLogs = object(
-  {
-    Enabled: bool,
-    DisableListenerLogs: bool,
-    Type: string,
-    Path: string,
-    JSONFormat: string,
-    TextFormat: string,
-  },
-  strictFields,
-);
-const envoyExtension = object(
-  { Name: string, Required: bool, Arguments: opaque, ConsulVersion: string, EnvoyVersion: string },
-  strictFields,
-);
+function proxyDecoder(options: ObjectOptions): Decoder<ProxyDefinition> {
+  const meshGateway = object({ Mode: string }, options);
+  const upstream = object(
+    {
+      DestinationType: string,
+      DestinationNamespace: string,
+      DestinationPartition: string,
+      DestinationPeer: string,
+      DestinationName: string,
+      Datacenter: string,
+      LocalBindAddress: string,
+      LocalBindPort: int,
+      LocalBindSocketPath: string,
+      LocalBindSocketMode: string,
+      Config: opaque,
+      MeshGateway: meshGateway,
+      CentrallyConfigured: bool,
+    },
+    options,
+  );
+  const exposePath = object(
+    { ListenerPort: int, Path: string, LocalPathPort: int, Protocol: string, ParsedFromCheck: bool },
+    options,
+  );
+  const accessLogs = object(
+    {
+      Enabled: bool,
+      DisableListenerLogs: bool,
+      Type: string,
+      Path: string,
+      JSONFormat: string,
+      TextFormat: string,
+    },
+    options,
+  );
+  const envoyExtension = object(
+    { Name: string, Required: bool, Arguments: opaque, ConsulVersion: string, EnvoyVersion: string },
+    options,
+  );
+  return object(
+    {
+      EnvoyExtensions: blocks(envoyExtension),
+      DestinationServiceName: string,
+      DestinationServiceID: string,
+      LocalServiceAddress: string,
+      LocalServicePort: int,
+      LocalServicePorts: blocks(object({ Name: string, Port: int, Default: bool }, options)),
+      LocalServiceSocketPath: string,
+      Mode: string,
+      Config: opaque,
+      Upstreams: blocks(upstream),
+      MeshGateway: meshGateway,
+      // Consul accepts `Port` but ignores it.
+      Expose: object({ Checks: bool, Paths: blocks(exposePath), Port: raw }, options),
+      TransparentProxy: object({ OutboundListenerPort: int, DialedDirectly: bool }, options),
+      AccessLogs: accessLogs,
+    },
+    options,
+  );
+}
+
 /** Decodes a proxy for the catalog, without applying defaults. @throws DecodeError */
-export const proxy: Decoder<ProxyDefinition> = object(
-  {
-    EnvoyExtensions: blocks(envoyExtension),
-    DestinationServiceName: string,
-    DestinationServiceID: string,
-    LocalServiceAddress: string,
-    LocalServicePort: int,
-    LocalServicePorts: blocks(object({ Name: string, Port: int, Default: bool }, strictFields)),
-    LocalServiceSocketPath: string,
-    Mode: string,
-    Config: opaque,
-    Upstreams: blocks(upstream),
-    MeshGateway: meshGateway,
-    // Consul accepts `Port` but ignores it.
-    Expose: object({ Checks: bool, Paths: blocks(exposePath), Port: raw }, strictFields),
-    TransparentProxy: object({ OutboundListenerPort: int, DialedDirectly: bool }, strictFields),
-    AccessLogs: accessLogs,
-  },
-  strictFields,
-);
+export const proxy: Decoder<ProxyDefinition> = proxyDecoder(strictFields);
+
+/** Returns a decoder like `proxy` that ignores unknown fields, for data that a Consul has stored. */
+export const lenientProxy = (): Decoder<ProxyDefinition> => proxyDecoder({});
 
 /** Decodes the `proxy` of a service definition. @throws DecodeError */
 export const proxyFields: Decoder<ProxyDefinition> = (value, path) => typedUpstreams(proxy(value, path));

@@ -101,7 +101,7 @@ export async function loadSnapshot(
 export async function* encodeSnapshot(
   timers: Timers,
   point: SnapshotPoint,
-  view: StateSnapshot,
+  view: Pick<StateSnapshot, "records">,
 ): AsyncGenerator<Uint8Array> {
   const writer = new FrameWriter();
   let batch: unknown[] = [point];

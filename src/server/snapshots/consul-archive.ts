@@ -1,0 +1,42 @@
+// Reads and writes Consul's snapshot files. Import it lazily, because few agents ever need src/consul.
+import { type ConsulState, readConsulState } from "../../consul/read.ts";
+import type { Pause } from "../../consul/records.ts";
+import { type RowSource, writeConsulState, type WriteReport } from "../../consul/write.ts";
+import type { Timers } from "../../host/timers.ts";
+import { OperationalError } from "../../types/error.ts";
+import type { LeftOut } from "../../types/left-out.ts";
+import { concat } from "../../util/bytes.ts";
+import { isConsulState } from "../../util/snapshot-archive.ts";
+import { packArchive, unpackArchive } from "./archive-file.ts";
+import { encodeSnapshot } from "./snapshot-store.ts";
+
+/** @throws OperationalError if the file is damaged or is not Consul's. */
+export async function readConsulArchive(file: Uint8Array, pause?: Pause): Promise<ConsulState> {
+  const { meta, state } = await unpackArchive(file);
+  if (!isConsulState(state)) throw new OperationalError("refused", "the snapshot was not written by Consul");
+  const read = await readConsulState(state, pause);
+  return { ...read, index: Math.max(read.index, meta.Index) };
+}
+
+/** Builds a file for `consul snapshot restore`. See `writeConsulState` for `base`. */
+export async function writeConsulArchive(
+  source: RowSource,
+  { wallMs, base, pause }: { wallMs: number; base?: ConsulState | undefined; pause?: Pause },
+): Promise<WriteReport & { file: Uint8Array }> {
+  const { state, ...report } = await writeConsulState(source, base, pause);
+  return { file: await packArchive(state, source.index, wallMs), ...report };
+}
+
+/** Converts Consul's `state.bin` to ours. @throws OperationalError `invalid-request` if it is malformed. */
+export async function convertConsulState(
+  timers: Timers,
+  state: Uint8Array,
+): Promise<{ snapshot: Uint8Array; leftOut: LeftOut[] }> {
+  const pause: Pause = () => new Promise((resolve) => void timers.after(0, resolve));
+  const { index, rows, leftOut } = await readConsulState(state, pause);
+  // A restore ignores the log position.
+  const point = { index, term: 1, configuration: { servers: [] }, configurationIndex: 0 };
+  const chunks: Uint8Array[] = [];
+  for await (const chunk of encodeSnapshot(timers, point, { records: () => rows.records(index) })) chunks.push(chunk);
+  return { snapshot: concat(chunks), leftOut };
+}
