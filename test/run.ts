@@ -11,6 +11,7 @@ import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { availableParallelism, tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
+import { alone, type Batch, batchesOf } from "./support/batches.ts";
 import { buildForAll } from "./support/built.ts";
 import type { FileReport } from "./support/junit.ts";
 import { OTHERS, root, type Run, runUnder, runUnderNode } from "./support/runs.ts";
@@ -52,6 +53,7 @@ const scratch = mkdtempSync(join(tmpdir(), "proconsul-test-"));
 process.env.NODE_COMPILE_CACHE ??= join(tmpdir(), "proconsul-test-compile-cache");
 process.chdir(root);
 
+const batches = batchesOf(shared, scratch);
 const startMs = performance.now();
 await buildForAll(join(scratch, "built"));
 /** Of each runtime, in the order in which they are shown. A choice of files may leave nothing to those beside Node. */
@@ -63,30 +65,29 @@ const reports = new Map<string, FileReport[]>(
 const times: { ms: number; title: string }[] = [];
 const failed: string[] = [];
 
-const underNode = (wanted: readonly string[], tries = 1): Job[] =>
-  (runtimes.includes("node") ? wanted : []).map((file) => async () => {
-    let run = await runUnderNode(file);
+const underNode = (wanted: readonly Batch[], tries = 1): Job[] =>
+  (runtimes.includes("node") ? wanted : []).map(({ title, path }) => async () => {
+    let run = await runUnderNode(path, title);
     for (let left = tries - 1; left > 0 && sumsOf(run.reports).failed > 0; left -= 1) {
       const why = run.reports.flatMap(({ failures }) => failures.map(({ name, message }) => `${name}\n${message}`));
-      console.log(`once more node ${file}, which failed after ${seconds(run.tookMs)}:\n${indent(why.join("\n"))}`);
-      run = await runUnderNode(file);
+      console.log(`once more node ${title}, which failed after ${seconds(run.tookMs)}:\n${indent(why.join("\n"))}`);
+      run = await runUnderNode(path, title);
     }
-    note("node", file, run);
+    note("node", title, run);
   });
 const others: Job[] = (shared.length > 0 ? [...OTHERS.keys()] : [])
   .filter((name) => runtimes.includes(name))
   .map((name) => async () => {
-    note(name, `${shared.length} files`, await runUnder(name, shared, join(scratch, `${name}.xml`)));
+    // Bun shares modules between files by itself.
+    const paths = name === "bun" ? shared : batches.map(({ path }) => path);
+    note(name, `${shared.length} files`, await runUnder(name, paths, join(scratch, `${name}.xml`)));
   });
 // On a busy machine workerd leaves one object of some ten in memory for good, though nothing of it is under way. What is ours fails again.
-const waiting = underNode(
-  files.filter((name) => MOSTLY_WAITS.test(name)),
-  2,
-);
+const waiting = underNode(files.filter((name) => MOSTLY_WAITS.test(name)).map(alone), 2);
 // Those that start programs take longest: with them at the end one processor would be idle.
 const busy = underNode([
-  ...files.filter((name) => ONLY_NODE.test(name) && !MOSTLY_WAITS.test(name) && !NEEDS_QUIET.test(name)),
-  ...shared,
+  ...files.filter((name) => ONLY_NODE.test(name) && !MOSTLY_WAITS.test(name) && !NEEDS_QUIET.test(name)).map(alone),
+  ...batches,
 ]);
 const processors = Math.min(4, Math.max(2, availableParallelism()));
 await Promise.all([
@@ -96,7 +97,7 @@ await Promise.all([
   // Tests of whole programs leave the processors idle now and then.
   work(waiting, busy),
 ]);
-await work(underNode(files.filter((name) => NEEDS_QUIET.test(name))));
+await work(underNode(files.filter((name) => NEEDS_QUIET.test(name)).map(alone)));
 rmSync(scratch, { recursive: true, force: true });
 if (runtimes.includes("node")) for (const name of reports.keys()) if (name !== "node") noteMissing(name);
 process.exitCode = summary();

@@ -2,7 +2,7 @@
 // What came of it has the same form for all.
 import { spawn } from "node:child_process";
 import { readFileSync } from "node:fs";
-import { join } from "node:path";
+import { join, resolve as resolvePath } from "node:path";
 import { run } from "node:test";
 import { fileURLToPath } from "node:url";
 import { inspect } from "node:util";
@@ -24,9 +24,9 @@ export interface Run {
 }
 
 /** Runs one file under Node, in a process of its own. A path is relative to the project's folder. */
-export async function runUnderNode(file: string): Promise<Run> {
-  const report: FileReport = { file, passed: 0, skipped: 0, failures: [], names: new Map() };
-  const path = join(root, file);
+export async function runUnderNode(file: string, title: string = file): Promise<Run> {
+  const report: FileReport = { file: title, passed: 0, skipped: 0, failures: [], names: new Map() };
+  const path = resolvePath(root, file);
   const startMs = performance.now();
   let output = "";
   let hasTests = false;
@@ -69,7 +69,7 @@ export async function runUnder(runtime: string, files: readonly string[], report
   const [program, ...words] = OTHERS.get(runtime)?.(report) ?? [];
   const { code, output } = await capture(join(root, "node_modules/.bin", program as string), [
     ...words,
-    ...files.map((name) => `./${name}`),
+    ...files.map((name) => resolvePath(root, name)),
   ]);
   const reports = readReport(report);
   if (reports.length === 0 || (code !== 0 && reports.every(({ failures }) => failures.length === 0))) {
