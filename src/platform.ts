@@ -4,6 +4,7 @@ import type { CheckOutcome } from "./check/alias.ts";
 import type { CheckerAnswer, CheckerOrder } from "./check/checker-orders.ts";
 import type { CheckSpec, CheckTls, SystemCheckSpec } from "./check/spec.ts";
 import type { RotatedFileOptions } from "./config/audit.ts";
+import type { CloudQuery } from "./config/cloud-join.ts";
 import type { Entry, HardState } from "./raft/types.ts";
 import type { TableStorage } from "./state/stored-tables.ts";
 
@@ -70,6 +71,8 @@ export interface Platform {
   readFile?(path: string): Promise<Uint8Array<ArrayBuffer> | null>;
   /** Resolves a name to IP addresses, and rejects if it has none. Absent if names resolve only on connect. */
   resolve?(name: string): Promise<readonly string[]>;
+  /** Lists addresses for cloud auto-join. Rejects with a message that has no secrets. Absent if unsupported. */
+  discover?(query: CloudQuery): Promise<readonly string[]>;
   /** Host information for `/v1/agent/host` and the metrics. */
   readonly host?: HostFacts;
   /** Opens a WebSocket with request headers, to attach a leaf to its anchor. Absent if the runtime cannot. */

@@ -2,11 +2,12 @@
 import { readFileSync } from "node:fs";
 import { setTimeout } from "node:timers/promises";
 import { autoConfigSource } from "../../src/agent/ca/auto-config.ts";
-import { enrolmentPauseMs } from "../../src/agent/ca/enrolment-call.ts";
+import { configuredServers, enrolmentPauseMs } from "../../src/agent/ca/enrolment-call.ts";
 import type { AgentConfig } from "../../src/config/config-types.ts";
 import type { ConfigSource } from "../../src/config/merge.ts";
-import type { Platform } from "../../src/platform.ts";
+import type { LogLevel, Platform } from "../../src/platform.ts";
 import { OperationalError } from "../../src/types/error.ts";
+import { cloudLookup } from "./cloud-lookup.ts";
 import { readableError } from "./file-error.ts";
 
 /** Rereads the token each time, so that an expired one can be replaced. @throws OperationalError if there is none. */
@@ -31,13 +32,16 @@ export function settingsFromServers(
   config: AgentConfig,
   { blobs, peers, report }: Pick<Platform, "blobs" | "peers" | "report">,
 ): Promise<ConfigSource> {
+  const log = (level: LogLevel) => (message: string, fields?: Record<string, unknown>) =>
+    report({ type: "log", level, module: "agent.auto_config", message, fields });
+  const cloud = { now: () => performance.now(), discover: cloudLookup };
   return autoConfigSource(config, {
     blobs,
     peers,
+    servers: configuredServers(config, cloud, { info: log("info"), warn: log("warn") }),
     introToken: () => readIntroToken(config),
     retry(error, failures) {
-      const message = "no server accepted the introduction, will retry";
-      report({ type: "log", level: "error", module: "agent.auto_config", message, fields: { error } });
+      log("error")("no server accepted the introduction, will retry", { error });
       return setTimeout(enrolmentPauseMs(failures, Math.random()));
     },
   });

@@ -26,6 +26,7 @@ import { hostFacts, runtimeFacts } from "./host-facts.ts";
 import { checkLookup } from "./checks/check-lookup.ts";
 import { checkTlsOptions } from "./checks/check-tls.ts";
 import { cipher } from "./cipher.ts";
+import { cloudLookup } from "./cloud-lookup.ts";
 import { dialError, dialTimeout } from "./dial-error.ts";
 import { withGossip } from "./gossip-peers.ts";
 import { http2ProbeBy } from "./checks/http2-probe.ts";
@@ -80,6 +81,7 @@ export class NodePlatform implements Platform {
   readonly readFile: NonNullable<Platform["readFile"]> = (path) => readFile(path).catch(() => null);
   readonly systemCheck: typeof systemCheck = systemCheck;
   readonly checkRefusal: typeof checkRefusal = checkRefusal;
+  readonly discover: NonNullable<Platform["discover"]> = cloudLookup;
   readonly cipher: Cipher = cipher;
   readonly webSocket: NonNullable<Platform["webSocket"]> = openWebSocket;
   readonly #wake: () => void;

@@ -59,8 +59,9 @@ export const keyEffects: Record<string, Record<string, string>> = {
     "config_entries.bootstrap": "Config entries that the primary creates if they are missing.",
   },
   "Joining and gossip": {
-    retry_join: "Addresses of agents to join, or the URL of a datacenter on Cloudflare.",
-    retry_join_wan: "Addresses of servers in other datacenters.",
+    retry_join:
+      "Addresses of agents to join, [cloud auto-join](../operating/cloud-join.md) entries, or the URL of a datacenter on Cloudflare.",
+    retry_join_wan: "Addresses of servers in other datacenters, or cloud auto-join entries.",
     "retry_interval{,_wan}": "The pause between attempts to join.",
     "retry_max{,_wan}": "The number of retries before the agent exits. 0 means no limit.",
     rejoin_after_leave: "Rejoins the known members at startup, even after `leave`.",

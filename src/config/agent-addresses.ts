@@ -1,11 +1,11 @@
 // Derives an agent's listen and advertise addresses from its settings, templates and network interfaces.
 // https://developer.hashicorp.com/consul/docs/reference/agent/configuration-file/address
+import type { UserMap } from "../types/records.ts";
 import { formatIp, type IpAddress, isUnspecified, joinHostPort, parseIp } from "../util/ip-address.ts";
 import { quote } from "../util/quote.ts";
-import type { UserMap } from "../types/records.ts";
 import { AddressTemplateError, expandTemplate } from "./address-template/address-template.ts";
-import type { AgentConfig, ListenAddress } from "./config-types.ts";
 import { type InterfaceAddress, privateIpv4, publicIpv6 } from "./address-template/network-interface.ts";
+import type { AgentConfig, ListenAddress } from "./config-types.ts";
 import type { SettingReader } from "./setting-reader.ts";
 
 export type AgentAddresses = Pick<
@@ -80,7 +80,8 @@ export class AddressResolver {
   /** Returns the addresses of a join list, with templates expanded. */
   expandList(path: string): string[] {
     return this.#reader.strings(path).flatMap((text) => {
-      if (!text.includes("{{")) return text === "" ? [] : [text];
+      // An auto-join entry is never a template, even if one of its secrets contains braces.
+      if (!text.includes("{{") || /\bprovider\s*=/.test(text)) return text === "" ? [] : [text];
       return words(this.#template(path, text));
     });
   }

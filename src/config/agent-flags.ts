@@ -2,9 +2,9 @@
 // for the few that select configuration sources.
 import { type FlagSpec, type FlagType, type FlagValues, parseFlags, usageText } from "./flags.ts";
 import type { ConfigFormat } from "./merge.ts";
-import type { RawObject } from "./syntax/raw-value.ts";
 import { configKeys, type KeyType } from "./schema.ts";
 import type { Settings, SettingValue } from "./settings.ts";
+import type { RawObject } from "./syntax/raw-value.ts";
 
 interface AgentFlag {
   name: string;
@@ -130,7 +130,7 @@ const table: readonly AgentFlag[] = [
   {
     name: "retry-join",
     key: "retry_join",
-    usage: "Agent to join at the start, with retries. May be given repeatedly.",
+    usage: 'Agent to join at the start, with retries, or "provider=..." to ask a cloud. May be given repeatedly.',
   },
   {
     name: "retry-join-wan",

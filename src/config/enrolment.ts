@@ -86,8 +86,4 @@ export function enrolmentRules(config: AgentConfig, errors: string[], warnings: 
     );
   if (serverAddresses.length === 0)
     errors.push("auto_config.enabled is set without providing a list of addresses (server_addresses)");
-  if (serverAddresses.some((address) => address.includes("=")))
-    errors.push(
-      "auto_config.server_addresses: this build does not support cloud auto-join; list the addresses instead",
-    );
 }

@@ -3,9 +3,10 @@
 // https://developer.hashicorp.com/consul/api-docs/agent#read-configuration
 import { formatDuration, nsPerMs } from "../util/duration.ts";
 import { formatCidr, joinHostPort } from "../util/ip-address.ts";
+import { hideJoinSecrets } from "./cloud-join.ts";
 import type { AgentConfig, GossipPoolConfig, ListenAddress, TlsListener } from "./config-types.ts";
 import { connectConfig } from "./connect.ts";
-import { checkDisplay, hidden, hideSecrets, isSecret, serviceDisplay } from "./definitions/definition-display.ts";
+import { checkDisplay, hidden, hideSecrets, serviceDisplay } from "./definitions/definition-display.ts";
 import { SettingReader } from "./setting-reader.ts";
 import { plain, type RawObject } from "./syntax/raw-value.ts";
 
@@ -66,15 +67,6 @@ function listen(list: readonly ListenAddress[], scheme: string = "tcp"): string[
 
 function tcp(host: string, port: number): string {
   return port > 0 ? `tcp://${joinHostPort(host, port)}` : "";
-}
-
-/** Hides the secret values in a string such as `provider=aws secret_access_key=...`. */
-function hideJoinSecrets(address: string): string {
-  return address
-    .split(/\s+/)
-    .filter((word) => word !== "")
-    .map((word) => (isSecret(word) ? `${word.split("=", 1)[0]}=${hidden}` : word))
-    .join(" ");
 }
 
 function identity(config: AgentConfig, build: BuildFacts): Record<string, unknown> {

@@ -3,6 +3,7 @@ import { utf8 } from "../util/bytes.ts";
 import { parseCidr } from "../util/ip-address.ts";
 import { quote } from "../util/quote.ts";
 import { anchorRules } from "./anchor.ts";
+import { cloudJoinRules } from "./cloud-join.ts";
 import type { AgentConfig } from "./config-types.ts";
 import { connectRules } from "./connect.ts";
 import { enrolmentRules } from "./enrolment.ts";
@@ -20,6 +21,7 @@ export function validateConfig(config: AgentConfig, errors: string[], warnings: 
   numbers(config, errors);
   mesh(config, errors, warnings);
   gatewayRules(config, errors, warnings);
+  cloudJoinRules(config, errors);
   anchorRules(config, errors, warnings);
   tlsRules(config, errors, warnings);
   witnessRules(config, warnings);

@@ -8,7 +8,8 @@ import {
   serverTags,
   shownMember,
 } from "../../src/agent/pool/member-tags.ts";
-import { plainIp, resolveAddresses, splitHostPort, withPort } from "../../src/agent/pool/member-address.ts";
+import { JoinAddresses } from "../../src/agent/pool/join-addresses.ts";
+import { plainIp, splitHostPort, withPort } from "../../src/agent/pool/member-address.ts";
 import { poolSettings } from "../../src/agent/pool/gossip-settings.ts";
 import { formatMemory, parseMemory } from "../../src/agent/pool/saved-members.ts";
 import type { AgentConfig } from "../../src/config/agent-config.ts";
@@ -132,11 +133,13 @@ test("pool addresses: names are resolved where the platform can, once each", asy
     return ["10.0.0.1", "fd00::1"];
   };
   const written = ["a.example", "10.0.0.1:8301", "b.example:1"];
-  assert.deepEqual(await resolveAddresses(written, { platform: { resolve }, defaultPort: 8301 }), {
+  const settings = { retryJoin: { addresses: [], intervalMs: 0, attemptsMax: 0 }, defaultPort: 8301 };
+  const on = (platform: object) => new JoinAddresses({ ...settings, platform: { now: () => 0, ...platform } }, console);
+  assert.deepEqual(await on({ resolve }).resolve(written), {
     found: ["10.0.0.1:8301", "[fd00::1]:8301"],
     failures: [{ address: "b.example:1", reason: "unreachable", text: "lookup b.example: no such host" }],
   });
-  assert.deepEqual(await resolveAddresses(written, { platform: {}, defaultPort: 8301 }), {
+  assert.deepEqual(await on({}).resolve(written), {
     found: ["a.example:8301", "10.0.0.1:8301", "b.example:1"],
     failures: [],
   });

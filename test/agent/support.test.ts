@@ -9,10 +9,10 @@ const FILES = { ca_file: "ca.pem", cert_file: "cert.pem", key_file: "key.pem" };
 const SERVER = ["-server", "-bootstrap-expect=1", "-data-dir=/data"];
 
 const REFUSED: readonly [name: string, flags: readonly string[], settings: Record<string, unknown>, says: RegExp][] = [
-  ["joining what a cloud names", [...SERVER, "-retry-join=provider=aws tag_key=a"], {}, /^retry_join:/],
+  ["joining what a cloud names", [...SERVER, "-retry-join=provider=aws tag_key=a tag_value=b"], {}, /^retry_join:/],
   [
     "joining datacenters that a cloud names",
-    [...SERVER, "-retry-join-wan=provider=aws tag_key=a"],
+    [...SERVER, "-retry-join-wan=provider=aws tag_key=a tag_value=b"],
     {},
     /^retry_join_wan:/,
   ],

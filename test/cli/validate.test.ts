@@ -46,7 +46,7 @@ const rows: Record<string, Row> = {
     files: { "join.json": '{"data_dir":"x","retry_join":["provider=aws"]}' },
     line: "validate join.json",
     code: 1,
-    err: /^Config validation failed: retry_join: this build does not support cloud auto-join/,
+    err: /retry_join\[0\]: provider=aws needs tag_key and tag_value/,
   },
   "an entry that a new datacenter cannot begin with": {
     files: { "c.json": '{"data_dir":"x","server":true,"config_entries":{"bootstrap":[{"name":"global"}]}}' },

@@ -80,8 +80,8 @@ const config = built({
     encrypt = "AAAAAAAAAAAAAAAAAAAAAA=="
     acl { tokens { default = "${secret}" agent = "${secret}" initial_management = "${secret}" dns = "${secret}" } }
     tls { defaults { cert_file = "c" key_file = "${secret}" } https { key_file = "${secret}" } }
-    retry_join = ["provider=x secret_access_key=${secret} region=eu"]
-    retry_join_wan = ["provider=x token=${secret}"]
+    retry_join = ["provider=digitalocean api_token=${secret} tag_name=eu"]
+    retry_join_wan = ["provider=hcloud api_token=${secret}"]
     node_meta { api_key = "${secret}" rack = "r1" }
     http_config { response_headers { X-Secret = "${secret}" } }
     telemetry { circonus_api_token = "${secret}" }
@@ -104,7 +104,7 @@ test("sanitise: no secret is shown", () => {
 
 test("sanitise: what is no secret is shown beside", () => {
   const shown = sanitise(config, facts);
-  assert.deepEqual(shown["RetryJoinLAN"], ["provider=x secret_access_key=hidden region=eu"]);
+  assert.deepEqual(shown["RetryJoinLAN"], ["provider=digitalocean api_token=hidden tag_name=eu"]);
   assert.deepEqual(shown["NodeMeta"], { api_key: "hidden", rack: "r1" });
   assert.deepEqual(shown["ConnectCAConfig"], { token: "hidden", address: "vault" });
   const [service] = shown["Services"] as {

@@ -5,7 +5,7 @@ import type { AgentConfig } from "../../config/config-types.ts";
 import type { ConfigSource } from "../../config/merge.ts";
 import type { Blobs, Peers } from "../../platform.ts";
 import { text, utf8 } from "../../util/bytes.ts";
-import { agentSigningRequest, askInTurn, configuredServers, introduce } from "./enrolment-call.ts";
+import { agentSigningRequest, askInTurn, introduce } from "./enrolment-call.ts";
 import { saveCertificate } from "./saved-certificate.ts";
 
 const BLOB = "auto-config.json";
@@ -22,6 +22,8 @@ export interface AutoConfigHost {
   readonly blobs: Blobs;
   /** Must use TLS and verify the servers. */
   readonly peers: Peers;
+  /** Lists the addresses to ask. */
+  servers(): Promise<string[]>;
   /** @throws OperationalError if there is no intro token. */
   introToken(): string;
   /** Reports a failed attempt, and waits before the next one. */
@@ -36,16 +38,18 @@ export async function autoConfigSource(config: AgentConfig, host: AutoConfigHost
 
 async function fetchSettings(
   config: AgentConfig,
-  { blobs, peers, introToken, retry }: AutoConfigHost,
+  { blobs, peers, servers, introToken, retry }: AutoConfigHost,
 ): Promise<string> {
   const { key, request } = await agentSigningRequest(config);
   for (let failures = 1; ; failures++) {
     const introduction = { jwt: introToken(), node: request.name, csr: request.csr, wantsSettings: true };
-    const welcome = await askInTurn(configuredServers(config), (address) =>
-      introduce(peers, address, introduction),
-    ).catch((error: unknown) => retry(error, failures));
+    const welcome = await askInTurn(await servers(), (address) => introduce(peers, address, introduction)).catch(
+      (error: unknown) => retry(error, failures),
+    );
     if (!welcome) continue;
-    const settings = `${JSON.stringify(welcome.settings, KEYS, 2)}\n`;
+    // Servers may name addresses, but must not make this agent use its cloud credentials.
+    const retry_join = [welcome.settings?.["retry_join"] ?? []].flat().filter((entry) => !/[={]/.test(String(entry)));
+    const settings = `${JSON.stringify({ ...welcome.settings, retry_join }, KEYS, 2)}\n`;
     await saveCertificate(blobs, config, { ...welcome.issued, key });
     await blobs.write(BLOB, utf8(settings));
     return settings;

@@ -42,6 +42,7 @@ export interface ClientCertificateOptions {
 export class ClientCertificate {
   readonly #options: ClientCertificateOptions;
   readonly #agent: Agent;
+  readonly #configuredServers: () => Promise<string[]>;
   readonly #stopping = new AbortController();
   #held: HeldCertificate | null = null;
   #renewAtMs = 0;
@@ -52,6 +53,8 @@ export class ClientCertificate {
   constructor(options: ClientCertificateOptions) {
     this.#options = options;
     this.#agent = options.agent;
+    const { config, platform, log } = options.agent;
+    this.#configuredServers = configuredServers(config, platform, log);
   }
 
   /** Uses the saved certificate, or tries once to get one. After a failure, `start` keeps trying. */
@@ -124,12 +127,12 @@ export class ClientCertificate {
     this.#renewAtMs = Math.min(this.#renewAtMs, platform.wall() + delayMs);
   }
 
-  #enrol({ name: node, csr }: SigningRequest): Promise<Issued> {
+  async #enrol({ name: node, csr }: SigningRequest): Promise<Issued> {
     const { config, platform, tokens, lan } = this.#agent;
     // The pool has not started at the first attempt.
     const known =
       this.#timer === null ? [] : serversOf(lan.pool.members, config.datacenter).map(({ address }) => address);
-    return askInTurn([...known, ...configuredServers(config)], async (address) => {
+    return askInTurn([...known, ...(await this.#configuredServers())], async (address) => {
       if (config.enrolment.mode === "auto_config") {
         const introduction = { jwt: this.#options.introToken(), node, csr, wantsSettings: false };
         return (await introduce(platform.peers, address, introduction)).issued;

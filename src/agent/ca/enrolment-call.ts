@@ -8,6 +8,7 @@ import { ENROLL_PATH } from "../../rpc/tls-policy.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { UserMap } from "../../types/records.ts";
 import { concat, equal, utf8 } from "../../util/bytes.ts";
+import { CloudAddresses, type CloudLog, type CloudPlatform } from "../pool/cloud-addresses.ts";
 import { splitHostPort, withPort } from "../pool/member-address.ts";
 import { type Issued, newSigningRequest } from "./signing-request.ts";
 
@@ -56,13 +57,22 @@ export function agentSigningRequest({
   });
 }
 
-/** The configured server addresses. Join addresses carry the gossip port, which is replaced with `ports.server`. */
-export function configuredServers({ enrolment, retryJoin, ports }: AgentConfig): string[] {
-  const given =
-    enrolment.mode === "auto_config"
-      ? enrolment.serverAddresses
-      : retryJoin.addresses.map((address) => splitHostPort(address).host);
-  return given.map((address) => withPort(address, ports.server));
+/** Returns a function that lists the configured servers, asking the cloud if needed. */
+export function configuredServers(
+  { enrolment, retryJoin, ports }: AgentConfig,
+  platform: CloudPlatform,
+  log: CloudLog,
+): () => Promise<string[]> {
+  const isAutoConfig = enrolment.mode === "auto_config";
+  const addresses = isAutoConfig ? enrolment.serverAddresses : retryJoin.addresses;
+  const cloud = new CloudAddresses({ ...retryJoin, addresses }, platform, log);
+  // Join addresses carry the gossip port, which is replaced with `ports.server`.
+  const withServerPort = (address: string): string =>
+    withPort(isAutoConfig ? address : splitHostPort(address).host, ports.server);
+  return async () => {
+    await cloud.refresh(addresses);
+    return cloud.expand(addresses).addresses.map(withServerPort);
+  };
 }
 
 /** Tries each server until one succeeds. @throws OperationalError that lists why each server failed. */

@@ -7,16 +7,15 @@ import type { Peer, PeerClient } from "../../rpc/peer-door.ts";
 import type { PoolNode } from "../../server/leader/reconcile.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { Meter } from "../../util/instrument.ts";
+import type { Logs } from "../telemetry/logs.ts";
 import { AnchorPool } from "./anchor-pool.ts";
+import type { GossipPool, PoolListener, PoolOptions } from "./gossip-pool.ts";
+import { poolSettings } from "./gossip-settings.ts";
 import { serversOf } from "./known-servers.ts";
 import type { LanPool } from "./lan-pool.ts";
 import type { LeafPool } from "./leaf-pool.ts";
-import type { Logs } from "../telemetry/logs.ts";
-import { resolveAddresses } from "./member-address.ts";
-import type { JoinResult } from "./retry-join.ts";
-import { poolSettings } from "./gossip-settings.ts";
-import type { GossipPool, PoolListener, PoolOptions } from "./gossip-pool.ts";
 import type { PoolConstructors } from "./pool-constructors.ts";
+import type { JoinResult } from "./retry-join.ts";
 
 /** The parts of the agent that its pool uses. */
 export interface PooledAgent {
@@ -49,7 +48,7 @@ export class LanPools {
   readonly leaf: LeafPool | null;
   readonly anchor: AnchorPool | null;
   readonly pool: LanPool;
-  readonly #given: Pick<PoolOptions, "platform" | "defaultPort" | "datacenter">;
+  readonly #given: Pick<PoolOptions, "datacenter">;
 
   /** @throws OperationalError `unsupported` if the platform cannot connect to an anchor. */
   constructor(options: LanPoolsOptions) {
@@ -86,7 +85,7 @@ export class LanPools {
   /** Joins those addresses that have no live member. Does nothing without gossip. @throws as `join` does. */
   async seek(addresses: readonly string[]): Promise<Pick<JoinResult, "contacted" | "failures">> {
     if (this.gossip === null) return { contacted: 0, failures: [] };
-    const { found, failures } = await resolveAddresses(addresses, this.#given);
+    const { found, failures } = await this.gossip.addresses.resolveKnown(addresses);
     const seen = new Set(this.gossip.members.flatMap(({ status, address }) => (status === "alive" ? [address] : [])));
     const strange = found.filter((address) => !seen.has(address));
     const joined = await this.gossip.join(strange, true);

@@ -6,8 +6,8 @@
 import { decodeRequest, encodeAnswer } from "../../codec/gossip-message.ts";
 import { Gossip } from "../../gossip/gossip.ts";
 import type {
-  GossipAnswer,
   Coordinate,
+  GossipAnswer,
   GossipEffect,
   GossipInput,
   MemberEventKind,
@@ -19,21 +19,22 @@ import type {
 import { MachineHost } from "../../host/machine-host.ts";
 import type { Timer, Timers } from "../../host/timers.ts";
 import type { Peers, Platform } from "../../platform.ts";
+import { RefusalLog } from "../../rpc/refusal-log.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { UserMap } from "../../types/records.ts";
+import type { Meter } from "../../util/instrument.ts";
 import { Random, seedOf } from "../../util/random.ts";
 import { toUserMap } from "../../util/user-map.ts";
-import { RefusalLog } from "../../rpc/refusal-log.ts";
 import type { Logger, Logs } from "../telemetry/logs.ts";
-import { plainIp, resolveAddresses, splitHostPort } from "./member-address.ts";
-import { PoolCalls } from "./gossip-calls.ts";
-import { type PoolInstruments, poolInstruments } from "./gossip-metrics.ts";
-import type { Meter } from "../../util/instrument.ts";
+import { WanRejoin } from "../wan/wan-rejoin.ts";
 import { openRequest, sealAnswer } from "./datacenter-label.ts";
 import { rejection } from "./errors.ts";
-import { Joiner, type JoinResult } from "./retry-join.ts";
-import { WanRejoin } from "../wan/wan-rejoin.ts";
+import { PoolCalls } from "./gossip-calls.ts";
+import { poolInstruments, type PoolInstruments } from "./gossip-metrics.ts";
 import type { PoolSettings } from "./gossip-settings.ts";
+import { JoinAddresses } from "./join-addresses.ts";
+import { plainIp, splitHostPort } from "./member-address.ts";
+import { Joiner, type JoinResult } from "./retry-join.ts";
 import { type PoolMemory, SavedMembers } from "./saved-members.ts";
 
 /** A user event. The pool delivers each one once. */
@@ -60,7 +61,7 @@ export interface PoolListener {
 
 /** Settings and dependencies of `GossipPool`. */
 export interface PoolOptions extends PoolSettings {
-  readonly platform: Pick<Platform, "now" | "random" | "blobs" | "resolve">;
+  readonly platform: Pick<Platform, "now" | "random" | "blobs" | "resolve" | "discover">;
   /** The transport to other agents. */
   readonly peers: Peers;
   readonly timers: Timers;
@@ -90,6 +91,7 @@ interface Waiter {
 
 /** A LAN or WAN gossip pool. */
 export class GossipPool {
+  readonly addresses: JoinAddresses;
   readonly #options: PoolOptions;
   readonly #gossip: Gossip;
   readonly #host: MachineHost<GossipInput, GossipEffect>;
@@ -120,6 +122,7 @@ export class GossipPool {
     const { kind, gossip, peers, platform, timers, logs, module, listener } = options;
     this.#options = options;
     this.#log = logs.logger(`${module}.${kind}`);
+    this.addresses = new JoinAddresses(options, logs.logger("agent"));
     const seed = seedOf(platform.random(4));
     this.#gossip = new Gossip({ ...gossip, seed });
     this.#host = new MachineHost({
@@ -175,7 +178,7 @@ export class GossipPool {
       written: retryJoin.addresses,
       intervalMs: retryJoin.intervalMs,
       own: gossip.address,
-      resolve: async (written) => (await resolveAddresses([written], this.#options)).found,
+      resolve: async (written) => (await this.addresses.resolve([written])).found,
       members: () => this.#gossip.members,
       remembered: () => this.#remembered,
       join: (address) => this.join([address], true),
@@ -232,7 +235,7 @@ export class GossipPool {
    * @throws OperationalError `shutting-down` if the pool is leaving or has stopped.
    */
   async join(addresses: readonly string[], ignoreOld: boolean): Promise<JoinResult> {
-    const { found, failures } = await resolveAddresses(addresses, this.#options);
+    const { found, failures } = await this.addresses.resolve(addresses);
     if (found.length === 0 && failures.length > 0) return { contacted: 0, failures, names: new Map() };
     return new Promise((resolve, reject) => {
       this.#ask((ref) => ({ type: "join", ref, addresses: found, ignoreOld }), reject, {
@@ -371,8 +374,7 @@ export class GossipPool {
     if (this.#open.size >= OPEN_REQUESTS_MAX) return { type: "refused", reason: "left", text: "too many requests" };
     const isJoin = message.type === "push-pull" && message.join;
     return new Promise((resolve) => {
-      this.#lastId += 1;
-      this.#open.set(this.#lastId, (answer) => {
+      this.#open.set(++this.#lastId, (answer) => {
         if (isJoin && answer.type === "refused") this.#refusals.note(from, answer.text);
         resolve(answer);
       });
@@ -386,8 +388,7 @@ export class GossipPool {
       reject(new OperationalError("shutting-down", "the agent is not in this pool"));
       return;
     }
-    this.#lastId += 1;
-    const ref = this.#lastId;
+    const ref = ++this.#lastId;
     this.#waiters.set(ref, {
       joined: () => {},
       done: () => {},

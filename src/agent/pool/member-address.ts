@@ -1,6 +1,4 @@
 // Addresses of gossip members: `host:port`, with IPv6 addresses in brackets. User input may omit the port.
-import type { JoinFailure } from "../../gossip/types.ts";
-import type { Platform } from "../../platform.ts";
 import { formatIp, joinHostPort, parseIp } from "../../util/ip-address.ts";
 
 /** Splits an address into its host, without brackets, and its port (0 if missing). */
@@ -41,26 +39,4 @@ function toPlainIp(address: string): string {
   const bare = zone < 0 ? address : address.slice(0, zone);
   const ip = parseIp(bare);
   return ip === null ? bare : formatIp(ip);
-}
-
-/** Resolves hostnames if the platform can, adds default ports and removes duplicates. */
-export async function resolveAddresses(
-  addresses: readonly string[],
-  { platform, defaultPort }: { platform: Pick<Platform, "resolve">; defaultPort: number },
-): Promise<{ found: string[]; failures: JoinFailure[] }> {
-  const failures: JoinFailure[] = [];
-  const found = await Promise.all(
-    addresses.map(async (written) => {
-      const address = withPort(written, defaultPort);
-      const { host, port } = splitHostPort(address);
-      if (parseIp(host) !== null || platform.resolve === undefined) return [address];
-      try {
-        return (await platform.resolve(host)).map((ip) => withPort(ip, port));
-      } catch (error) {
-        failures.push({ address: written, reason: "unreachable", text: (error as Error).message });
-        return [];
-      }
-    }),
-  );
-  return { found: [...new Set(found.flat())], failures };
 }

@@ -1,6 +1,7 @@
 // Joins a pool with retries, through `retry_join` or the members saved before a restart (Serf's rejoin). A join
 // succeeds once any address replies. If that agent knows no server either, server-seeker.ts keeps looking.
 // https://developer.hashicorp.com/consul/docs/reference/agent/configuration-file/join
+import { hideJoinSecrets } from "../../config/cloud-join.ts";
 import type { RetryJoin } from "../../config/config-types.ts";
 import { faultList } from "../../config/definitions/definition-decoder.ts";
 import type { FailureReason, JoinFailure, RefusalReason } from "../../gossip/types.ts";
@@ -77,7 +78,7 @@ export class Joiner {
     const cluster = kind.toUpperCase();
     agentLog.info("Joining cluster...", { cluster });
     for (let failed = 1; !this.#isStopped; failed += 1) {
-      agentLog.info(`(${cluster}) joining`, { [`${kind}_addresses`]: addresses });
+      agentLog.info(`(${cluster}) joining`, { [`${kind}_addresses`]: addresses.map(hideJoinSecrets) });
       const error = await this.#attempt(addresses, cluster);
       if (error === null || this.#isStopped) return;
       if (attemptsMax > 0 && failed > attemptsMax) {

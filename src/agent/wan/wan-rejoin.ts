@@ -2,12 +2,13 @@
 // run, until a server of that datacenter is alive in the pool. This finds a datacenter even if the server that we
 // joined through had already reaped it. It also reconnects two datacenters that reaped each other. An address is logged
 // once when it fails and once when it is back.
+import { isCloudEntry } from "../../config/cloud-join.ts";
 import type { MemberView } from "../../gossip/types.ts";
 import type { Timer, Timers } from "../../host/timers.ts";
 import { OperationalError } from "../../types/error.ts";
-import type { Logger } from "../telemetry/logs.ts";
 import { joinError, type JoinResult } from "../pool/retry-join.ts";
 import type { PoolMemory } from "../pool/saved-members.ts";
+import type { Logger } from "../telemetry/logs.ts";
 
 /** Dependencies of `WanRejoin`. */
 export interface PoolKeeperOptions {
@@ -74,7 +75,9 @@ export class WanRejoin {
   /** Returns an entry's addresses, resolving it again if any of them is missing from the pool. */
   async #resolved(written: string): Promise<readonly string[]> {
     const before = this.#addresses.get(written) ?? [];
-    if (before.length > 0 && before.every((address) => this.#isSeen(address))) return before;
+    // A cloud lists only this datacenter's servers until another datacenter has started.
+    const expectsMore = isCloudEntry(written) && new Set(this.#options.members().map(({ tags }) => tags.dc)).size < 2;
+    if (!expectsMore && before.length > 0 && before.every((address) => this.#isSeen(address))) return before;
     const found = await this.#options.resolve(written);
     if (found.length > 0) this.#addresses.set(written, found);
     return found.length > 0 ? found : before;

@@ -1,7 +1,7 @@
 // `agent`: validates the arguments and hands them to the runtime, which runs the agent.
 import { agentUsage, parseAgentFlags } from "../../config/agent-flags.ts";
-import type { Command } from "../command.ts";
-import { program } from "../command.ts";
+import { hideJoinSecrets } from "../../config/cloud-join.ts";
+import { type Command, program } from "../command.ts";
 import { helpHint } from "../help.ts";
 
 export const agent: Command = {
@@ -21,7 +21,7 @@ export const agent: Command = {
     const extra = parsed.values.args;
     if (extra.length > 0) {
       const how = "options begin with a dash and take their values after =, as in -server=true";
-      call.warn(`==> Unexpected extra arguments: [${extra.join(" ")}]: ${how}`);
+      call.warn(`==> Unexpected extra arguments: [${extra.map(hideJoinSecrets).join(" ")}]: ${how}`);
       return 1;
     }
     return call.io.runAgent(call.args);

@@ -1,6 +1,5 @@
 // `validate`: checks configuration files as the agent would, without starting one.
 import { bootstrapEntries } from "../../agent/serving/bootstrap-config-entries.ts";
-import { refuseUnsupported } from "../../agent/unsupported-settings.ts";
 import type { ConfigFormat } from "../../config/merge.ts";
 import { buildConfig } from "../../config/agent-config.ts";
 import { tlsSettingInUse } from "../../config/tls-config.ts";
@@ -53,13 +52,12 @@ const someMachine: MachineInfo = {
   interfaces: [{ name: "eth0", address: "10.0.0.1", prefixBits: 8, loopback: false }],
 };
 
-/** Returns the warnings. @throws CliError listing every error, or OperationalError for unsupported settings. */
+/** Returns the warnings. @throws CliError listing every error, or OperationalError for a bad bootstrap entry. */
 async function judge(call: Invocation, format: ConfigFormat | null): Promise<string[]> {
   const { sources, warnings } = await readConfigFiles(call.io, call.args, format);
   const { hostname, interfaces } = call.io.machine?.() ?? someMachine;
   const result = buildConfig({ sources, flags: null, hostname, interfaces, enterpriseKeys: "warn" });
   if ("errors" in result) throw new CliError(result.errors.join("\n"));
-  refuseUnsupported(result.config);
   bootstrapEntries(result.config);
   if (tlsSettingInUse(result.config) !== null && !call.flags.bool("skip-certificates"))
     await call.io.checkCertificates?.(result.config);
