@@ -14,6 +14,12 @@ export function duration(ms: number): string {
   return seconds < 172_800 ? `${Math.floor(seconds / 3600)} h` : `${Math.floor(seconds / 86_400)} d`;
 }
 
+/** Like `duration`, but keeps the smaller unit for longer, so that "119 min" does not become "1 h". */
+export function countdown(ms: number): string {
+  const seconds = Math.floor(ms / 1000);
+  return seconds < 180 ? `${seconds} s` : seconds < 10_800 ? `${Math.floor(seconds / 60)} min` : duration(ms);
+}
+
 export const size = (bytes: number): string => (bytes < 1024 ? `${bytes} B` : `${(bytes / 1024).toFixed(1)} KiB`);
 
 /** "2026-12-24 14:28:03", in the reader's zone. */

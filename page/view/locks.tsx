@@ -9,7 +9,7 @@ import { canWrite, may } from "../data/reads.ts";
 import { type Session, sessionFeed } from "../data/store.ts";
 import { isFolder } from "../model/keys.ts";
 import { textFilter } from "../model/search.ts";
-import { byName, count, duration } from "../model/words.ts";
+import { byName, count, countdown } from "../model/words.ts";
 import { ask } from "./dialog.tsx";
 import { Icon } from "./marks.tsx";
 import { Bar, Button, Copy, Empty, Filter, Head, NodeLink, Shown } from "./parts.tsx";
@@ -17,7 +17,7 @@ import { Denied, Missing, readRule } from "./sign-in.tsx";
 import { Table } from "./table.tsx";
 
 const ttlOf = ({ ID, TTL }: Session, left?: ReadonlyMap<string, number>): string =>
-  left?.has(ID) ? `${TTL}, expires in ${duration(left.get(ID)!)}` : TTL || "none";
+  left?.has(ID) ? `${TTL}, ${countdown(left.get(ID)!)} left` : TTL || "none";
 
 function EndSession({ session: { ID, Name, Node, Behavior }, locks }: { session: Session; locks?: number }) {
   const end = (): void =>
@@ -39,7 +39,7 @@ export const Sessions = ({ rows, left }: { rows: readonly Session[]; left?: Read
       { title: "Session", cell: ({ Name, ID }) => Name || ID.slice(0, 8) },
       { title: "ID", class: "wide", cell: ({ ID }) => <Copy text={ID} /> },
       { title: "Node", cell: ({ Node }) => <NodeLink name={Node} /> },
-      { title: "TTL", class: "l end dim", cell: (session) => ttlOf(session, left) },
+      { title: "TTL", class: "m end dim", cell: (session) => ttlOf(session, left) },
       { title: "Actions", class: "xs end controls", cell: (session) => <EndSession session={session} /> },
     ]}
   />
@@ -130,7 +130,7 @@ export function Locks({ name: folder }: { name: string }) {
             { title: "Holder", cell: (lock) => <Holder id={lock.Session!} /> },
             {
               title: "TTL",
-              class: "l end dim wide",
+              class: "m end dim wide",
               cell: (lock) => holderOf(lock) && ttlOf(holderOf(lock)!, left),
             },
             {

@@ -267,7 +267,7 @@ test("page: shows locks and their time left, and never lists all of a very large
   const lists: string[] = [];
   visitor.page.on("request", (request) => /\/v1\/kv\/|of=kv/.test(request.url()) && lists.push(request.url()));
   await visitor.page.goto(`${agent.base}/ui/dc1/locks`);
-  await visitor.sees(/jobs\/leader.*nightly.*1h, expires in 1 h/, "tr");
+  await visitor.sees(/jobs\/leader.*nightly.*1h, 11\d min left/, "tr");
   await visitor.goTo("kv/");
   await visitor.sees("jobs/", "tr");
   assert.deepEqual(
