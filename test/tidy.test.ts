@@ -15,6 +15,7 @@ const ORDER: readonly string[] = [
   "cli",
   "index",
   "http",
+  "migration",
   "agent",
   "server",
   "login",

@@ -170,7 +170,13 @@ class AgentProcess {
         listenGateway(async () => (await started).gateway, at),
       );
     }
-    const running = await createAgent({ config, platform, stopped: end, introToken: () => readIntroToken(config) });
+    const running = await createAgent({
+      config,
+      platform,
+      stopped: end,
+      introToken: () => readIntroToken(config),
+      migration: async (agent) => (await import("./migration.ts")).loadMigration(agent),
+    });
     this.#running = running;
     made(running);
     // Run any timer that fired while the agent was starting.

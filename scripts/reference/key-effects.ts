@@ -54,6 +54,11 @@ export const keyEffects: Record<string, Record<string, string>> = {
     "autopilot.min_quorum": "The fewest voters that cleanup may leave. It always leaves three.",
     "autopilot.server_stabilization_time":
       "How long a server must be healthy before promotion, or failed before removal.",
+    "migration.consul_address":
+      "The URL at which this server reaches Consul during a [migration](../operating/moving-from-consul.md).",
+    "migration.consul_token": "A management token of that Consul.",
+    "migration.consul_ca_file": "The CA certificate for an https address.",
+    "migration.copy_interval": "How often the leader reads Consul's snapshot.",
     "witness.address": "The URL of the Worker that hosts the [witness](../operating/witness.md).",
     "witness.token": "That Worker's secret.",
     "config_entries.bootstrap": "Config entries that the primary creates if they are missing.",

@@ -32,6 +32,7 @@ import type { Encryption } from "./keys/encryption.ts";
 import { KEYRING_EVENT } from "./keys/keyring-pool.ts";
 import { Keyring } from "./keys/keyring.ts";
 import { LocalAgent } from "./local/local-agent.ts";
+import { AgentMigration, type MigrationLoader } from "./migration.ts";
 import { PeerNetwork } from "./peer-network.ts";
 import { LanPools } from "./pool/choose-lan-pool.ts";
 import { CoordinateSync } from "./pool/coordinate-sync.ts";
@@ -64,6 +65,8 @@ export interface AgentOptions {
   stopped(exitCode: number): void;
   /** Reads the intro token. A runtime sets it if it has added the settings from auto_config to `config`. */
   introToken?(): string;
+  /** Set by a runtime that can migrate from Consul. */
+  migration?: MigrationLoader | undefined;
 }
 
 /** One agent. */
@@ -80,6 +83,7 @@ export class Agent implements Topology {
   readonly resolver: TokenResolver | null;
   readonly gate: Gate;
   readonly route: Route;
+  readonly migration: AgentMigration;
   readonly keyring: Keyring;
   readonly certificates: AgentCertificates;
   readonly local: LocalAgent;
@@ -99,7 +103,10 @@ export class Agent implements Topology {
   readonly #stopped: (exitCode: number) => void;
   readonly sleeps = (datacenter: string): boolean => this.wan?.sleeps(datacenter) ?? this.lan.gossip === null;
 
-  constructor({ config, platform, bootstrap, stopped, introToken }: AgentOptions, ways: PoolConstructors | null) {
+  constructor(
+    { config, platform, bootstrap, stopped, introToken, migration }: AgentOptions,
+    ways: PoolConstructors | null,
+  ) {
     const { telemetry, nodeName, timings, defaultQueryTimeMs: waitMs } = config;
     this.config = config;
     this.platform = platform;
@@ -120,6 +127,7 @@ export class Agent implements Topology {
     this.wan = config.server ? this.#makeWan(ways) : null;
     this.#role = this.wan === null ? this.#makeClientRole() : this.#makeServerRole(this.wan.router, bootstrap);
     if (config.server) this.resolver?.useServer(this.server, () => this.local.serverUp());
+    this.migration = new AgentMigration(this, migration);
     this.route = this.#makeRoute();
     this.#network.serveRequests(this);
     const { route, encryption } = this;
@@ -160,6 +168,7 @@ export class Agent implements Topology {
       requests: this.#instruments.requests,
       callFailed: ({ address }) => this.#instruments.callFailed(address),
       holdMs: config.performance.rpcHoldTimeoutMs,
+      front: this.migration.isSupported ? this.migration : undefined,
     });
   }
 
@@ -260,6 +269,10 @@ export class Agent implements Topology {
     return this.#network.encryption;
   }
 
+  get peerClient(): PeerClient {
+    return this.#network.client;
+  }
+
   get memberClient(): PeerClient {
     return this.#network.memberClient;
   }
@@ -285,6 +298,7 @@ export class Agent implements Topology {
     // The pool starts first, because a new leader asks it for the members at once.
     await this.lan.pool.start(await this.#role.loadTags());
     await this.#role.start();
+    this.migration.start();
     this.certificates.start();
     await this.wan?.start(this.#serverRole?.tags);
     await this.local.start();
@@ -407,6 +421,7 @@ export class Agent implements Topology {
     this.#coordinate.stop();
     this.certificates.stop();
     this.#clientRole?.stop();
+    this.migration.stop();
     this.route.stop();
     await Promise.all([this.lan.pool.stop(), this.wan?.stop()]);
     await this.local.stop();

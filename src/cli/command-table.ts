@@ -24,6 +24,7 @@ import { leave } from "./commands/leave.ts";
 import { lock } from "./commands/lock.ts";
 import { maint } from "./commands/maint.ts";
 import { members } from "./commands/members.ts";
+import { migrateCommands } from "./commands/migrate.ts";
 import { monitor } from "./commands/monitor.ts";
 import { operatorAutopilot } from "./commands/operator-autopilot.ts";
 import { operatorPrimary } from "./commands/operator-primary.ts";
@@ -44,6 +45,7 @@ const groups: readonly Command[] = [
   { name: "catalog", synopsis: "Reads the catalog of nodes and services" },
   { name: "config", synopsis: "Reads and writes configuration entries" },
   { name: "kv", synopsis: "Reads and writes the key-value store" },
+  { name: "migrate", synopsis: "Moves a running datacenter from Consul, and back" },
   { name: "operator", synopsis: "Tools for cluster operators" },
   { name: "operator autopilot", synopsis: "Shows and changes the autopilot configuration" },
   { name: "operator primary", synopsis: "Shows and moves the primary datacenter" },
@@ -78,6 +80,7 @@ export const commandTable: readonly Command[] = [
   lock,
   maint,
   members,
+  ...migrateCommands,
   monitor,
   ...operatorAutopilot,
   ...operatorPrimary,

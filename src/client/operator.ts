@@ -1,6 +1,7 @@
 // Raft, autopilot and the keyring: https://developer.hashicorp.com/consul/api-docs/operator
-import { parseJson } from "./json.ts";
+import type { MigrationOutcome, MigrationStatus, MigrationStep } from "../types/migration.ts";
 import type { CasOptions } from "./config.ts";
+import { parseJson } from "./json.ts";
 import type { Method, Read, ReadOptions, RequestOptions, Transport } from "./transport.ts";
 import type {
   AutopilotConfiguration,
@@ -21,6 +22,13 @@ export interface KeyringOptions extends RequestOptions {
 }
 
 export interface OperatorArea {
+  /** The status of the migration from Consul. Proconsul only. */
+  migration(options?: RequestOptions): Promise<MigrationStatus>;
+  /** Takes a step of that migration. `timeout` limits how long writes are held, such as "15s". Proconsul only. */
+  migrate(
+    step: MigrationStep,
+    options?: RequestOptions & { force?: boolean; dryRun?: boolean; timeout?: string },
+  ): Promise<MigrationOutcome>;
   raftConfiguration(options?: ReadOptions): Promise<Read<RaftConfiguration>>;
   /** Removes a server by its id or its `address:port`. */
   raftRemovePeer(peer: { id: string } | { address: string }, options?: RequestOptions): Promise<void>;
@@ -65,6 +73,13 @@ export function operatorArea(transport: Transport): OperatorArea {
       (await transport.read<RaftRecoveryPlan>("operator/raft/recovery", options)).value,
     raftRecover: ({ Lead, LastIndex }, options) =>
       transport.write("PUT", "operator/raft/recovery", options, { lead: Lead, index: LastIndex }),
+    migration: async (options) => (await transport.read<MigrationStatus>("operator/migration", options)).value,
+    migrate: (step, { force, dryRun, timeout, ...options } = {}) =>
+      transport.write("PUT", `operator/migration/${step}`, options, {
+        force: force || undefined,
+        "dry-run": dryRun || undefined,
+        timeout,
+      }),
     replication: async (options) => (await transport.read<ReplicationStatus>("operator/replication", options)).value,
     primary: async (options) => (await transport.read<PrimaryStatus>("operator/primary", options)).value,
     primaryPlan: async (to, options) =>

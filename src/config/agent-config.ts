@@ -29,6 +29,7 @@ import { enrolmentConfig } from "./enrolment.ts";
 import { kvReplicationOf } from "./kv-replication.ts";
 import { parseLogLevel } from "./log-level.ts";
 import { type ConfigSource, type EnterpriseKeys, mergeSources } from "./merge.ts";
+import { migrationOf } from "./migration.ts";
 import { remoteDatacenters } from "./remote-datacenters.ts";
 import { SettingReader } from "./setting-reader.ts";
 import type { RawObject } from "./syntax/raw-value.ts";
@@ -184,6 +185,7 @@ function assemble({ reader, hostname, dev, ports, addresses: resolved, resolver,
     anchor: anchorOf(joined),
     remoteDatacenters: remoteDatacenters(reader),
     witness: witnessOf(reader, datacenter),
+    migration: migrationOf(reader),
     gatewayToken: reader.string("gateway_token"),
     rejoinAfterLeave: reader.bool("rejoin_after_leave"),
     leaveOnTerminate: reader.bool("leave_on_terminate", !server),

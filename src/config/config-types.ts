@@ -8,6 +8,7 @@ import type { CheckDefinition, ServiceDefinition } from "./definitions/service-d
 import type { WatchDefinition } from "./definitions/watch-definition.ts";
 import type { EnrolmentConfig } from "./enrolment.ts";
 import type { LogLevel } from "./log-level.ts";
+import type { MigrationConfig } from "./migration.ts";
 import type { Settings } from "./settings.ts";
 import type { RawObject } from "./syntax/raw-value.ts";
 import type { SyslogConfig } from "./syslog.ts";
@@ -332,6 +333,7 @@ export interface AgentConfig {
   remoteDatacenters: RemoteDatacenter[];
   /** The address and token of a two-server datacenter's witness, or null. */
   witness: { address: string; token: string } | null;
+  migration: MigrationConfig | null;
   /** The token that this server's gateway requires, or that a client agent presents to its anchor. "" for none. */
   gatewayToken: string;
   rejoinAfterLeave: boolean;

@@ -247,7 +247,13 @@ function gossip(pool: "LAN" | "WAN", each: GossipPoolConfig | null): Record<stri
 }
 
 /** Settings that Consul lacks are shown only when set. */
-function gateways({ remoteDatacenters, gatewayToken, ports, witness }: AgentConfig): Record<string, unknown> {
+function gateways({
+  remoteDatacenters,
+  gatewayToken,
+  ports,
+  witness,
+  migration,
+}: AgentConfig): Record<string, unknown> {
   const shown = remoteDatacenters.map(({ name, address, token, sleeps = false }) => ({
     Name: name,
     Address: address,
@@ -257,6 +263,7 @@ function gateways({ remoteDatacenters, gatewayToken, ports, witness }: AgentConf
   return {
     ...(shown.length === 0 ? {} : { RemoteDatacenters: shown }),
     ...(witness === null ? {} : { Witness: { Address: witness.address, Token: witness.token === "" ? "" : hidden } }),
+    ...(migration === null ? {} : { Migration: { ConsulAddress: migration.address, ConsulToken: hidden } }),
     ...(ports.gateway > 0 ? { GatewayPort: ports.gateway } : {}),
     ...(gatewayToken === "" ? {} : { GatewayToken: hidden }),
   };

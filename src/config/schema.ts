@@ -99,6 +99,8 @@ add("supported", "ports.", "int", {
 });
 add("supported", "", "any-maps", { remote_datacenters: { reload } });
 add("supported", "witness.", "string", names("address token"));
+add("supported", "migration.", "string", names("consul_address consul_token consul_ca_file"));
+add("supported", "migration.", "duration", { copy_interval: { default: "5m" } });
 add("supported", "", "string", { gateway_token: { reload } });
 // gRPC serves Envoy and dataplanes, which this build does not support. On servers, grpc_tls defaults to 8503.
 add("accepted", "ports.", "int", {

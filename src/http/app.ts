@@ -1,7 +1,9 @@
 // The HTTP API: a Hono app built from the route table. `handle` maps a plain request to a plain reply, and is
 // synchronous unless it has to wait. `fetch` does the same for a web `Request`.
 import { Hono } from "hono";
+import { isRelayedPath } from "../agent/actions/migration.ts";
 import type { Agent } from "../agent/agent.ts";
+import { isMigrating } from "../rpc/errors.ts";
 import { OperationalError } from "../types/error.ts";
 import { AuditLog } from "./audit-log.ts";
 import { Context } from "./context.ts";
@@ -9,6 +11,7 @@ import { Cors } from "./cors.ts";
 import { errorReply } from "./errors.ts";
 import { Guard } from "./guard.ts";
 import { acceptsGzip, gzipped, isLarge } from "./gzip.ts";
+import { frontReply } from "./migration.ts";
 import { isPagePath, pageReply } from "./page.ts";
 import { QueryString } from "./query-string.ts";
 import { type KeptReply, HttpReplyCache } from "./reply-cache.ts";
@@ -176,7 +179,8 @@ export class HttpApp {
     const metricsOf = (row: RouteRow): RouteMetrics =>
       new RouteMetrics(this.#agent.metrics, row, this.#agent.config.nodeName);
     const served = new Map([...methods].map(([method, row]) => [method as string, { row, metrics: metricsOf(row) }]));
-    const { platform, resolver } = this.#agent;
+    const { platform, resolver, migration } = this.#agent;
+    const isRelayed = isRelayedPath(path);
     return (request) => {
       const found = served.get(request.method);
       if (found === undefined) {
@@ -189,6 +193,7 @@ export class HttpApp {
       const { target } = request;
       const question = target.indexOf("?");
       const rawPath = question < 0 ? target : target.slice(0, question);
+      let relayable: Context | null = null;
       try {
         const tail = wildcard ? decodeTail(rawPath.slice(tailAt)) : "";
         const context = new Context(
@@ -199,17 +204,34 @@ export class HttpApp {
         );
         refuseEnterprise(context);
         if (resolver !== null && question >= 0 && context.query.has("token")) resolver.warnings.tokenInQuery();
+        if (isRelayed && migration.isInFront) return this.#fromConsul(context, found, startedMs);
+        if (isRelayed) relayable = context;
         const answer = row.handle(context);
         if (answer instanceof Promise)
           return answer.then(
             (late) => this.#answered(context, late, metrics, startedMs),
-            (error) => this.#failed(request, error, metrics, startedMs),
+            (error) =>
+              isRelayed && isMigrating(error)
+                ? this.#fromConsul(context, found, startedMs)
+                : this.#failed(request, error, metrics, startedMs),
           );
         return this.#answered(context, answer, metrics, startedMs);
       } catch (error) {
+        if (relayable !== null && isMigrating(error)) return this.#fromConsul(relayable, found, startedMs);
         return this.#failed(request, error, metrics, startedMs);
       }
     };
+  }
+
+  #fromConsul(
+    context: Context,
+    { row, metrics }: { row: RouteRow; metrics: RouteMetrics },
+    startedMs: number,
+  ): Promise<Reply> {
+    return frontReply(this.#agent, context, row, startedMs).then(
+      (answer) => this.#answered(context, answer, metrics, startedMs),
+      (error) => this.#failed(context.request, error, metrics, startedMs),
+    );
   }
 
   #answered(context: Context, answer: Reply, metrics: RouteMetrics, startedMs: number): Reply | Promise<Reply> {

@@ -26,10 +26,10 @@ import { cachedReply, cacheUse } from "./cache-control.ts";
 import { HttpError } from "./errors.ts";
 import { asIs, type Encoding } from "./json-encoding.ts";
 import type { QueryString } from "./query-string.ts";
+import { readOptionsOf } from "./read-options.ts";
 import { agedReply, emptyReply, jsonReply, LAST_CONTACT, prepared, type Reply, SharedReply } from "./reply.ts";
 import type { HttpRequest } from "./request.ts";
 import { tokenOf } from "./token.ts";
-import { readOptionsOf } from "./read-options.ts";
 
 /** The default size limit for a JSON body. */
 const BODY_BYTES_MAX = 512 * 1024;
@@ -54,6 +54,8 @@ export class Context implements Origin {
   /** Set by a read whose reply the app may cache by target. Each reuse must satisfy `consistency`. */
   kept: { readonly shared: SharedRead<unknown>; readonly consistency: Consistency } | null = null;
   readonly #tokens: Agent["tokens"];
+  /** Kept because a migration can make a request run twice. */
+  #body: Promise<Uint8Array> | null = null;
 
   constructor(agent: Agent, request: HttpRequest, query: QueryString, tail: string) {
     this.agent = agent;
@@ -66,7 +68,9 @@ export class Context implements Origin {
 
   /** The context for one part of this request, with its own parameters. */
   nested(query: QueryString, tail: string): Context {
-    return new Context(this.agent as Agent, this.request, query, tail);
+    const context = new Context(this.agent as Agent, this.request, query, tail);
+    context.#body = this.#body;
+    return context;
   }
 
   /** The requested datacenter, or "" for the local one. `?datacenter=` overrides `?dc=`. */
@@ -90,7 +94,11 @@ export class Context implements Origin {
 
   /** The whole body. @throws OperationalError `payload-too-large`. */
   body(limitBytes: number): Promise<Uint8Array> {
-    return this.request.body(limitBytes);
+    if (this.#body === null) return (this.#body = this.request.body(limitBytes));
+    return this.#body.then((bytes) => {
+      if (bytes.length <= limitBytes) return bytes;
+      throw new OperationalError("payload-too-large", `Request body too large, max size: ${limitBytes} bytes`);
+    });
   }
 
   /**
@@ -102,7 +110,7 @@ export class Context implements Origin {
     failed = "Request decode failed",
     limitBytes: number = BODY_BYTES_MAX,
   ): Promise<T> {
-    const bytes = await this.request.body(limitBytes);
+    const bytes = await this.body(limitBytes);
     try {
       return decode(decoder, parseJsonBody(text(bytes)));
     } catch (error) {
@@ -116,7 +124,7 @@ export class Context implements Origin {
     failed = "Request decode failed",
     limitBytes: number = BODY_BYTES_MAX,
   ): Promise<T> {
-    const bytes = await this.request.body(limitBytes);
+    const bytes = await this.body(limitBytes);
     try {
       return decode(decoder, bytes.length === 0 ? undefined : parseJsonBody(text(bytes)));
     } catch (error) {

@@ -11,6 +11,7 @@ const STATUS: Partial<Record<ErrorCode, number>> = {
   "permission-denied": 403,
   "rate-limited": 429,
   conflict: 409,
+  migrating: 503,
   "shutting-down": 503,
 };
 

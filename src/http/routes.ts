@@ -3,8 +3,8 @@ import { aclRightsRoutes } from "./acl-rights.ts";
 import { aclRoutes } from "./acl.ts";
 import { agentCheckRoutes } from "./agent-checks.ts";
 import { agentServiceRoutes } from "./agent-services.ts";
-import { caRoutes } from "./ca.ts";
 import { agentRoutes } from "./agent.ts";
+import { caRoutes } from "./ca.ts";
 import { catalogRoutes } from "./catalog.ts";
 import { configRoutes } from "./config.ts";
 import { coordinateRoutes } from "./coordinate.ts";
@@ -17,6 +17,7 @@ import { kvRoutes } from "./kv.ts";
 import { meshDataRoutes } from "./mesh-data.ts";
 import { meshRoutes } from "./mesh.ts";
 import { metricsRoutes } from "./metrics.ts";
+import { migrationRoutes } from "./migration.ts";
 import { operatorRoutes } from "./operator.ts";
 import { pageRoutes } from "./page.ts";
 import { queryRoutes } from "./query.ts";
@@ -46,6 +47,7 @@ export const routes: readonly RouteRow[] = [
   ...configRoutes,
   ...operatorRoutes,
   ...federationRoutes,
+  ...migrationRoutes,
   ...snapshotRoutes,
   ...internalRoutes,
   ...pageRoutes,

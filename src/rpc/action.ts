@@ -19,6 +19,8 @@ export interface ActionEndpoint<A, R, S = unknown> extends Guarded<A, R, S> {
   readonly isWrite: boolean;
   /** How long a forwarded call may take. By default as long as a command. */
   readonly timeoutMs?: number;
+  /** A forwarded call ends as soon as its server seems lost, instead of waiting for the timeout. */
+  readonly endsWithServer?: true;
   /** Converts a result that is not plain data for a call between agents. */
   readonly wire?: {
     pack(value: R, agent: S): unknown;

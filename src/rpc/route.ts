@@ -12,6 +12,7 @@ import type { Answer, Consistency, SharedRead } from "./answer.ts";
 import type { Authority, Topology } from "./authority.ts";
 import { callAction, callCommand, callQuery, type CallTarget } from "./call.ts";
 import type { DatacenterRouter } from "./datacenter-router.ts";
+import { isMigrating } from "./errors.ts";
 import type { Gate } from "./gate.ts";
 import { isSilence, type Question } from "./kept-answer.ts";
 import type { Peer, PeerClient } from "./peer-door.ts";
@@ -40,6 +41,14 @@ export interface RouteOptions extends UpstreamHost {
   now(): number;
   /** How long a request may wait for a leader (`rpc_hold_timeout`). */
   readonly holdMs: number;
+  /** Passes the agent's own requests to Consul during a migration. */
+  readonly front?: { readonly isInFront: boolean; load(): Promise<OwnFront> } | undefined;
+}
+
+/** Serves a request from Consul, or with `here` if the store is the source of truth by now. */
+export interface OwnFront {
+  query<A, R>(request: QueryRequest<A, R>, here: () => Answer<R> | Promise<Answer<R>>): Promise<Answer<R>>;
+  command<A, R>(request: CommandRequest<A, R>, here: () => R | Promise<R>): Promise<R>;
 }
 
 /**
@@ -122,6 +131,13 @@ export class Route {
       return this.cached(request, { key, ask: (options) => this.query({ ...request, read: options }) });
     }
     this.#count(request);
+    if (request.source !== undefined) return this.#freshEnough(request);
+    const here = (): Answer<R> | Promise<Answer<R>> => this.#freshEnough(request);
+    return this.#orFront(here, (front) => front.query(request, here));
+  }
+
+  #freshEnough<A, R>(request: QueryRequest<A, R>): Answer<R> | Promise<Answer<R>> {
+    const { read } = request;
     const answer = this.#query(request);
     return read.maxStaleMs === undefined ? answer : andThen(answer, (stale) => this.#unlessTooStale(request, stale));
   }
@@ -202,6 +218,12 @@ export class Route {
   /** @throws OperationalError as `query`, or `outcome-unknown` if the write may still be applied. */
   command<A, R>(request: CommandRequest<A, R>): R | Promise<R> {
     this.#count(request);
+    if (request.source !== undefined) return this.#command(request);
+    const here = (): R | Promise<R> => this.#command(request);
+    return this.#orFront(here, (front) => front.command(request, here));
+  }
+
+  #command<A, R>(request: CommandRequest<A, R>): R | Promise<R> {
     const server = this.#isRemote(request) ? null : this.#server;
     if (request.read.consistency === "stale") {
       const here = (own: Authority): R | Promise<R> => own.command(request);
@@ -284,6 +306,23 @@ export class Route {
     if (isReceived !== true) this.#options.requests?.add(1);
   }
 
+  /** Runs one of the agent's own requests. The HTTP API does the same for those of clients. */
+  #orFront<T>(here: () => T | Promise<T>, there: (front: OwnFront) => Promise<T>): T | Promise<T> {
+    const { front } = this.#options;
+    if (front === undefined) return here();
+    if (front.isInFront) return front.load().then(there);
+    const refused = (error: unknown): Promise<T> => {
+      if (isMigrating(error)) return front.load().then(there);
+      throw error;
+    };
+    try {
+      const result = here();
+      return result instanceof Promise ? result.catch(refused) : result;
+    } catch (error) {
+      return refused(error);
+    }
+  }
+
   #isRemote({ datacenter }: Origin): boolean {
     return datacenter !== "" && datacenter !== this.#options.topology.datacenter;
   }
@@ -303,6 +342,7 @@ export class Route {
       const timeoutMs = server === null ? options.limits.settings.rpcClientTimeoutMs : 0;
       const reply = call({ client, peer, leaderOnly: server !== null, holdMs, timeoutMs }, request);
       if (server === null) reply.catch(() => options.callFailed?.(peer));
+      if (endpoint.kind === "action" && endpoint.endsWithServer) return whileUpstream(options, peer, isWrite, reply);
       // Two cases skip `whileUpstream`. On a server, the batcher already watches the leader. And an action such as a
       // restore can keep a healthy server busy for so long that it seems lost.
       return server !== null || endpoint.kind === "action" ? reply : whileUpstream(options, peer, isWrite, reply);

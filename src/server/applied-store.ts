@@ -125,9 +125,10 @@ export class AppliedStore {
     this.#restoring.passed(entry);
     const command = entry.kind === "command" ? ((pending?.command ?? decode(entry.data)) as LoggedCommand) : null;
     if (command === null || command.type === "server.restore") return this.#applyOther(command, entry, pending);
-    const index = entry.index + this.#indexOffset;
     const committedMs = platform.now();
-    const { result, changes, topics } = this.#state.apply(index, command);
+    const { result, changes, topics } = this.#state.apply(entry.index + this.#indexOffset, command);
+    const index = this.#state.lastIndex;
+    this.#indexOffset = index - entry.index;
     const appliedMs = platform.now();
     instruments.applied(command, appliedMs - committedMs);
     if (pending !== null) {
@@ -138,7 +139,8 @@ export class AppliedStore {
     if (changes.length > 0) this.#record(index, command, changes);
     host.applied(entry.index);
     if (topics.length > 0) host.changed(changes, topics, index);
-    if (result.ok || result.error.code !== "outcome-unknown") pending?.settle(result);
+    if (result.ok || (result.error.code !== "outcome-unknown" && result.error.code !== "migrating"))
+      pending?.settle(result);
     else pending?.failed(refused(result.error));
     host.commandDone(entry.data.length);
   }

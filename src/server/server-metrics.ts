@@ -80,6 +80,8 @@ const APPLIES: Record<Command["type"], readonly [name: string, op: string]> = {
   "virtual-ip.assign": ["virtual_ip", "assign"],
   "ca.set": ["ca", "set"],
   "level.set": ["level", "set"],
+  "migration.set": ["migration", "set"],
+  "migration.copy": ["migration", "copy"],
 };
 
 /** The counters and samples that a server updates. */

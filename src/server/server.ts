@@ -12,8 +12,11 @@ import type { Peer, PeerDoor } from "../rpc/peer-door.ts";
 import type { CommandRequest, QueryRequest } from "../rpc/request.ts";
 import type { CommandValue } from "../state/command.ts";
 import { AUTHOR_LEVEL, JOURNAL_TOPICS } from "../state/journal.ts";
+import { isFrozen } from "../state/migration.ts";
 import type { StateStore } from "../state/store.ts";
+import type { RowChange } from "../state/table-descriptor.ts";
 import { Watches } from "../state/watch.ts";
+import type { Migration } from "../types/migration.ts";
 import { assert } from "../util/assert.ts";
 import { Random, seedOf } from "../util/random.ts";
 import { AclDuties } from "./acl/acl-duties.ts";
@@ -29,6 +32,7 @@ import { careSettings, healthThresholds } from "./group/autopilot-settings.ts";
 import { RaftMembers } from "./group/raft-members.ts";
 import { LeaderDuties } from "./leader/leader-duties.ts";
 import { ServerLeadership } from "./leadership.ts";
+import { checkFence } from "./migration-fence.ts";
 import { Blocking, type BlockingHost } from "./reads/blocking.ts";
 import { QueryMetrics } from "./reads/query-metrics.ts";
 import { ReadCache } from "./reads/read-cache.ts";
@@ -213,10 +217,16 @@ export class Server implements Authority, BlockingHost {
 
   #command<A, R>(request: CommandRequest<A, R>): R | Promise<R> {
     const { gate, writes } = this;
-    if (request.read.consistency === "stale") return gate.run(request, this.state, () => writes.answer(request));
+    const { endpoint } = request;
+    if (request.read.consistency === "stale") {
+      checkFence(this.state, endpoint, false);
+      return gate.run(request, this.state, () => writes.answer(request));
+    }
     this.#instruments.requests.add(1);
-    const run = (): R | Promise<R> =>
-      gate.run(request, this.state, ({ accessorId }) => writes.run(request, accessorId));
+    const run = (): R | Promise<R> => {
+      checkFence(this.state, endpoint, endpoint.allowsStale !== true);
+      return gate.run(request, this.state, ({ accessorId }) => writes.run(request, accessorId));
+    };
     return this.sure ? run() : this.reads.confirmed(run);
   }
 
@@ -313,6 +323,16 @@ export class Server implements Authority, BlockingHost {
     this.group.changed();
   }
 
+  #migrationChanged({ before, after }: RowChange<Migration>): void {
+    // Answers now come from elsewhere, or have other indexes.
+    this.cache.clear();
+    this.#blocking.replaced();
+    if (!this.leading || isFrozen(before) === isFrozen(after)) return;
+    this.#duties.restart();
+    this.aclDuties.stop();
+    this.aclDuties.start();
+  }
+
   #addressOf(id: string): string | null {
     if (this.group.recovery.isDropped(id)) return null;
     const configured = findServer(this.#running.raft.configuration, id)?.address;
@@ -333,6 +353,7 @@ export class Server implements Authority, BlockingHost {
       instruments: this.#instruments,
       pointAt: (logIndex) => this.#running.pointAt(logIndex),
       changed: (changes, topics, index) => {
+        if (changes[0]?.table === "migration") this.#migrationChanged(changes[0]);
         this.#duties.changed(changes);
         this.aclDuties.changed(changes);
         this.federation.changed(changes);

@@ -9,12 +9,14 @@ import type { CommandRequest } from "../rpc/request.ts";
 import { checkCommand } from "../state/command-form.ts";
 import type { Author, Command, CommandResult } from "../state/command.ts";
 import { AUTHOR_LEVEL } from "../state/journal.ts";
+import { isFrozen, MIGRATING } from "../state/migration.ts";
 import { andThen } from "../util/and-then.ts";
 import { uuid } from "../util/bytes.ts";
 import type { Sample } from "../util/instrument.ts";
 import type { AppliedStore, OwnWrite } from "./applied-store.ts";
 import type { Consensus } from "./consensus/consensus.ts";
 import { PendingWrite } from "./consensus/pending-write.ts";
+import { refused } from "./consensus/proposal-errors.ts";
 import type { Federation } from "./federation/federation.ts";
 import type { RaftMembers } from "./group/raft-members.ts";
 import type { LeaderDuties } from "./leader/leader-duties.ts";
@@ -89,6 +91,7 @@ export class Writes {
     const { state } = store;
     // Parts of the command may have come from another agent or datacenter.
     if (command.type !== "server.restore") checkCommand(command, state.level);
+    else if (isFrozen(state.migration) && command.data.length > 0) throw refused(MIGRATING);
     const logged = command.type === "server.restore" ? command : this.#stamped(command, by);
     const pending: OwnWrite = new PendingWrite(encode(logged), logged, startedMs, sample);
     instruments.proposals.add(1);

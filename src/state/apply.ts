@@ -12,6 +12,7 @@ import type { IndexTable } from "./index-table.ts";
 import { kvForget, kvReplicate } from "./kv-replicate.ts";
 import { stampWrites } from "./kv-version-stamp.ts";
 import { kvCas, kvDelete, kvDeleteCas, kvDeleteTree, kvLock, kvSet, kvUnlock } from "./kv.ts";
+import { ignoresFreeze, isFrozen, MIGRATING, migrationCopy, migrationSet } from "./migration.ts";
 import { queryDelete, querySet } from "./prepared-query.ts";
 import { endSessions, sessionCreate, sessionDestroy } from "./session.ts";
 import type { Transaction } from "./transaction.ts";
@@ -20,6 +21,7 @@ import { settleVirtualIps, virtualIpAssign, virtualIpStart } from "./virtual-ip.
 
 /** Applies a command; a refusal or a failed transaction leaves no change. */
 export function applyCommand(tx: Transaction, topics: IndexTable, command: Command): CommandResult {
+  if (isFrozen(tx.tables.migration.record) && !ignoresFreeze(command)) return { ok: false, error: MIGRATING };
   const result = dispatch(tx, topics, command);
   if (result.ok) {
     endSessions(tx);
@@ -98,6 +100,10 @@ function dispatch(tx: Transaction, topics: IndexTable, command: Command): Comman
       return done(kvReplicate(tx, command));
     case "kv.forget":
       return done(kvForget(tx, command.beforeMs));
+    case "migration.set":
+      return done(migrationSet(tx, topics, command));
+    case "migration.copy":
+      return done(migrationCopy(tx, command));
     case "level.set":
       return done(levelSet(tx, command.level));
     default:

@@ -32,11 +32,13 @@ import type {
   LockSeen,
   TxnOperation,
 } from "./command.ts";
+import { copiedRowForm } from "./migration.ts";
 import { autopilotForm } from "./tables/autopilot.ts";
 import { caForm } from "./tables/ca.ts";
 import { checkForm } from "./tables/checks.ts";
 import { coordinateForm } from "./tables/coordinates.ts";
 import { primaryForm } from "./tables/federation.ts";
+import { migration } from "./tables/migration.ts";
 import { nodeForm } from "./tables/nodes.ts";
 import { queryForm } from "./tables/queries.ts";
 import { serviceForm } from "./tables/services.ts";
@@ -116,6 +118,8 @@ const form: Form<Action> = oneOf<Action, "type">("type", {
   },
   "kv.forget": { beforeMs: number },
   "level.set": { level: integer },
+  "migration.set": { epoch: integer, record: migration.form, minIndex: integer, raisesIndexes: flag },
+  "migration.copy": { epoch: integer, rows: list(copiedRowForm), minIndex: integer },
   ...ACL_COMMAND_FIELDS,
   "virtual-ip.start": { cidr: cidrForm },
   "virtual-ip.assign": { service: text, addresses: list(text) },
@@ -127,10 +131,14 @@ const form: Form<Action> = oneOf<Action, "type">("type", {
  * which is proposed before the level rises.
  */
 export const SINCE: Map<Action["type"], number> = new Map(
-  [...Object.keys(ACL_COMMAND_FIELDS), "ca.set", "virtual-ip.start", "virtual-ip.assign"].map((type) => [
-    type as Action["type"],
-    2,
-  ]),
+  [
+    ...Object.keys(ACL_COMMAND_FIELDS),
+    "ca.set",
+    "migration.set",
+    "migration.copy",
+    "virtual-ip.start",
+    "virtual-ip.assign",
+  ].map((type) => [type as Action["type"], 2]),
 );
 
 /**

@@ -4,6 +4,7 @@
 
 import type { CaRecord } from "../types/ca.ts";
 import type { ErrorCode } from "../types/error.ts";
+import type { Migration } from "../types/migration.ts";
 import type {
   AutopilotConfig,
   HealthCheck,
@@ -230,6 +231,27 @@ export interface LevelSet {
   level: number;
 }
 
+/** Replaces the state of the migration from Consul, if its epoch is still `epoch`. */
+export interface MigrationSet {
+  type: "migration.set";
+  epoch: number;
+  record: Migration;
+  /** The store's index jumps to this value if it is lower. */
+  minIndex: number;
+  /** Every read, except that of an existing key, reports at least this command's index from now on. */
+  raisesIndexes: boolean;
+}
+/** A row from Consul, or null to remove the row with that key. */
+export type CopiedRow = readonly [table: string, key: string, row: object | null];
+/** Writes rows from Consul, if the migration's epoch is still `epoch`. */
+export interface MigrationCopy {
+  type: "migration.copy";
+  epoch: number;
+  rows: CopiedRow[];
+  /** See `MigrationSet`. */
+  minIndex: number;
+}
+
 /** A command without the metadata that the leader adds. */
 export type Action =
   | KVSet
@@ -259,6 +281,8 @@ export type Action =
   | KVReplicate
   | KVForget
   | AclAction
+  | MigrationSet
+  | MigrationCopy
   | LevelSet;
 
 export type Command = Action & CommandMetadata;
@@ -373,6 +397,9 @@ export interface CommandValues extends Record<AclAction["type"], AclReceipt> {
   "ca.set": boolean;
   "virtual-ip.start": boolean;
   "virtual-ip.assign": ManualVirtualIps;
+  /** False if the epoch does not match. */
+  "migration.set": boolean;
+  "migration.copy": boolean;
 }
 
 export type CommandValue = CommandValues[Command["type"]];

@@ -1,4 +1,5 @@
 // The parts of a store that are not in any table.
+import type { Migration } from "../types/migration.ts";
 import type { Federation } from "../types/records.ts";
 import type { SenderRecord } from "./applied-writes.ts";
 
@@ -13,9 +14,10 @@ export interface StateMark {
   level?: number;
 }
 
-/** The state that survives the restore of a backup: the primary, the applied writes and the group's level. */
+/** The state that survives the restore of a backup. */
 export interface Lasting {
   federation: Federation | null;
+  migration: Migration | null;
   writes: readonly SenderRecord[];
   level: number;
 }

@@ -2,6 +2,7 @@
 // is pure and synchronous, so two stores that applied the same commands have the same `hash()`. See DESIGN.md.
 
 import type { CaRecord } from "../types/ca.ts";
+import type { Migration } from "../types/migration.ts";
 import type { AutopilotConfig, ConfigEntry, NodeCoordinate, PreparedQuery, Session } from "../types/records.ts";
 import { assert } from "../util/assert.ts";
 import { readableLevel } from "../version.ts";
@@ -73,18 +74,19 @@ export class StateStore extends AclReads {
 
   /**
    * Applies the command of log entry `index`. Indexes must increase and start above 1: entry 1 is the log's
-   * configuration, and index 1 means "never written".
+   * configuration, and index 1 means "never written". A migration can leave `lastIndex` above `index`.
    * Never throws for a command that passed `checkCommand`. A refused command changes nothing. The store keeps the
    * objects in the command, so do not modify them afterwards.
    * A duplicate write (`once`) changes nothing. It returns its original result or is refused as `outcome-unknown`.
    */
   apply<C extends Command>(index: number, command: C): Applied<CommandValues[C["type"]]> {
     type Result = CommandResult<CommandValues[C["type"]]>;
-    this.skip(index);
+    const jumps = command.type === "migration.set" || command.type === "migration.copy";
+    this.skip(jumps ? Math.max(index, command.minIndex) : index);
     const { once } = command;
     const before = once === undefined ? undefined : this.#writes.resultOf(once);
     if (before !== undefined) return { result: before as Result, changes: [], topics: [] };
-    const tx = new Transaction(this.tables, index);
+    const tx = new Transaction(this.tables, this.appliedIndex);
     const result = applyCommand(tx, this.topics, command);
     if (once !== undefined) this.#writes.add(once, result);
     return { result: result as Result, changes: tx.changes, topics: this.#settle(tx) };
@@ -99,6 +101,10 @@ export class StateStore extends AclReads {
   get level(): number {
     return this.tables.level;
   }
+  /** Null if no migration from Consul was ever started. */
+  get migration(): Migration | null {
+    return this.tables.migration.record;
+  }
   /** The index of the last entry that was applied or skipped. Initially 0. */
   get lastIndex(): number {
     return this.appliedIndex;
@@ -112,16 +118,23 @@ export class StateStore extends AclReads {
 
   /** The state that must survive a restore. Pass it to `restored` on the new store. */
   lasting(): Lasting {
-    return { federation: this.tables.federation.record, writes: this.#writes.records(), level: this.level };
+    return {
+      federation: this.tables.federation.record,
+      migration: this.migration,
+      writes: this.#writes.records(),
+      level: this.level,
+    };
   }
 
   /** Records that entry `index` replaced the previous store with this one, whose own index may be higher. */
-  restored(index: number, { federation, writes, level }: Lasting): void {
+  restored(index: number, { federation, migration, writes, level }: Lasting): void {
     this.tables.level = level;
     if (index > this.appliedIndex) this.skip(index);
     this.#writes.load(writes);
     const tx = new Transaction(this.tables, this.appliedIndex);
     federationRestored(tx, federation);
+    if (migration !== this.migration)
+      tx.write({ table: "migration", key: "", before: this.migration, after: migration });
     this.#settle(tx);
   }
 

@@ -18,6 +18,8 @@ export type ErrorCode =
   | "not-leader"
   /** A request for the primary reached another datacenter. It had no effect. */
   | "not-primary"
+  /** A migration from Consul keeps the store from serving the request. It had no effect. */
+  | "migrating"
   /** The datacenter is unknown. */
   | "no-path-to-datacenter"
   /** The datacenter is known, but none of its servers replies. The request had no effect. */

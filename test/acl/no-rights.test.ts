@@ -50,6 +50,10 @@ const PUBLIC_ENDPOINTS = new Set([
   "federation.get",
   "federation.identify",
   "mesh.settings",
+  // Consul checks the token of a relayed request.
+  "migration.read",
+  "migration.write",
+  "migration.restoring",
 ]);
 
 const ID = "0a000000-0000-4000-8000-000000000001";

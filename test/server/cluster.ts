@@ -22,7 +22,7 @@ import assert from "node:assert/strict";
 import { setImmediate } from "node:timers/promises";
 import type { AgentConfig } from "../../src/config/agent-config.ts";
 import { MemoryBlobs, MemoryLogStore } from "../../src/host/memory-store.ts";
-import { createAgent, OperationalError, type RunningAgent } from "../../src/index.ts";
+import { type AgentOptions, createAgent, OperationalError, type RunningAgent } from "../../src/index.ts";
 import type { LogEvent, Peers, Platform, ReportEvent } from "../../src/platform.ts";
 import { makeConfiguration } from "../../src/raft/configuration.ts";
 import type { Configuration } from "../../src/raft/types.ts";
@@ -41,6 +41,7 @@ export interface ClusterOptions {
   raft?: Partial<AgentConfig["raft"]>;
   /** What agents with an `encrypt` key seal with; another one for each node, such as none. */
   cipherOf?: (node: Node) => Platform["cipher"];
+  migration?: AgentOptions["migration"];
   /** How long the pool remembers who has failed. */
   reconnectTimeoutMs?: number;
 }
@@ -472,6 +473,7 @@ export class Node {
         ...cluster.options.configOf?.(this),
       },
       platform: life,
+      migration: cluster.options.migration,
       bootstrap: group ?? { servers: [] },
       stopped: (exitCode) => {
         assert.ok(this.mayStop, `${this.name} stopped by itself with ${exitCode}: ${JSON.stringify(this.logs.at(-1))}`);

@@ -4,6 +4,7 @@ import { test } from "node:test";
 import { createTables } from "../../runtimes/cloudflare/storage/schema.ts";
 import { SqlTables } from "../../runtimes/cloudflare/storage/tables.ts";
 import { decode, encode } from "../../src/codec/value.ts";
+import { NO_MIGRATION } from "../../src/migration/task.ts";
 import type { Change } from "../../src/state/change.ts";
 import type { Command } from "../../src/state/command.ts";
 import { linkKey } from "../../src/state/federation.ts";
@@ -61,6 +62,7 @@ const COMMANDS: Command[] = [
   { type: "level.set", level: LEVELS.max },
   ...Object.values(ACL_COMMANDS).filter(({ type }) => !type.endsWith("-delete")),
   CA_SET,
+  { type: "migration.set", epoch: 0, record: { ...NO_MIGRATION, Phase: "done" }, minIndex: 0, raisesIndexes: false },
   { type: "virtual-ip.start", cidr: "240.0.0.0/4" },
 ];
 

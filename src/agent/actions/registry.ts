@@ -7,6 +7,7 @@ import { eventFire } from "./events.ts";
 import { keyringInAllPools, keyringInLanPool } from "./keyring.ts";
 import { nodeMaintenance } from "./maintenance.ts";
 import { meshSettings } from "./mesh-settings.ts";
+import { migrationRead, migrationRestoring, migrationStatus, migrationStep, migrationWrite } from "./migration.ts";
 import { queryFailover } from "./query-failover.ts";
 import { rightsCheck, rightsExplain, tokenResolve, tokenRules } from "./rights.ts";
 import { sessionExpiry } from "./session-expiry.ts";
@@ -24,6 +25,11 @@ const FORWARDED_ACTIONS: readonly AnyEndpoint[] = [
   keyringInAllPools,
   keyringInLanPool,
   meshSettings,
+  migrationRead,
+  migrationRestoring,
+  migrationStatus,
+  migrationStep,
+  migrationWrite,
   nodeMaintenance,
   queryFailover,
   rightsCheck,

@@ -6,6 +6,7 @@ import type { Platform } from "../../platform.ts";
 import type { Callee } from "../../rpc/action.ts";
 import { noLeader } from "../../rpc/errors.ts";
 import type { Peer, PeerClient, PeerDoor } from "../../rpc/peer-door.ts";
+import { checkFence } from "../../server/migration-fence.ts";
 import type { Server } from "../../server/server.ts";
 import { type Backup, stageBackup } from "../../server/snapshots/backup.ts";
 import { OperationalError } from "../../types/error.ts";
@@ -65,6 +66,8 @@ export class Backups {
   async open(stale: boolean): Promise<OpenBackup> {
     const { server, platform, holdMs } = this.#options;
     if (!stale && !(await server.reads.untilCurrent(holdMs))) throw noLeader();
+    // In front of Consul the store is an old copy, which must not pass for a backup.
+    checkFence(server.state, { name: "snapshot.save" }, false);
     const { point, chunks } = server.backup();
     const staged: Backup = await stageBackup({
       blobs: platform.tables === undefined ? null : platform.blobs,

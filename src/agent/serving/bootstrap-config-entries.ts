@@ -3,6 +3,7 @@ import type { AgentConfig } from "../../config/agent-config.ts";
 import { configEntrySet, judgedConfigEntry, readConfigEntry } from "../../endpoint/config-entry.ts";
 import type { Server } from "../../server/server.ts";
 import type { ConfigEntryInput } from "../../state/command.ts";
+import { isFrozen } from "../../state/migration.ts";
 import { OperationalError } from "../../types/error.ts";
 import { nsPerMs } from "../../util/duration.ts";
 import type { Logger } from "../telemetry/logs.ts";
@@ -29,6 +30,7 @@ export async function writeBootstrapEntries(
   entries: readonly ConfigEntryInput[],
   log: Logger,
 ): Promise<void> {
+  if (isFrozen(server.state.migration)) return;
   const { isPrimary, primary } = server.federation;
   if (!isPrimary) {
     if (entries.length > 0)

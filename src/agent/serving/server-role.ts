@@ -11,8 +11,8 @@ import type { Peer, PeerClient, PeerDoor } from "../../rpc/peer-door.ts";
 import type { Route } from "../../rpc/route.ts";
 import { raftTimings } from "../../server/consensus/election-timeout.ts";
 import type { ServerMember } from "../../server/group/server-health.ts";
-import { MemberReconciler } from "../../server/leader/sync-and-reap-nodes.ts";
 import type { Member } from "../../server/leader/reconcile.ts";
+import { MemberReconciler } from "../../server/leader/sync-and-reap-nodes.ts";
 import type { ServerOptions } from "../../server/server-options.ts";
 import { Server } from "../../server/server.ts";
 import type { ConfigEntryInput } from "../../state/command.ts";
@@ -315,6 +315,12 @@ export class ServerRole {
     writeFirstAutopilot(this.server, this.#options.config, this.#logger);
     this.server.federation.restored();
     this.#options.leaderFound();
+  }
+
+  /** Called on the leader when a migration lets the store accept writes again. */
+  unfrozen(): void {
+    this.#reconciler.stop();
+    this.#reconciler.reconcileAll();
   }
 
   #leadership(leading: boolean, leader: string | null): void {

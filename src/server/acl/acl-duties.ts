@@ -4,6 +4,7 @@ import { managementToken } from "../../endpoint/acl/token-writes.ts";
 import type { Timer } from "../../host/timers.ts";
 import type { Change } from "../../state/change.ts";
 import type { Command } from "../../state/command.ts";
+import { isFrozen } from "../../state/migration.ts";
 import type { StateStore } from "../../state/store.ts";
 import { uuid } from "../../util/bytes.ts";
 import type { ServerOptions } from "../server-options.ts";
@@ -45,8 +46,8 @@ export class AclDuties {
 
   /** Called on becoming leader, and after a restore. */
   start(): void {
-    const { acl, timers } = this.#host;
-    if (!acl.enabled) return;
+    const { acl, timers, server } = this.#host;
+    if (!acl.enabled || isFrozen(server.state.migration)) return;
     this.#isActive = true;
     this.#isSetUpDue = !this.#isSetUp;
     if (this.#isSetUpDue && this.#hold === null) {

@@ -4,6 +4,7 @@ import { StoredTimes } from "../../host/stored-times.ts";
 import type { Timers } from "../../host/timers.ts";
 import type { Platform } from "../../platform.ts";
 import { type Change, releasedLocks } from "../../state/change.ts";
+import { isFrozen } from "../../state/migration.ts";
 import type { StateStore } from "../../state/store.ts";
 import { LockDelays } from "./lock-delays.ts";
 import { SessionTimers } from "./session-timers.ts";
@@ -30,7 +31,10 @@ export class LeaderDuties {
     this.#host = host;
     const { platform } = host;
     const ends = StoredTimes.of(platform, "session-ends");
-    this.sessions = new SessionTimers(host.timers, (id) => host.expireSession(id), ends);
+    // The sessions of a frozen store do not expire. Their timers restart when it accepts writes again.
+    const expire = (id: string): Promise<unknown> =>
+      isFrozen(host.state().migration) ? Promise.resolve() : host.expireSession(id);
+    this.sessions = new SessionTimers(host.timers, expire, ends);
     this.lockDelays = new LockDelays(StoredTimes.of(platform, "lock-delays"));
     this.#reaper = new TombstoneReaper({
       times: StoredTimes.of(platform, "tombstone-ages"),

@@ -4,6 +4,7 @@ import type { AgentConfig } from "../../config/config-types.ts";
 import type { Timer, Timers } from "../../host/timers.ts";
 import type { Platform } from "../../platform.ts";
 import type { Command } from "../../state/command.ts";
+import { isFrozen } from "../../state/migration.ts";
 import type { Server } from "../server.ts";
 import { absentMembers, type Member, reconcileMember } from "./reconcile.ts";
 
@@ -75,6 +76,7 @@ export class MemberReconciler {
   }
 
   reconcile(member: Member): void {
+    if (isFrozen(this.#server.state.migration)) return;
     // A write in progress is not in the catalog yet, so the member is compared again after it.
     if (this.#writing.has(member.name)) return void this.#writing.set(member.name, member);
     const { platform, reconciled } = this.#options;

@@ -11,6 +11,7 @@ import type { QueryRequest } from "../../rpc/request.ts";
 import type { StateStore } from "../../state/store.ts";
 import type { Watches, WatchHandle } from "../../state/watch.ts";
 import type { Random } from "../../util/random.ts";
+import { checkFence } from "../migration-fence.ts";
 import type { ReadCache } from "./read-cache.ts";
 
 /** Up to a sixteenth of the wait is added at random, so that clients that arrive together do not return together. */
@@ -58,6 +59,7 @@ export class Blocking {
   query<A, R>(request: QueryRequest<A, R>): SharedRead<R> | Promise<SharedRead<R>> {
     const { host } = this.#room;
     const { index, consistency, waitMs, fingerprint } = request.read;
+    checkFence(host.state, request.endpoint, false);
     const shared = host.gate.read(request, host.state, host.cache);
     if (index === 0 || shared.read.index > index) return shared;
     if (fingerprint !== undefined && fingerprint !== shared.fingerprint) return asReplaced(shared);
@@ -173,6 +175,7 @@ class BlockedQuery<A, R> implements Waiting {
   #run(): SharedRead<R> | null {
     const { gate, state, cache } = this.#room.host;
     try {
+      checkFence(state, this.#request.endpoint, false);
       return gate.read(this.#request, state, cache);
     } catch (error) {
       this.#end();

@@ -22,3 +22,4 @@ export { aclBootstrap } from "./acl-bootstrap.ts";
 export { ca } from "./ca.ts";
 export { virtualIpRange } from "./virtual-ip-range.ts";
 export { virtualIps } from "./virtual-ips.ts";
+export { migration } from "./migration.ts";

@@ -1,0 +1,110 @@
+// The agent's link to src/migration. That code is loaded only once a migration from Consul needs it.
+import type { QueryOptions } from "../rpc/answer.ts";
+import type { Origin } from "../rpc/request.ts";
+import type { OwnFront } from "../rpc/route.ts";
+import { MIGRATION_TOPIC } from "../state/tables/migration.ts";
+import { OperationalError } from "../types/error.ts";
+import type { MigrationOutcome, MigrationStatus, MigrationStep } from "../types/migration.ts";
+import type { Agent } from "./agent.ts";
+
+/** An HTTP request for Consul, without its token. */
+export interface ConsulCall {
+  readonly method: string;
+  /** The path and the query string. */
+  readonly target: string;
+  readonly body?: Uint8Array | undefined;
+  /** The request waits until this machine's node is registered in Consul. */
+  readonly node?: string | undefined;
+}
+
+/** Consul's reply. Header names are in lower case. */
+export interface ConsulReply {
+  readonly status: number;
+  readonly headers: Readonly<Record<string, string>>;
+  readonly body: Uint8Array;
+}
+
+/** The options of a step. */
+export interface StepArgs {
+  readonly step: MigrationStep;
+  readonly force: boolean;
+  readonly dryRun: boolean;
+  /** For how long writes may be held. */
+  readonly holdMs: number;
+}
+
+/** The longest that a step may hold writes. */
+export const HOLD_MAX_MS = 120_000;
+
+/** A client's request that the store has refused, or probably would. */
+export interface FrontRequest<T> extends Origin, Pick<QueryOptions, "onGone"> {
+  readonly call: ConsulCall;
+  readonly startedMs: number;
+  /** Serves the request from the store, with this query string. */
+  here(query: string): T | Promise<T>;
+  convert(reply: ConsulReply): T;
+}
+
+/** What src/migration does on a server. */
+export interface MigrationServer {
+  status(): Promise<MigrationStatus>;
+  step(args: StepArgs): Promise<MigrationOutcome>;
+  /** Both return null if the request had no effect and the store should be asked. */
+  read(call: ConsulCall, asker: string): Promise<ConsulReply | null>;
+  write(call: ConsulCall, asker: string): Promise<ConsulReply | null>;
+  readonly isRestoring: boolean;
+  stop(): void;
+}
+
+/** What src/migration does on any agent. */
+export interface MigrationCode extends OwnFront {
+  /** Null on a client agent. */
+  readonly server: MigrationServer | null;
+  serve<T>(request: FrontRequest<T>): Promise<T>;
+}
+
+/** Loads src/migration for an agent. */
+export type MigrationLoader = (agent: Agent) => Promise<MigrationCode>;
+
+/** Loads the migration's code on demand. */
+export class AgentMigration {
+  /** True if Consul served the last request. It saves a call, and may be wrong: the servers decide. */
+  isInFront = false;
+  readonly #agent: Agent;
+  readonly #loader: MigrationLoader | undefined;
+  #code: Promise<MigrationCode> | null = null;
+
+  constructor(agent: Agent, loader: MigrationLoader | undefined) {
+    this.#agent = agent;
+    this.#loader = loader;
+  }
+
+  /** False if the runtime cannot migrate. */
+  get isSupported(): boolean {
+    return this.#loader !== undefined;
+  }
+
+  /** A server loads the code as soon as its store has an unfinished migration. */
+  start(): void {
+    if (!this.#agent.config.server || !this.isSupported) return;
+    const { server, log } = this.#agent;
+    const check = (): void => {
+      if ((server.state.migration?.Phase ?? "done") === "done") return;
+      this.load().catch((error: unknown) => log.error("failed to continue the migration from Consul", { error }));
+    };
+    server.watches.onTouch([MIGRATION_TOPIC], check);
+    check();
+  }
+
+  stop(): void {
+    this.#code?.then(({ server }) => server?.stop()).catch(() => {});
+  }
+
+  /** @throws OperationalError `unsupported` if the runtime cannot migrate. */
+  async load(): Promise<MigrationCode> {
+    if (this.#loader !== undefined) return (this.#code ??= this.#loader(this.#agent));
+    throw new OperationalError("unsupported", "A migration from Consul needs agents on Node, Bun or Deno", {
+      status: 501,
+    });
+  }
+}

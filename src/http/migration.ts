@@ -1,0 +1,82 @@
+// /v1/operator/migration, which Consul does not have, and the handler that passes other routes to Consul.
+import { migrationStatus, migrationStep } from "../agent/actions/migration.ts";
+import type { Agent } from "../agent/agent.ts";
+import { type ConsulReply, HOLD_MAX_MS } from "../agent/migration.ts";
+import { OperationalError } from "../types/error.ts";
+import { MIGRATION_STEPS, type MigrationStep } from "../types/migration.ts";
+import { nsPerMs, parseDuration } from "../util/duration.ts";
+import type { Context } from "./context.ts";
+import { QueryString } from "./query-string.ts";
+import type { Reply } from "./reply.ts";
+import type { RouteRow } from "./route-table.ts";
+
+const SUMMARIES: Record<MigrationStep, string> = {
+  copy: "Makes this datacenter a read-only copy of Consul",
+  front: "Starts passing requests to Consul",
+  switch: "Makes this datacenter the source of truth",
+  back: "Makes Consul the source of truth again",
+  finish: "Ends the migration",
+};
+
+/** The routes that show and control a migration. */
+export const migrationRoutes: readonly RouteRow[] = [
+  {
+    method: "GET",
+    path: "/v1/operator/migration",
+    params: [],
+    summary: "Reports the status of the migration from Consul; not in Consul",
+    handle: (c) => c.replyOf(migrationStatus, null),
+  },
+  ...MIGRATION_STEPS.map((step): RouteRow => ({
+    method: "PUT",
+    path: `/v1/operator/migration/${step}`,
+    params: ["force", "dry-run", "timeout"],
+    summary: `${SUMMARIES[step]}; not in Consul`,
+    handle: (c) =>
+      c.replyOf(migrationStep, { step, force: isOn(c, "force"), dryRun: isOn(c, "dry-run"), holdMs: holdMsOf(c) }),
+  })),
+];
+
+function isOn({ query }: Context, name: string): boolean {
+  const value = query.get(name) ?? "false";
+  if (value === "" || value === "true" || value === "false") return value !== "false";
+  throw new OperationalError("invalid-request", `Invalid ${name}: use true or false`);
+}
+
+function holdMsOf({ query }: Context): number {
+  try {
+    const ms = parseDuration(query.get("timeout") || "15s") / nsPerMs;
+    if (ms >= 1000 && ms <= HOLD_MAX_MS) return ms;
+  } catch {
+    // Reported below.
+  }
+  throw new OperationalError("invalid-request", "Invalid timeout: use a duration from 1s to 2m");
+}
+
+/** Consul applies its own, lower limits. */
+const BODY_BYTES_MAX = 8 * 1024 * 1024;
+
+/** Serves a request from Consul, or from the store if that is the source of truth by now. */
+export async function frontReply(agent: Agent, c: Context, row: RouteRow, startedMs: number): Promise<Reply> {
+  const { request, asker, datacenter } = c;
+  const { method, target } = request;
+  const body = method === "GET" ? undefined : await c.body(BODY_BYTES_MAX);
+  return (await agent.migration.load()).serve({
+    asker,
+    datacenter,
+    call: { method, target, body },
+    startedMs,
+    onGone: (gone) => request.onGone(gone),
+    here: (query) => row.handle(c.nested(new QueryString(query), c.tail)),
+    convert: replyOf,
+  });
+}
+
+const replyOf = ({ status, headers, body }: ConsulReply): Reply => ({
+  status,
+  headers: Object.entries(headers).flatMap(([name, value]) => [
+    name.replaceAll(/\b[a-z]/g, (letter) => letter.toUpperCase()),
+    value,
+  ]),
+  body: body.length === 0 ? null : (body as Uint8Array<ArrayBuffer>),
+});

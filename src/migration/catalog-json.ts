@@ -1,0 +1,70 @@
+// Converts catalog rows to and from the JSON of Consul's HTTP API, whose fields differ between versions.
+import type { ConsulCall } from "../agent/migration.ts";
+import type { CatalogRegister, Unindexed } from "../state/command.ts";
+import type { InstanceHealth } from "../state/read.ts";
+import type { HealthCheck, NodeService } from "../types/records.ts";
+import { putCall } from "./consul.ts";
+
+/** Adds the fields that Consul omits. */
+export const serviceFrom = (Node: string, given: Partial<NodeService>): NodeService =>
+  ({
+    Kind: "",
+    TaggedAddresses: null,
+    Port: 0,
+    Ports: null,
+    SocketPath: "",
+    Proxy: {},
+    Connect: {},
+    Locality: null,
+    PeerName: "",
+    ...given,
+    Node,
+    Tags: given.Tags ?? [],
+    Weights: given.Weights ?? { Passing: 1, Warning: 1 },
+  }) as NodeService;
+
+/** Adds the fields that Consul omits. */
+export const checkFrom = (given: HealthCheck): HealthCheck => ({ ...given, ServiceTags: given.ServiceTags ?? [] });
+
+/** Converts the rows of `/v1/health/service`. */
+export const instancesFrom = (rows: readonly InstanceHealth[] | null): InstanceHealth[] =>
+  (rows ?? []).map(({ Node, Service, Checks }) => ({
+    Node,
+    Service: serviceFrom(Node.Node, Service),
+    Checks: (Checks ?? []).map(checkFrom),
+  }));
+
+const USER_MAPS: ReadonlySet<string> = new Set(["Meta", "Config", "Header", "TaggedAddresses"]);
+const NEVER_SENT: ReadonlySet<string> = new Set(["Node", "CreateIndex", "ModifyIndex"]);
+
+/** Drops empty fields, because an older Consul refuses the fields that it does not know. */
+function lean(value: unknown): unknown {
+  if (Array.isArray(value)) return value.map(lean);
+  if (typeof value !== "object" || value === null) return value;
+  const fields = Object.entries(value).map(([name, field]) => [name, USER_MAPS.has(name) ? field : lean(field)]);
+  const isSet = (field: unknown): boolean =>
+    typeof field === "object" ? Object.keys(field ?? {}).length > 0 : !!field;
+  return Object.fromEntries(fields.filter(([name, field]) => !NEVER_SENT.has(name) && isSet(field)));
+}
+
+const forOldConsul = (check: Unindexed<HealthCheck>): object => ({
+  ...check,
+  Interval: "",
+  Timeout: "",
+  ExposedPort: 0,
+});
+
+/** @param isOld leaves out the informational fields of checks that an older Consul refuses. */
+export function registerCall(registration: Omit<CatalogRegister, "type">, isOld: boolean): ConsulCall {
+  const { node, service, checks, skipNodeUpdate } = registration;
+  return putCall("/v1/catalog/register", {
+    ID: node.ID,
+    Node: node.Node,
+    Address: node.Address,
+    TaggedAddresses: node.TaggedAddresses,
+    NodeMeta: node.Meta,
+    Service: lean(service),
+    Checks: lean(isOld ? checks.map(forOldConsul) : checks),
+    SkipNodeUpdate: skipNodeUpdate,
+  });
+}

@@ -1,0 +1,291 @@
+// The operator's steps. They run on the leader, one at a time. DESIGN.md explains why their order is safe.
+import { migrationRestoring } from "../agent/actions/migration.ts";
+import type { StepArgs } from "../agent/migration.ts";
+import { leftOutLines } from "../consul/left-out.ts";
+import { inTime, unlessAborted } from "../host/unless-aborted.ts";
+import { callAction } from "../rpc/call.ts";
+import { askedBy, newRequest } from "../rpc/request.ts";
+import { writeConsulArchive } from "../server/snapshots/consul-archive.ts";
+import { fold } from "../state/key.ts";
+import { OperationalError } from "../types/error.ts";
+import type { MigrationPhase, MigrationStep } from "../types/migration.ts";
+import { reasonOf } from "../util/reason-of.ts";
+import type { Relay } from "./relay.ts";
+import { difference, exported, liveAgents, lockedKeys, recordsOf, type Rows, rowsOf, SERVER_SERVICE } from "./rows.ts";
+import { checkSettings, type CopyPlan, knownIndex, planCopy, refusal, some, type Survey } from "./survey.ts";
+import { NO_MIGRATION, type Task } from "./task.ts";
+
+/** What a step needs from its server. */
+export interface StepHost {
+  readonly relay: Relay;
+  isRestoring: boolean;
+  survey(task: Task): Promise<Survey>;
+}
+
+const ALLOWED_IN: Record<MigrationStep, readonly MigrationPhase[]> = {
+  copy: ["none", "done", "copy", "front"],
+  front: ["copy"],
+  switch: ["front"],
+  back: ["lead"],
+  finish: ["copy", "front", "lead"],
+};
+const GOALS: Partial<Record<MigrationStep, MigrationPhase>> = {
+  front: "front",
+  switch: "lead",
+  back: "front",
+  finish: "done",
+};
+/** Records that Consul creates by itself. Proconsul creates its own. */
+const GENERATED = /^(?:Connect CA|virtual IP)/;
+const MIGRATION_LEVEL = 2;
+const READ_BACK_RETRY_MS = 200;
+
+/** Ends a hold whose step has failed or lost its leader. The source of truth stays where it was. */
+export async function release(task: Task): Promise<void> {
+  const { Phase } = task.record;
+  if (Phase === "switching") await task.set({ Phase: "front" });
+  if (Phase === "returning") await task.set({ Phase: "lead" });
+}
+
+/** Brings the copy up to date. */
+export async function writeCopy(task: Task, { index }: Survey, { writes }: CopyPlan): Promise<void> {
+  await task.copy(writes, index);
+  const { ReturnIndex } = task.record;
+  // A Consul that was rebuilt has lower indexes.
+  await task.set({
+    ConsulIndex: index,
+    CopiedAtMs: task.agent.platform.wall(),
+    ReturnIndex: index < ReturnIndex ? 0 : ReturnIndex,
+  });
+}
+
+/** One run of a step. */
+export class Step {
+  obstacles: string[] = [];
+  heldMs = 0;
+  readonly #host: StepHost;
+  readonly #task: Task;
+  readonly #args: StepArgs;
+
+  constructor(host: StepHost, task: Task, args: StepArgs) {
+    this.#host = host;
+    this.#task = task;
+    this.#args = args;
+  }
+
+  /** Does nothing if the step's goal is already reached. */
+  async run(): Promise<void> {
+    const { step } = this.#args;
+    const task = this.#task;
+    await task.agent.server.reads.confirmed(() => release(task));
+    const { Phase } = task.record;
+    if (Phase === GOALS[step]) return;
+    if (!ALLOWED_IN[step].includes(Phase)) throw refusal(`"${step}" needs the phase ${ALLOWED_IN[step].join(" or ")}`);
+    if (step === "finish") return this.#finish();
+    await checkSettings(task);
+    const survey = await this.#host.survey(task);
+    if (step === "copy") return Phase === "none" || Phase === "done" ? this.#start(survey) : this.#refresh(survey);
+    return step === "front" ? this.#front(survey) : step === "switch" ? this.#switch(survey) : this.#back(survey);
+  }
+
+  /** False for a dry run. @throws OperationalError if there are obstacles and the step is not forced. */
+  #mayProceed(obstacles: string[]): boolean {
+    this.obstacles = obstacles;
+    if (this.#args.dryRun) return false;
+    if (obstacles.length > 0 && !this.#args.force)
+      throw refusal(`${obstacles.join("; ")}. Use -force to proceed anyway`);
+    return true;
+  }
+
+  async #start(survey: Survey): Promise<void> {
+    const task = this.#task;
+    const { kv, sessions, queries, config, services, aclTokens } = await rowsOf(task.agent.server.state, task.pause);
+    // A new datacenter has the anonymous token and one management token.
+    const own = [kv, sessions, queries, config, services.filter(({ ID }) => ID !== SERVER_SERVICE), aclTokens.slice(2)];
+    const hasData = own.some(({ length }) => length > 0);
+    if (!this.#mayProceed(hasData ? ["this datacenter has data of its own, which the copy would delete"] : [])) return;
+    await task.agent.serverRole.reachLevel(MIGRATION_LEVEL, "the migration");
+    await task.set({ ...NO_MIGRATION, Phase: "copy" });
+    await writeCopy(task, survey, await planCopy(task, survey));
+  }
+
+  async #refresh(survey: Survey): Promise<void> {
+    const plan = await planCopy(this.#task, survey);
+    if (this.#mayProceed(plan.obstacles)) await writeCopy(this.#task, survey, plan);
+  }
+
+  async #front(survey: Survey): Promise<void> {
+    const task = this.#task;
+    const plan = await planCopy(task, survey);
+    if (!this.#mayProceed([...plan.obstacles, ...this.#nameClashes(survey)])) return;
+    await writeCopy(task, survey, plan);
+    await task.set({ Phase: "front" });
+  }
+
+  #nameClashes({ rows }: Survey): string[] {
+    const agents = liveAgents(rows);
+    const both = this.#task.agent.lan.pool.members.filter(
+      ({ name, status }) => status === "alive" && agents.has(fold(name)),
+    );
+    return listed(
+      "Consul and Proconsul agents have the same node name",
+      both.map(({ name }) => name),
+    );
+  }
+
+  async #switch(first: Survey): Promise<void> {
+    const { agent, consul } = this.#task;
+    const others = (await consul.get<string[]>("/v1/catalog/datacenters")).filter((name) => name !== agent.datacenter);
+    const catchUp = async (task: Task, survey: Survey): Promise<boolean> => {
+      const plan = await planCopy(task, survey);
+      const mayProceed = this.#mayProceed([
+        ...plan.obstacles,
+        ...listed(
+          "these machines still run a Consul agent",
+          survey.unmoved.map(({ Node }) => Node),
+        ),
+        ...listed(
+          "these records cannot be copied",
+          leftOutLines(survey.state.leftOut.filter(({ What }) => !GENERATED.test(What))),
+        ),
+        ...listed("these datacenters would keep using the old servers", others),
+      ]);
+      if (mayProceed) await writeCopy(task, survey, plan);
+      return mayProceed;
+    };
+    // Most of the difference is written before the hold.
+    if (!(await catchUp(this.#task, first))) return;
+    await this.#holding(async (task) => {
+      await this.#host.relay.drain();
+      await task.set({ Phase: "switching" });
+      const last = await this.#host.survey(task);
+      await catchUp(task, last);
+      await task.set({ Phase: "lead", Locks: lockedKeys(last.rows) });
+    });
+  }
+
+  async #back(base: Survey): Promise<void> {
+    const { server, platform } = this.#task.agent;
+    const obstacles = [...strayObstacles(base), ...this.#nameClashes(base), ...(await this.#earlierRestore())];
+    const prepare = async ({ pause }: Task): Promise<Return | null> => {
+      this.#checkToken();
+      const index = Math.max(server.state.lastIndex, base.index) + 1;
+      const rows = exported(await rowsOf(server.state, pause), base.rows);
+      const view = { index, records: () => recordsOf(rows) };
+      const { file, leftOut } = await writeConsulArchive(view, { wallMs: platform.wall(), base: base.state, pause });
+      const lost = listed("this Consul cannot hold some records", leftOutLines(leftOut));
+      return this.#mayProceed([...obstacles, ...lost]) ? { index, rows, file, isComplete: lost.length === 0 } : null;
+    };
+    if ((await prepare(this.#task)) === null) return;
+    await this.#holding(async (task) => {
+      await task.set({ Phase: "returning", ConsulIndex: knownIndex(task.record, base.index) });
+      const { state } = server;
+      const sent = (await prepare(task)) as Return;
+      await this.#restore(task, sent);
+      await this.#readBack(task, sent);
+      if (server.state !== state) throw refusal("a snapshot was restored meanwhile");
+      await task.set({ Phase: "front", ConsulIndex: sent.index, CopiedAtMs: platform.wall(), Restorer: "", Locks: [] });
+    });
+  }
+
+  /** The restore replaces Consul's tokens with the store's. */
+  #checkToken(): void {
+    const { server, config } = this.#task.agent;
+    if (config.acl.enabled && server.state.aclTokenBySecret(config.migration?.token ?? "").value === null)
+      throw refusal("migration.consul_token was deleted here: create a management token with that secret");
+  }
+
+  /** Consul cannot refuse a late snapshot, which would undo all writes since this step. */
+  async #earlierRestore(): Promise<string[]> {
+    const { agent, record } = this.#task;
+    if (record.Restorer === "") return [];
+    const peer = agent.server.raft.configuration.servers.find(({ id }) => id === record.Restorer);
+    let isRestoring: boolean | null = null;
+    if (record.Restorer === agent.config.nodeId) ({ isRestoring } = this.#host);
+    else if (peer !== undefined) {
+      const target = { client: agent.peerClient, peer, leaderOnly: false, holdMs: 0 };
+      isRestoring = await callAction(target, newRequest(migrationRestoring, null, askedBy(""))).catch(
+        // A refused connection means that the process has ended.
+        (error: unknown) => (error instanceof OperationalError && error.isRefused ? false : null),
+      );
+    }
+    const name = agent.server.group.nameOf(record.Restorer) || record.Restorer;
+    if (isRestoring === true)
+      throw refusal(`server ${name} is still sending an earlier snapshot to Consul: wait for it`);
+    return isRestoring === false
+      ? []
+      : [`server ${name} may still send an earlier snapshot to Consul: make sure that it is stopped`];
+  }
+
+  async #restore(task: Task, { index, rows, file }: Return): Promise<void> {
+    task.signal.throwIfAborted();
+    this.#host.isRestoring = true;
+    try {
+      const Locks = [...new Set([...task.record.Locks, ...lockedKeys(rows)])];
+      await task.set({ Restorer: task.agent.config.nodeId, ReturnIndex: index, Locks });
+      await task.consul.restore(file);
+    } finally {
+      this.#host.isRestoring = false;
+    }
+  }
+
+  /** Keys must be equal, and other rows present. The catalog's agents repair their own rows. */
+  async #readBack(task: Task, { index, rows, isComplete }: Return): Promise<void> {
+    // Consul's leader is briefly unavailable after a restore.
+    const found = await this.#host.survey(task).catch(async () => {
+      await task.sleep(READ_BACK_RETRY_MS);
+      return this.#host.survey(task);
+    });
+    if (found.index < index) throw refusal("Consul did not restore the snapshot");
+    const changes = await difference(rows, found.rows, task.pause);
+    const present = new Set(changes.flatMap(([table, key, row]) => (row === null ? [] : [`${table} ${key}`])));
+    const wrong = changes.filter(([table, key]) => table === "kv" || (isComplete && !present.has(`${table} ${key}`)));
+    if (wrong.length > 0)
+      throw refusal(
+        `Consul's state differs after the restore: ${some(wrong.map(([table, key]) => `${table} ${key}`))}`,
+      );
+  }
+
+  async #finish(): Promise<void> {
+    const task = this.#task;
+    const obstacles =
+      task.record.Phase === "lead"
+        ? await this.#host.survey(task).then(strayObstacles, (error: unknown) => [reasonOf(error)])
+        : ["Consul is still the source of truth, so all writes since the last copy would be lost"];
+    if (this.#mayProceed(obstacles)) await task.set({ Phase: "done", Locks: [] });
+  }
+
+  /** Runs the part of a step that holds writes. They are released in time, whatever happens. */
+  async #holding(work: (task: Task) => Promise<void>): Promise<void> {
+    const task = this.#task;
+    const { timers } = task.agent;
+    const startedMs = timers.now;
+    task.signal.throwIfAborted();
+    try {
+      await inTime(timers, this.#args.holdMs, task.signal, (signal) => unlessAborted(work(task.until(signal)), signal));
+    } catch (error) {
+      // If this fails, `releaseAfterStep` tries again. It also fails if the step's last entry came first.
+      await release(task).catch(() => {});
+      if (task.record.Phase === GOALS[this.#args.step]) return;
+      if (timers.now - startedMs < this.#args.holdMs) throw error;
+      throw refusal("writes were held for longer than -timeout allows");
+    } finally {
+      this.#host.relay.resume();
+      this.heldMs = Math.round(timers.now - startedMs);
+    }
+  }
+}
+
+/** A snapshot for Consul. */
+interface Return {
+  readonly index: number;
+  readonly rows: Rows;
+  readonly file: Uint8Array;
+  readonly isComplete: boolean;
+}
+
+const listed = (what: string, names: readonly string[]): string[] =>
+  names.length === 0 ? [] : [`${what}: ${some(names)}`];
+
+const strayObstacles = ({ strayWrites }: Survey): string[] =>
+  listed("these writes went to Consul after the switch and would be lost", strayWrites);

@@ -1,0 +1,59 @@
+// The records of a migration from Consul. The protocol is in migration/DESIGN.md.
+
+/** Writes are held during `switching` and `returning`. */
+export type MigrationPhase = "none" | "copy" | "front" | "switching" | "lead" | "returning" | "done";
+
+/** The steps that an operator can take. */
+export const MIGRATION_STEPS = ["copy", "front", "switch", "back", "finish"] as const;
+/** One of `MIGRATION_STEPS`. */
+export type MigrationStep = (typeof MIGRATION_STEPS)[number];
+
+/** The replicated state of a migration. Times are epoch milliseconds. */
+export interface Migration {
+  Phase: MigrationPhase;
+  /** Rises with every change of phase. */
+  Epoch: number;
+  SinceMs: number;
+  /** When the last complete copy was made, or 0. */
+  CopiedAtMs: number;
+  /** The store has all that Consul wrote up to this index. */
+  ConsulIndex: number;
+  /** The index of the last snapshot that was sent to Consul, or 0. */
+  ReturnIndex: number;
+  /** The ID of a server that may still be sending that snapshot, or "". */
+  Restorer: string;
+  /** The keys that were locked when Consul was left behind. Consul changes them when their sessions expire there. */
+  Locks: string[];
+}
+
+/** A machine that still runs a Consul agent. */
+export interface UnmovedMachine {
+  Node: string;
+  /** How many locks its sessions hold. */
+  Locks: number;
+}
+
+/** The reply of `GET /v1/operator/migration`. */
+export interface MigrationStatus extends Pick<Migration, "Phase" | "Epoch" | "ConsulIndex"> {
+  /** Null until a copy is complete. */
+  CopyAgeMs: number | null;
+  /** Why the leader's background work fails. */
+  Errors: string[];
+  /** The number of live Proconsul client agents. */
+  Moved: number;
+  Unmoved: UnmovedMachine[];
+  /** What was written directly to Consul after the switch. */
+  StrayWrites: string[];
+  /** The records that only Consul can hold. */
+  LeftOut: string[];
+}
+
+/** The reply to a step. */
+export interface MigrationOutcome extends MigrationStatus {
+  /** Why the step is refused unless it is forced. */
+  Obstacles: string[];
+  Keys: number;
+  Locks: number;
+  /** For how long writes were held. */
+  HeldMs: number;
+}
