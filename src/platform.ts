@@ -5,6 +5,7 @@ import type { CheckerAnswer, CheckerOrder } from "./check/checker-orders.ts";
 import type { CheckSpec, CheckTls, SystemCheckSpec } from "./check/spec.ts";
 import type { RotatedFileOptions } from "./config/audit.ts";
 import type { CloudQuery } from "./config/cloud-join.ts";
+import type { StatsdAddress } from "./config/config-types.ts";
 import type { Entry, HardState } from "./raft/types.ts";
 import type { TableStorage } from "./state/stored-tables.ts";
 
@@ -46,6 +47,8 @@ export interface Platform {
   readonly raftFiles?: Pick<Blobs, "read" | "write" | "delete">;
   /** Records a log line or a metric. Never throws. */
   report(event: ReportEvent): void;
+  /** Sends statsd lines over a new connection. Rejects with a readable message. Absent without sockets. */
+  sendStatsd?(address: StatsdAddress, lines: readonly string[], signal: AbortSignal): Promise<void>;
   /** Opens a file for the audit log. Absent if the runtime has no files. @throws OperationalError */
   rotatedFile?(options: RotatedFileOptions): RotatedFile;
   /** Opens and closes a connection, for TCP checks. Absent if the runtime has no sockets. */
@@ -357,6 +360,28 @@ export interface HostFacts {
   runtime?(): Record<string, string | number>;
   /** Resident memory and heap, in bytes. */
   memory(): { rss: number; heapUsed: number; heapTotal: number };
+  /** Absent if the runtime does not measure these things. */
+  readonly engine?: EngineFacts | undefined;
+  /** Reads the machine's resource usage. The disk is the one that holds `directory`. */
+  usage?(directory: string): Promise<HostUsage>;
+}
+
+/** Measurements of the JavaScript engine. */
+export interface EngineFacts {
+  /** Calls `paused` after each garbage collection. Returns a function that cancels this. */
+  onCollection(paused: (ms: number) => void): () => void;
+  /** The event loop's total milliseconds in each state. */
+  eventLoop(): { active: number; idle: number };
+}
+
+/** A machine's resource usage. Sizes are in bytes. */
+export interface HostUsage {
+  readonly uptimeSeconds: number;
+  readonly memory: { total: number; available: number; free: number };
+  /** Each core's time since boot, in any one unit. Only Linux has `iowait`. */
+  readonly cores: readonly { user: number; system: number; idle: number; iowait?: number; all: number }[];
+  /** Null if it cannot be read. */
+  readonly disk: { size: number; used: number; available: number; inodes: number; inodesUsed: number } | null;
 }
 
 export type LogLevel = "trace" | "debug" | "info" | "warn" | "error";

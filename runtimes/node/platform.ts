@@ -34,6 +34,7 @@ import { httpProbeBy } from "./checks/http-probe.ts";
 import { recurse } from "./dns.ts";
 import { runProgram } from "./checks/run-program.ts";
 import { checkRefusal, systemCheck } from "./checks/system-checks.ts";
+import { engineFacts, hostUsage } from "./host-usage.ts";
 import { LogFile } from "./log-file.ts";
 import { httpPeers } from "./peers.ts";
 import type { NodeTls } from "./tls/agent-tls.ts";
@@ -77,11 +78,15 @@ export class NodePlatform implements Platform {
     facts: hostFacts,
     runtime: runtimeFacts,
     memory: () => this.#memory(),
+    engine: engineFacts,
+    usage: hostUsage,
   };
   readonly readFile: NonNullable<Platform["readFile"]> = (path) => readFile(path).catch(() => null);
   readonly systemCheck: typeof systemCheck = systemCheck;
   readonly checkRefusal: typeof checkRefusal = checkRefusal;
   readonly discover: NonNullable<Platform["discover"]> = cloudLookup;
+  readonly sendStatsd: NonNullable<Platform["sendStatsd"]> = async (...args) =>
+    (await import("./statsd-sender.ts")).sendStatsd(...args);
   readonly cipher: Cipher = cipher;
   readonly webSocket: NonNullable<Platform["webSocket"]> = openWebSocket;
   readonly #wake: () => void;

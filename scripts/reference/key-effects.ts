@@ -171,7 +171,20 @@ export const keyEffects: Record<string, Record<string, string>> = {
     "telemetry.metrics_prefix": "The prefix of metric names.",
     "telemetry.prefix_filter": "Prefixes to include (`+consul.raft`) or exclude (`-consul.fsm`).",
     "telemetry.filter_default": "Includes metrics that match no prefix filter.",
-    "telemetry.disable_hostname": "Leaves the host name out of gauge names in JSON.",
+    "telemetry.disable_hostname": "Leaves the host name out of gauge names in JSON, statsd and statsite.",
+    "telemetry.statsd_address":
+      "[Sends metrics](../operating/monitoring.md#push-metrics) to this statsd server over UDP.",
+    "telemetry.statsite_address": "Sends metrics to this statsite server over TCP.",
+    "telemetry.dogstatsd_addr": "Sends metrics to DogStatsD, at `host:port` or `unix:///path`.",
+    "telemetry.dogstatsd_tags": "Tags added to every DogStatsD metric, such as `env:prod`.",
+    "telemetry.otlp_endpoint": "Sends metrics to this OpenTelemetry URL. The default path is `/v1/metrics`.",
+    "telemetry.otlp_headers": "HTTP headers for that URL, such as an API key.",
+    "telemetry.retry_failed_connection": "Starts the agent even if the name in `dogstatsd_addr` does not resolve.",
+    "telemetry.enable_host_metrics": "Reports the machine's CPU, memory and disk usage.",
+    "telemetry.certificate.enabled": "Reports when certificates expire, in metrics and in the log.",
+    "telemetry.certificate.{critical,warning,info}_threshold_days":
+      "How many days before expiry a certificate is logged at this severity.",
+    "telemetry.certificate.exclude_auto_renewable": "Does not report a certificate that the servers renew.",
     "telemetry.prometheus_retention_time": "How long an idle labelled series is kept. Default: forever.",
   },
   "Encryption and TLS": {

@@ -2,6 +2,7 @@
 import type { Platform } from "../../src/platform.ts";
 import type { Labels } from "../../src/util/instrument.ts";
 import { startTestAgent, type TestAgent } from "../../test/support/agent.ts";
+import { fakeHost } from "../../test/support/host.ts";
 import { code, codeList, page, plain, table } from "./markdown.ts";
 import { populate, SETTINGS } from "./sample-requests.ts";
 
@@ -17,6 +18,7 @@ const SECONDARY = {
   remote_datacenters: [{ name: "dc2", address: "https://dc2.invalid", token: "0123456789abcdef" }],
   kv_replication: [{ from: "dc2", prefix: "shared/" }],
   audit: { enabled: true, sink: { main: { path: "audit.json" } } },
+  telemetry: { enable_host_metrics: true, otlp_endpoint: "https://metrics.invalid" },
   acl: { enabled: true, enable_token_replication: true },
 };
 
@@ -31,7 +33,7 @@ interface Metric {
 export async function metricsPage(): Promise<string> {
   const all = [
     ...(await metricsOf(SETTINGS, populate)),
-    ...(await metricsOf(SECONDARY, (server) => server.advance(2000))),
+    ...(await metricsOf(SECONDARY, (server) => server.advance(10_000))),
   ].map((metric) => ({ ...metric, name: metric.name.replace(/(?<=^fsm\.config_entry\.).*/, "<kind>") }));
   const rows = [...new Map(all.map((metric) => [metric.name, metric])).values()]
     .sort((a, b) => (a.name < b.name ? -1 : 1))
@@ -43,13 +45,12 @@ async function metricsOf(
   settings: Record<string, unknown>,
   use: (server: TestAgent) => Promise<unknown>,
 ): Promise<Metric[]> {
-  const platform: Partial<Platform> = { rotatedFile: () => ({ write() {}, close() {} }) };
+  const platform: Partial<Platform> = { host: fakeHost(), rotatedFile: () => ({ write() {}, close() {} }) };
   const server = await startTestAgent({ settings, platform });
   try {
     await use(server);
-    // Some gauges exist only on a platform that reports its memory and certificates.
+    // Some gauges exist only on a platform that reports its certificates.
     Object.assign(server.platform, {
-      host: { memory: () => ({ heapUsed: 0, heapTotal: 0, rss: 0 }) },
       tls: { expiries: () => ["cert", "ca"].map((kind) => ({ kind, expiresAtMs: 0 })) },
     });
     const { metrics } = server.agent;

@@ -44,10 +44,10 @@ import type { PoolConstructors } from "./pool/pool-constructors.ts";
 import { LAST_ANSWERS_MS, ServerRole } from "./serving/server-role.ts";
 import { agentGauges } from "./telemetry/agent-gauges.ts";
 import { agentInstruments, type AgentInstruments } from "./telemetry/agent-metrics.ts";
-import { ExpiryMonitor } from "./telemetry/certificate-expiry.ts";
 import { type Logger, Logs } from "./telemetry/logs.ts";
 import { Metrics } from "./telemetry/metrics.ts";
 import { statistics } from "./telemetry/self.ts";
+import { Telemetry } from "./telemetry/telemetry.ts";
 import { AgentTokens } from "./tokens.ts";
 import { ORIGIN, Wan } from "./wan/wan.ts";
 import { ConfiguredWatches } from "./watch/watches.ts";
@@ -97,7 +97,7 @@ export class Agent implements Topology {
   readonly #network: PeerNetwork;
   readonly #dns: AgentDns;
   readonly #instruments: AgentInstruments;
-  readonly #expiry: ExpiryMonitor;
+  readonly #telemetry: Telemetry;
   readonly #watches: ConfiguredWatches;
   readonly #coordinate: CoordinateSync;
   readonly #stopped: (exitCode: number) => void;
@@ -136,8 +136,7 @@ export class Agent implements Topology {
     this.certificates = new AgentCertificates(this, this.#network, introToken);
     this.#dns = new AgentDns(this);
     this.metrics.gauges(agentGauges(this));
-    this.#expiry = new ExpiryMonitor(platform, timers, logger);
-    this.metrics.gauges(this.#expiry.gauges);
+    this.#telemetry = new Telemetry(this);
     const syncing = { timers, random, route, tokens, clusterSize: () => this.lan.pool.members.length };
     this.local = new LocalAgent({
       ...syncing,
@@ -291,6 +290,7 @@ export class Agent implements Topology {
 
   /** Loads the stored data and joins the datacenter. @throws OperationalError if the data is unusable. */
   async start(): Promise<void> {
+    await this.#telemetry.load();
     await discardStaleBackups(this.platform.blobs);
     await this.tokens.start();
     await this.encryption.start();
@@ -303,8 +303,7 @@ export class Agent implements Topology {
     await this.wan?.start(this.#serverRole?.tags);
     await this.local.start();
     this.events.start(this.config.nodeName, this.local.state.services);
-    this.metrics.start();
-    this.#expiry.start();
+    this.#telemetry.start();
     this.#watches.set(this.config.watches);
     if (!this.config.disableCoordinates) this.#coordinate.start();
   }
@@ -335,8 +334,7 @@ export class Agent implements Topology {
     this.#serverRole?.server.federation.setKVReplication(config.kvReplication);
     this.route.limits.reload(config);
     this.#dns.reload(config);
-    this.metrics.reload(config.telemetry);
-    this.#expiry.start();
+    this.#telemetry.reload(config.telemetry);
     this.#watches.set(config.watches);
   }
 
@@ -415,8 +413,7 @@ export class Agent implements Topology {
 
   /** Stops everything at once. Acknowledged writes are durable. */
   async stop(): Promise<void> {
-    this.metrics.stop();
-    this.#expiry.stop();
+    const pushed = this.#telemetry.stop();
     this.#watches.stop();
     this.#coordinate.stop();
     this.certificates.stop();
@@ -426,7 +423,7 @@ export class Agent implements Topology {
     await Promise.all([this.lan.pool.stop(), this.wan?.stop()]);
     await this.local.stop();
     this.#serverRole?.stop();
-    await this.platform.log.close();
+    await Promise.all([this.platform.log.close(), pushed]);
   }
 
   /** This agent as the LAN pool sees it. */

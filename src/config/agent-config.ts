@@ -20,7 +20,6 @@ import {
   internalTimings,
   limitsOf,
   raftConfig,
-  telemetryConfig,
   uiConfig,
 } from "./config-sections.ts";
 import { connectConfig } from "./connect.ts";
@@ -34,6 +33,7 @@ import { remoteDatacenters } from "./remote-datacenters.ts";
 import { SettingReader } from "./setting-reader.ts";
 import type { RawObject } from "./syntax/raw-value.ts";
 import { syslogConfig } from "./syslog.ts";
+import { telemetryConfig } from "./telemetry.ts";
 import { tlsConfig } from "./tls-config.ts";
 import { validateConfig } from "./validate-config.ts";
 import { witnessOf } from "./witness.ts";

@@ -10,7 +10,6 @@ import type {
   Limits,
   LimitsMode,
   RaftConfig,
-  TelemetryConfig,
   UiConfig,
 } from "./config-types.ts";
 import type { SettingReader } from "./setting-reader.ts";
@@ -93,26 +92,6 @@ export function uiConfig(reader: SettingReader): UiConfig {
       pathAllowlist,
     },
     dashboardUrlTemplates: reader.stringMap("ui_config.dashboard_url_templates"),
-  };
-}
-
-/** `telemetry`. Invalid prefix filter rules produce warnings. */
-export function telemetryConfig(reader: SettingReader, warnings: string[]): TelemetryConfig {
-  const allowedPrefixes: string[] = [];
-  const blockedPrefixes: string[] = [];
-  for (const rule of reader.strings("telemetry.prefix_filter")) {
-    if (rule === "") warnings.push("Cannot have empty filter rule in prefix_filter");
-    else if (rule[0] === "+") allowedPrefixes.push(rule.slice(1));
-    else if (rule[0] === "-") blockedPrefixes.push(rule.slice(1));
-    else warnings.push(`Filter rule must begin with either '+' or '-': ${quote(rule)}`);
-  }
-  return {
-    metricsPrefix: reader.string("telemetry.metrics_prefix"),
-    disableHostname: reader.bool("telemetry.disable_hostname"),
-    filterDefault: reader.bool("telemetry.filter_default"),
-    allowedPrefixes,
-    blockedPrefixes,
-    prometheusRetentionMs: reader.durationMs("telemetry.prometheus_retention_time"),
   };
 }
 

@@ -192,9 +192,32 @@ export interface TelemetryConfig {
   filterDefault: boolean;
   allowedPrefixes: string[];
   blockedPrefixes: string[];
-  /** 0 when the Prometheus format is not served. */
+  /** How long an idle labelled series is exported. 0 means forever. */
   prometheusRetentionMs: number;
+  statsdSinks: StatsdSink[];
+  dogstatsdTags: string[];
+  otlp: { url: string; headers: UserMap } | null;
+  retryFailedConnection: boolean;
+  enableHostMetrics: boolean;
+  certificate: {
+    enabled: boolean;
+    excludeAutoRenewable: boolean;
+    criticalDays: number;
+    warningDays: number;
+    infoDays: number;
+  };
 }
+
+/** A server that takes statsd lines. */
+export interface StatsdSink {
+  name: "statsd" | "statsite" | "dogstatsd";
+  address: StatsdAddress;
+}
+
+/** `unix` is a Unix socket of either type. */
+export type StatsdAddress =
+  | { network: "udp" | "tcp"; host: string; port: number }
+  | { network: "unix" | "unixgram" | "unixstream"; path: string };
 
 /** Background timings that are not configurable in Consul. */
 export interface InternalTimings {

@@ -295,28 +295,29 @@ add("supported", "", "string", { syslog_facility: { default: "LOCAL0" } });
 add("supported", "", "string", { syslog_address: { default: "unix:///dev/log" } });
 add("supported", "telemetry.", "string", { metrics_prefix: { default: "consul" } });
 add("supported", "telemetry.", "bool", { filter_default: { default: true }, disable_hostname: { default: false } });
-add("supported", "telemetry.", "strings", { prefix_filter: { reload } });
+add("supported", "telemetry.", "strings", { prefix_filter: { reload }, dogstatsd_tags: {} });
 add("supported", "telemetry.", "duration", { prometheus_retention_time: {} });
-add("accepted", "telemetry.", "bool", {
+add("accepted", "telemetry.", "bool", { disable_per_tenancy_usage_metrics: { default: false } });
+add("supported", "telemetry.", "bool", {
   retry_failed_connection: { default: true },
   enable_host_metrics: { default: false },
-  disable_per_tenancy_usage_metrics: { default: false },
   "certificate.enabled": { default: true },
   "certificate.exclude_auto_renewable": { default: false },
 });
 add("accepted", "telemetry.", "duration", { "certificate.cache_duration": { default: "5m" } });
-add("accepted", "telemetry.", "int", {
+add("supported", "telemetry.", "int", {
   "certificate.critical_threshold_days": { default: 7 },
   "certificate.warning_threshold_days": { default: 30 },
   "certificate.info_threshold_days": { default: 90 },
 });
 add("accepted", "telemetry.", "string", {
-  ...names("statsd_address statsite_address dogstatsd_addr circonus_api_app circonus_api_token circonus_api_url"),
+  ...names("circonus_api_app circonus_api_token circonus_api_url"),
   ...names("circonus_broker_id circonus_broker_select_tag circonus_check_display_name circonus_check_id"),
   ...names("circonus_check_force_metric_activation circonus_check_instance_id circonus_check_search_tag"),
   ...names("circonus_check_tags circonus_submission_interval circonus_submission_url"),
 });
-add("accepted", "telemetry.", "strings", { dogstatsd_tags: {} });
+add("supported", "telemetry.", "string", names("statsd_address statsite_address dogstatsd_addr otlp_endpoint"));
+add("supported", "telemetry.", "string-map", { otlp_headers: {} });
 
 // ---- User interface
 add("supported", "ui_config.", "bool", { enabled: { default: false, dev: true }, read_only: {} });

@@ -5,7 +5,9 @@ import { type Interval, Metrics } from "../../src/agent/telemetry/metrics.ts";
 import type { TelemetryConfig } from "../../src/config/config-types.ts";
 import { Timers } from "../../src/host/timers.ts";
 import { toUserMap } from "../../src/util/user-map.ts";
+import { testConfig } from "../support/agent.ts";
 
+const DEFAULTS = testConfig({}).telemetry;
 const START_MS = Date.UTC(2026, 0, 2, 15, 4, 3);
 
 /** Metrics on a clock that is turned by hand. */
@@ -22,12 +24,7 @@ function metricsAt(telemetry: Partial<TelemetryConfig> = {}) {
     timers,
     hostname: "web1",
     telemetry: {
-      metricsPrefix: "consul",
-      disableHostname: false,
-      filterDefault: true,
-      allowedPrefixes: [],
-      blockedPrefixes: [],
-      prometheusRetentionMs: 0,
+      ...DEFAULTS,
       ...telemetry,
     },
   });

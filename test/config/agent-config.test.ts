@@ -883,9 +883,9 @@ const doubts: readonly [string, Given, string[]][] = [
       xds: { update_max_per_second: 5 },
       connect: { enabled: true },
       peering: { enabled: false },
-      telemetry: { statsd_address: "x" },
+      telemetry: { circonus_api_app: "x" },
     }),
-    ["these configuration keys have no effect in this build: telemetry.statsd_address, xds.update_max_per_second"],
+    ["these configuration keys have no effect in this build: telemetry.circonus_api_app, xds.update_max_per_second"],
   ],
   [
     "an unused key beside a used one",

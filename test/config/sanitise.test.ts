@@ -84,7 +84,7 @@ const config = built({
     retry_join_wan = ["provider=hcloud api_token=${secret}"]
     node_meta { api_key = "${secret}" rack = "r1" }
     http_config { response_headers { X-Secret = "${secret}" } }
-    telemetry { circonus_api_token = "${secret}" }
+    telemetry { circonus_api_token = "${secret}" otlp_endpoint = "http://a" otlp_headers { key = "${secret}" } }
     ui_config { metrics_proxy { add_headers = [{ name = "Authorization" value = "${secret}" }] } }
     connect { ca_config { token = "${secret}" address = "vault" } }
     auto_config { intro_token = "${secret}" }

@@ -42,6 +42,7 @@ export interface TestAgentOptions {
       | "barrier"
       | "checkRefusal"
       | "systemCheck"
+      | "sendStatsd"
       | "rotatedFile"
       | "tls"
       | "wall"

@@ -1,62 +1,79 @@
-// Reports when the agent's certificates expire: always as a gauge, and in the log during the last thirty days.
-import type { Timer, Timers } from "../../host/timers.ts";
-import type { Platform } from "../../platform.ts";
-import type { Logger } from "./logs.ts";
+// Reports when certificates expire, as gauges and in the log. `telemetry.certificate` configures it.
+import type { Timer } from "../../host/timers.ts";
+import type { CertificateExpiry } from "../../platform.ts";
 import type { GaugeSource } from "../../util/instrument.ts";
+import type { TelemetryAgent } from "./telemetry-agent.ts";
 
 const HOUR_MS = 3_600_000;
-const WARNING_MS = 30 * 24 * HOUR_MS;
+const DAY_MS = 24 * HOUR_MS;
 
-/** Watches the certificates of `Platform.tls`. Does nothing without it. */
+/** Watches the certificates of `Platform.tls` and, on a server, the built-in authority's root. */
 export class ExpiryMonitor {
-  readonly #platform: Pick<Platform, "tls" | "wall">;
-  readonly #timers: Timers;
-  readonly #log: Logger;
+  readonly #agent: TelemetryAgent;
   #timer: Timer | null = null;
 
-  constructor(platform: Pick<Platform, "tls" | "wall">, timers: Timers, log: Logger) {
-    this.#platform = platform;
-    this.#timers = timers;
-    this.#log = log;
+  constructor(agent: TelemetryAgent) {
+    this.#agent = agent;
+    if (agent.config.telemetry.certificate.enabled) agent.metrics.gauges((gauge) => this.#gauges(gauge));
   }
-
-  /** `agent.tls.cert.expiry` is Consul's name. */
-  readonly gauges: GaugeSource = (gauge) => {
-    const expiries = this.#platform.tls?.expiries() ?? [];
-    for (const [kind, what] of [
-      ["cert", "certificate"],
-      ["ca", "authority"],
-    ]) {
-      const atMs = Math.min(...expiries.filter((each) => each.kind === kind).map((each) => each.expiresAtMs));
-      const seconds = Math.floor((atMs - this.#platform.wall()) / 1000);
-      if (Number.isFinite(seconds))
-        gauge(`agent.tls.${kind}.expiry`, seconds, `Seconds until the agent's ${what} expires`);
-    }
-  };
 
   /**
    * Checks every hour. The first check waits for the next turn of the event loop, so that a reload has taken effect.
    */
   start(): void {
+    const { config, platform, timers } = this.#agent;
     this.stop();
-    if (this.#platform.tls !== undefined) this.#timer = this.#timers.after(0, () => this.#check());
+    if (config.telemetry.certificate.enabled && platform.tls !== undefined)
+      this.#timer = timers.after(0, () => this.#check());
   }
 
   stop(): void {
-    this.#timers.cancel(this.#timer);
+    this.#agent.timers.cancel(this.#timer);
+  }
+
+  get #expiries(): readonly CertificateExpiry[] {
+    const { config, platform } = this.#agent;
+    const all = platform.tls?.expiries() ?? [];
+    return config.telemetry.certificate.excludeAutoRenewable ? all.filter(({ file }) => file !== "") : all;
+  }
+
+  #gauges(gauge: Parameters<GaugeSource>[0]): void {
+    const { config, platform } = this.#agent;
+    const secondsUntil = (atMs: number): number => Math.floor((atMs - platform.wall()) / 1000);
+    const soonestFirst = [...this.#expiries].sort((a, b) => a.expiresAtMs - b.expiresAtMs);
+    const [cert, ca] = ["cert", "ca"].map((wanted) => soonestFirst.find(({ kind }) => kind === wanted));
+    if (cert !== undefined) {
+      gauge("agent.tls.cert.expiry", secondsUntil(cert.expiresAtMs), "Seconds until the agent's certificate expires");
+      gauge("agent.tls.cert.renews", cert.file === "" ? 1 : 0, "Tracks if the servers renew the agent's certificate");
+    }
+    if (ca !== undefined)
+      gauge("agent.tls.ca.expiry", secondsUntil(ca.expiresAtMs), "Seconds until the agent's authority expires");
+    const root = config.server ? this.#agent.server.state.ca().value?.Active : undefined;
+    if (root === undefined) return;
+    const seconds = secondsUntil(root.NotAfterMs);
+    gauge("mesh.active-root-ca.expiry", seconds, "Seconds until the built-in authority's root expires");
+    gauge(
+      "mesh.active-signing-ca.expiry",
+      seconds,
+      "Seconds until the signing certificate, which is the root, expires",
+    );
   }
 
   #check(): void {
-    for (const { kind, file, expiresAtMs } of this.#platform.tls?.expiries() ?? []) {
-      const leftMs = expiresAtMs - this.#platform.wall();
+    const { config, platform, timers, log } = this.#agent;
+    const { criticalDays, warningDays, infoDays } = config.telemetry.certificate;
+    for (const { kind, file, expiresAtMs } of this.#expiries) {
+      const days = (expiresAtMs - platform.wall()) / DAY_MS;
       const what = kind === "ca" ? "the TLS authority" : "the TLS certificate";
       const fields = { file, expires: new Date(expiresAtMs).toISOString() };
       // An issued certificate is short-lived and renews itself.
       if (file === "") {
-        if (leftMs <= 0) this.#log.error(`${what} has expired, and the servers have not renewed it`, fields);
-      } else if (leftMs <= 0) this.#log.error(`${what} has expired: replace it and reload`, fields);
-      else if (leftMs <= WARNING_MS) this.#log.warn(`${what} expires soon: replace it and reload`, fields);
+        if (days <= 0) log.error(`${what} has expired, and the servers have not renewed it`, fields);
+      } else if (days <= 0) log.error(`${what} has expired: replace it and reload`, fields);
+      else if (days <= criticalDays) log.error(`${what} expires soon: replace it and reload`, fields);
+      else if (days <= warningDays) log.warn(`${what} expires soon: replace it and reload`, fields);
+      else if (days <= infoDays) log.info(`${what} expires within ${infoDays} days`, fields);
     }
-    this.#timer = this.#timers.after(HOUR_MS, () => this.#check());
+    this.#timer = timers.after(HOUR_MS, () => this.#check());
   }
 }

@@ -8,7 +8,8 @@ import type { GaugeReading, Interval, Metrics, Series } from "./metrics.ts";
 
 /** The interval length, used to compute rates. */
 const INTERVAL_SECONDS = 10;
-const QUANTILES = [0.5, 0.9, 0.99] as const;
+/** The quantiles of a summary. */
+export const QUANTILES = [0.5, 0.9, 0.99] as const;
 
 /** The media type of the text format. */
 export const PROMETHEUS_TYPE = "text/plain; version=0.0.4; charset=utf-8";
@@ -43,20 +44,17 @@ export interface MetricsSummary {
 
 /** Summarises one interval for /v1/agent/metrics, sorted by name. */
 export function metricsSummary(metrics: Metrics, interval: Interval): MetricsSummary {
-  const { telemetry, hostname } = metrics;
-  const prefix = telemetry.metricsPrefix === "" ? "" : `${telemetry.metricsPrefix}.`;
-  const gaugePrefix = telemetry.disableHostname || hostname === "" ? prefix : `${prefix}${hostname}.`;
   const of = (kind: Series["kind"]): SampleSummary[] =>
     interval.series
       .filter(({ series }) => series.kind === kind)
-      .map(({ series, figures }) => sampleSummary(prefix + series.name, figures, series.labels))
+      .map(({ series, figures }) => sampleSummary(metrics.prefixed(series.name), figures, series.labels))
       .sort(byName);
   return {
     Timestamp: timestamp(interval.startMs),
     Gauges: interval.gauges
       // JSON cannot represent NaN.
       .filter(({ value }) => !Number.isNaN(value))
-      .map(({ name, value, labels }) => ({ Name: gaugePrefix + name, Value: value, Labels: toUserMap(labels) }))
+      .map(({ name, value, labels }) => ({ Name: metrics.gaugeName(name), Value: value, Labels: toUserMap(labels) }))
       .sort(byName),
     Points: [],
     Counters: of("counter"),
@@ -93,19 +91,16 @@ function timestamp(ms: number): string {
 /** Formats all metrics for Prometheus. Names omit the hostname, since the scraper knows its target. */
 export function prometheusText(metrics: Metrics): string {
   const families = new Map<string, Family>();
-  const prefix = metrics.telemetry.metricsPrefix;
   const add = (name: string, help: string, type: Family["type"], lines: (name: string) => string[]): void => {
-    const full = sanitised(prefix === "" ? name : `${prefix}.${name}`);
+    const full = sanitised(metrics.prefixed(name));
     let family = families.get(full);
     if (family === undefined) families.set(full, (family = { type, help, lines: [] }));
     assert(family.type === type, `${full} is a ${family.type} and a ${type}`);
     family.lines.push(...lines(full));
   };
   for (const gauge of metrics.readGauges()) add(gauge.name, gauge.help, "gauge", (name) => gaugeLines(name, gauge));
-  for (const series of metrics.series) {
+  for (const series of metrics.exported) {
     const { kind, instrument, labels } = series;
-    // A labelled series appears only after its first value.
-    if ((labels.length > 0 && instrument.totalCount === 0) || metrics.isExpired(series)) continue;
     if (kind === "counter")
       add(series.name, series.help, "counter", (name) => [`${name}${labelled(labels)} ${number(instrument.totalSum)}`]);
     else add(series.name, series.help, "summary", (name) => summaryLines(name, labels, instrument as Sample));

@@ -150,8 +150,26 @@ export class Metrics implements Meter {
     return this.#last ?? this.#interval((instrument) => instrument.figures);
   }
 
+  /** The series whose totals are exported. A labelled series appears only after its first value. */
+  get exported(): Series[] {
+    return this.series.filter(
+      (series) => (series.labels.length === 0 || series.instrument.totalCount > 0) && !this.#isExpired(series),
+    );
+  }
+
+  /** Adds `metrics_prefix` to a name. */
+  prefixed(name: string): string {
+    const { metricsPrefix } = this.#telemetry;
+    return metricsPrefix === "" ? name : `${metricsPrefix}.${name}`;
+  }
+
+  /** Like `prefixed`, but also adds the host name unless `disable_hostname` is set. */
+  gaugeName(name: string): string {
+    return this.prefixed(this.#telemetry.disableHostname || this.hostname === "" ? name : `${this.hostname}.${name}`);
+  }
+
   /** Reports whether `series` has been idle for longer than the Prometheus retention time. */
-  isExpired({ labels, instrument, activeAtMs }: Series): boolean {
+  #isExpired({ labels, instrument, activeAtMs }: Series): boolean {
     const { prometheusRetentionMs } = this.#telemetry;
     // Unlabelled series never expire, like Consul's predefined metrics.
     if (prometheusRetentionMs <= 0 || labels.length === 0 || instrument.figures.count > 0) return false;
@@ -183,10 +201,14 @@ export class Metrics implements Meter {
 
   #wait(): void {
     const { timers, platform } = this.#options;
-    this.#timer = timers.after(INTERVAL_MS - (platform.wall() % INTERVAL_MS), () => this.#end());
+    this.#timer = timers.after(INTERVAL_MS - (platform.wall() % INTERVAL_MS), () => {
+      this.#wait();
+      this.endInterval();
+    });
   }
 
-  #end(): void {
+  /** Ends the current interval now, and passes it to the followers. */
+  endInterval(): void {
     const nowMs = this.#options.platform.now();
     for (const measure of this.#polls) measure();
     for (const series of this.#all) if (series.instrument.figures.count > 0) series.activeAtMs = nowMs;
@@ -194,7 +216,6 @@ export class Metrics implements Meter {
     this.#last = this.#interval((instrument) => instrument.end());
     // A late timer (after a suspend, for example) produces one long interval, labelled with its start time.
     this.#startMs = this.#intervalStart();
-    this.#wait();
     for (const take of this.#followers) take(this.#last);
   }
 
@@ -209,8 +230,8 @@ export class Metrics implements Meter {
 
   /** Applies `prefix_filter`. The longest matching prefix wins. */
   #isAllowed(name: string): boolean {
-    const { metricsPrefix, filterDefault, allowedPrefixes, blockedPrefixes } = this.#telemetry;
-    const full = metricsPrefix === "" ? name : `${metricsPrefix}.${name}`;
+    const { filterDefault, allowedPrefixes, blockedPrefixes } = this.#telemetry;
+    const full = this.prefixed(name);
     const longest = (prefixes: readonly string[]): number =>
       prefixes.reduce((most, prefix) => (full.startsWith(prefix) ? Math.max(most, prefix.length) : most), -1);
     const allowed = longest(allowedPrefixes);

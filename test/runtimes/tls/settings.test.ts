@@ -54,10 +54,10 @@ test("a platform without TLS or files refuses those settings", async () => {
     await assert.rejects(startTestAgent({ settings }), { code: "unsupported", message: /this platform/ });
 });
 
-test("the log and a gauge report a certificate's last thirty days", async () => {
+test("the log and a gauge report a certificate's last ninety days", async () => {
   const notAfterMs = Math.floor(Date.now() / 1000) * 1000 + 100 * DAY_MS;
   const { files } = await ours.issue("a", { notAfterMs });
-  let nowMs = notAfterMs - 31 * DAY_MS;
+  let nowMs = notAfterMs - 91 * DAY_MS;
   const platform = { tls: holder(files), wall: () => nowMs };
   const agent = await startTestAgent({ settings: { tls: { defaults: files } }, platform });
   const reported = async (): Promise<string[]> => {
@@ -66,13 +66,15 @@ test("the log and a gauge report a certificate's last thirty days", async () => 
     return agent.platform.logs.filter(({ fields }) => fields?.file === files.cert_file).map(({ level }) => level);
   };
   assert.deepEqual(await reported(), []);
+  nowMs += 60 * DAY_MS;
+  assert.deepEqual(await reported(), ["info"]);
   nowMs += 2 * DAY_MS;
-  assert.deepEqual(await reported(), ["warn"]);
+  assert.deepEqual(await reported(), ["info", "warn"]);
   const gauges: { Name: string; Value: number }[] = (await agent.fetch("GET", "/v1/agent/metrics")).json().Gauges;
   assert.equal(gauges.find(({ Name }) => Name.endsWith("agent.tls.cert.expiry"))?.Value, 29 * 86_400);
   assert.ok(gauges.some(({ Name }) => Name.endsWith("agent.tls.ca.expiry")));
   nowMs = notAfterMs;
-  assert.deepEqual(await reported(), ["warn", "error"]);
+  assert.deepEqual(await reported(), ["info", "warn", "error"]);
   await agent.running.stop();
 });
 

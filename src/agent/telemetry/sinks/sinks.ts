@@ -1,0 +1,111 @@
+// Pushes each interval to the configured sinks. Nothing is queued or retried, and each attempt ends before the next
+// interval does. So a dead sink cannot use up memory or connections.
+import type { StatsdSink, TelemetryConfig } from "../../../config/config-types.ts";
+import { inTime, unlessAborted } from "../../../host/unless-aborted.ts";
+import { OperationalError } from "../../../types/error.ts";
+import { text } from "../../../util/bytes.ts";
+import type { Labels } from "../../../util/instrument.ts";
+import { reasonOf } from "../../../util/reason-of.ts";
+import { VERSION } from "../../../version.ts";
+import { exchange } from "../../local/http-exchange.ts";
+import type { Interval } from "../metrics.ts";
+import type { TelemetryAgent } from "../telemetry-agent.ts";
+import { otlpBody } from "./otlp-format.ts";
+import { statsdLines } from "./statsd-format.ts";
+
+const TIMEOUT_MS = 8000;
+/** How long a stopping agent waits for its last push. */
+const LAST_TIMEOUT_MS = 500;
+const REPLY_BYTES_MAX = 1024;
+
+type Send = (interval: Interval, signal: AbortSignal) => Promise<void>;
+
+/** The sinks of one agent. */
+export class Sinks {
+  readonly #agent: TelemetryAgent;
+  readonly #stopped = new AbortController();
+  readonly #pushes = new Set<Promise<void>>();
+
+  constructor(agent: TelemetryAgent) {
+    this.#agent = agent;
+  }
+
+  /** @throws OperationalError if DogStatsD's name does not resolve and `retry_failed_connection` is off. */
+  async start(): Promise<void> {
+    const { config, platform, metrics, log } = this.#agent;
+    const { statsdSinks, otlp, retryFailedConnection } = config.telemetry;
+    const send = platform.sendStatsd?.bind(platform);
+    for (const { name, address } of statsdSinks) {
+      const isDatadog = name === "dogstatsd";
+      if (isDatadog && !retryFailedConnection) await this.#resolve(address);
+      if (send === undefined) log.warn(`this runtime cannot send metrics to ${name}: use telemetry.otlp_endpoint`);
+      else this.#add(name, (interval, signal) => send(address, statsdLines(metrics, interval, isDatadog), signal));
+    }
+    if (otlp !== null) this.#add("otlp", otlpSender(this.#agent, otlp));
+  }
+
+  /** Pushes the unfinished interval. */
+  async stop(): Promise<void> {
+    const { metrics, timers } = this.#agent;
+    const timer = timers.after(LAST_TIMEOUT_MS, () => this.#stopped.abort());
+    metrics.endInterval();
+    await Promise.all(this.#pushes);
+    timers.cancel(timer);
+  }
+
+  async #resolve(address: StatsdSink["address"]): Promise<void> {
+    try {
+      if ("host" in address) await this.#agent.platform.resolve?.(address.host);
+    } catch (error) {
+      const advice = "correct the name, or enable telemetry.retry_failed_connection";
+      throw new OperationalError("unreachable", `telemetry.dogstatsd_addr: ${(error as Error).message}; ${advice}`);
+    }
+  }
+
+  #add(sink: string, send: Send): void {
+    const { metrics, timers, log } = this.#agent;
+    const failures = metrics.counter("telemetry.sink.failed", "Counts failed pushes of metrics", [["sink", sink]]);
+    const stopped = this.#stopped.signal;
+    let isFailing = false;
+    const push = async (interval: Interval): Promise<void> => {
+      try {
+        await inTime(timers, TIMEOUT_MS, stopped, (signal) => unlessAborted(send(interval, signal), signal));
+        if (isFailing) log.info("metrics are being sent again", { sink });
+        isFailing = false;
+      } catch (error) {
+        failures.add(1);
+        if (!isFailing && !stopped.aborted) log.warn("cannot send metrics", { sink, error: reasonOf(error) });
+        isFailing = true;
+      }
+    };
+    metrics.follow((interval) => {
+      const pushing: Promise<void> = push(interval).then(() => void this.#pushes.delete(pushing));
+      this.#pushes.add(pushing);
+    });
+  }
+}
+
+function otlpSender(agent: TelemetryAgent, otlp: NonNullable<TelemetryConfig["otlp"]>): Send {
+  const { config, platform, metrics } = agent;
+  const startMs = platform.wall();
+  const resource: Labels = [
+    ["service.name", "proconsul"],
+    ["service.namespace", config.datacenter],
+    ["service.instance.id", config.nodeName],
+    ["service.version", VERSION],
+    ["host.name", metrics.hostname || config.nodeName],
+  ];
+  const headers: [string, string][] = [["Content-Type", "application/json"], ...Object.entries(otlp.headers)];
+  // A redirect could take the credentials in the headers to another host.
+  const request = { url: otlp.url, method: "POST", headers, followRedirects: false };
+  const tls = { tlsServerName: "", tlsSkipVerify: false, withoutAgentTls: true };
+  const limits = { timeoutMs: TIMEOUT_MS, bodyBytesMax: REPLY_BYTES_MAX };
+  return async ({ gauges }, signal) => {
+    const body = otlpBody(metrics, gauges, { resource, startMs, endMs: platform.wall() });
+    const reply = await exchange({ ...request, ...tls, body }, limits, agent, signal);
+    // The reply's body is not logged, because it may quote a credential.
+    if (reply.status >= 300) throw new Error(`${otlp.url} replied with status ${reply.status}`);
+    const rejected = /"rejectedDataPoints":\s*"?([1-9]\d*)/.exec(text(reply.body))?.[1];
+    if (rejected !== undefined) throw new Error(`${otlp.url} rejected ${rejected} data points: see its log`);
+  };
+}
