@@ -32,13 +32,18 @@ interface Metric {
 /** Renders the page. */
 export async function metricsPage(): Promise<string> {
   const all = [
-    ...(await metricsOf(SETTINGS, populate)),
+    ...(await metricsOf(SETTINGS, populateWithCa)),
     ...(await metricsOf(SECONDARY, (server) => server.advance(10_000))),
   ].map((metric) => ({ ...metric, name: metric.name.replace(/(?<=^fsm\.config_entry\.).*/, "<kind>") }));
   const rows = [...new Map(all.map((metric) => [metric.name, metric])).values()]
     .sort((a, b) => (a.name < b.name ? -1 : 1))
     .map(({ name, kind, labels, help }) => [code(name), kind, codeList(labels.map(([label]) => label)), plain(help)]);
   return page("Metrics", INTRODUCTION, table(["name", "type", "labels", "meaning"], rows));
+}
+
+async function populateWithCa(server: TestAgent): Promise<void> {
+  await populate(server);
+  await server.fetch("GET", "/v1/connect/ca/roots");
 }
 
 async function metricsOf(

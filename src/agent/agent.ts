@@ -118,7 +118,7 @@ export class Agent implements Topology {
     this.tokens = new AgentTokens(config.acl, platform.blobs, this.log);
     const { timers, logs, log: logger, random, tokens } = this;
     this.metrics = new Metrics({ platform, timers, telemetry, hostname: platform.host?.hostname ?? "" });
-    this.#instruments = agentInstruments(this.metrics);
+    this.#instruments = agentInstruments(this.metrics, config.server);
     this.defaultQuery = { ...READ_NOW, waitMs };
     this.resolver = config.acl.enabled ? new TokenResolver(this, (...asked) => fetchToken(this.route, ...asked)) : null;
     this.gate = new Gate(this.resolver);
@@ -160,7 +160,7 @@ export class Agent implements Topology {
       router: this.wan?.router ?? null,
       client: this.#network.client,
       gate,
-      limits: new RequestLimits(config, () => platform.now(), this.log.warn),
+      limits: new RequestLimits(config, () => platform.now(), this.log.warn, this.#instruments.limitExceeded),
       agent: this,
       timers,
       now: () => platform.now(),

@@ -23,6 +23,7 @@ const REASONS: readonly (readonly [keys: string, reason: string])[] = [
   ["auto_config.authorization.static.allow_reuse", "An intro token can always be reused until it expires."],
   ["experiments feature_gates.*", "There are no experimental features to turn on."],
   ["snapshot_agent", "It configures Consul's separate snapshot agent."],
+  ["telemetry.certificate.cache_duration", "Expiry times are always current."],
   ["telemetry.circonus_*", "There is no Circonus sink."],
   ["telemetry.disable_per_tenancy_usage_metrics", "There are no namespaces or partitions."],
 ];

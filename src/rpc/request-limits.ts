@@ -22,6 +22,7 @@ const AT_LEADER = "rate limit exceeded for operation that can only be performed 
 
 type LimitsConfig = Pick<AgentConfig, "server" | "limits">;
 type Warn = (message: string, fields: Record<string, unknown>) => void;
+type Exceeded = (kind: "read" | "write", isEnforced: boolean) => void;
 
 interface Rate {
   readonly bucket: TokenBucket;
@@ -33,12 +34,14 @@ interface Rate {
 export class RequestLimits {
   readonly #now: () => number;
   readonly #warn: Warn;
+  readonly #exceeded: Exceeded | undefined;
   #config: LimitsConfig;
   #read: Rate | null = null;
   #write: Rate | null = null;
   #loggedAtMs = Number.NEGATIVE_INFINITY;
 
-  constructor(config: LimitsConfig, now: () => number, warn: Warn) {
+  constructor(config: LimitsConfig, now: () => number, warn: Warn, exceeded?: Exceeded) {
+    this.#exceeded = exceeded;
     this.#now = now;
     this.#warn = warn;
     this.#config = config;
@@ -74,6 +77,7 @@ export class RequestLimits {
     const nowMs = this.#now();
     if (rate.bucket.take(nowMs)) return null;
     const enforced = !this.#config.server || this.settings.requestLimits.mode === "enforcing";
+    this.#exceeded?.(kind, enforced);
     if (nowMs - this.#loggedAtMs >= LOG_INTERVAL_MS) {
       this.#loggedAtMs = nowMs;
       this.#warn("rate limit exceeded", { kind, path, enforced });

@@ -10,14 +10,28 @@ export interface AgentInstruments {
   readonly requests: Counter;
   /** A call to the server at this address has failed. */
   callFailed(server: string): void;
+  readonly limitExceeded: (kind: "read" | "write", isEnforced: boolean) => void;
 }
 
 /** Registers the instruments with `meter`. */
-export function agentInstruments(meter: Meter): AgentInstruments {
+export function agentInstruments(meter: Meter, isServer: boolean): AgentInstruments {
   const failed = meter.family("client.rpc.failed", "Counts a client agent's calls that ended in an error", ["server"]);
   return {
     loopDelay: meter.sample("runtime.event_loop_delay", "Event loop delay, measured by how late timers fire"),
     requests: meter.counter("client.rpc", "Counts requests to the servers that started at this agent"),
     callFailed: (server) => failed.incrementer([server], SERVERS_MAX)(),
+    limitExceeded: limitCounter(meter, isServer),
   };
+}
+
+function limitCounter(meter: Meter, isServer: boolean): AgentInstruments["limitExceeded"] {
+  const atClient = meter.counter("client.rpc.exceeded", "Counts requests over a client agent's rate limit");
+  const atServer = (kind: string, mode: string): Counter =>
+    meter.counter("rpc.rate_limit.exceeded", "Counts requests over a server's rate limit", [
+      ["limit_type", `global/${kind}`],
+      ["mode", mode],
+    ]);
+  const enforcing = { read: atServer("read", "enforcing"), write: atServer("write", "enforcing") };
+  const permissive = { read: atServer("read", "permissive"), write: atServer("write", "permissive") };
+  return (kind, isEnforced) => (isServer ? (isEnforced ? enforcing : permissive)[kind] : atClient).add(1);
 }
