@@ -379,7 +379,11 @@ test("package: exports, command and build agree", () => {
     name === "index" ? "." : `./${name}`,
     { types: `./dist/${name}.d.ts`, default: `./dist/${name}.js` },
   ]);
-  assert.deepEqual(exports, { ...Object.fromEntries(wanted), "./package.json": "./package.json" });
+  assert.deepEqual(exports, {
+    ...Object.fromEntries(wanted),
+    "./openapi.json": "./src/http/openapi.json",
+    "./package.json": "./package.json",
+  });
   assert.deepEqual(bin, { proconsul: `dist/${Object.keys(commandEntry)[0]}.js` });
   assert.ok(files.includes("dist"));
   for (const path of [...Object.values(libraryEntries), ...Object.values(commandEntry)])

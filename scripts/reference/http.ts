@@ -3,10 +3,14 @@ import { READ_PARAMS, type RouteRow } from "../../src/http/route-table.ts";
 import { routes } from "../../src/http/routes.ts";
 import { code, codeList, page, plain, table } from "./markdown.ts";
 import { observePermissions } from "./permissions.ts";
+import { isServed } from "./served-routes.ts";
 
 const INTRODUCTION = `Request and reply bodies follow [Consul's API](https://developer.hashicorp.com/consul/api-docs), apart from
 [these differences](../differences.md). Routes also accept \`dc\`, \`token\` and \`pretty\`. "Read options" means
 ${codeList(READ_PARAMS)}.
+
+Every agent serves an OpenAPI 3.1 document at \`/v1/openapi.json\`, with all parameters and the schemas of requests and
+replies. The package exports it as \`proconsul/openapi.json\`.
 
 Permissions apply when ACLs are enabled. The tables show what a typical request needs for its key, node or
 service. A request that touches more can need more, such as a proxy registration or a mixed transaction.
@@ -18,8 +22,8 @@ service. A request that touches more can need more, such as a proxy registration
 
 /** Renders the page. */
 export async function httpPage(): Promise<string> {
-  const missing = routes.filter(({ summary }) => summary.endsWith("(not supported)"));
-  const served = routes.filter((route) => !missing.includes(route));
+  const missing = routes.filter((route) => !isServed(route));
+  const served = routes.filter(isServed);
   const permissions = await observePermissions(served);
   const row = (route: RouteRow): string[] => [
     code(`${route.method} ${pathOf(route)}`),

@@ -1,4 +1,5 @@
 // The generated pages of the manual.
+import { openApiText } from "../openapi/document.ts";
 import { commandsPage } from "./commands.ts";
 import { configurationPage } from "./configuration.ts";
 import { httpPage } from "./http.ts";
@@ -10,4 +11,5 @@ export const referencePages: Record<string, () => string | Promise<string>> = {
   "docs/reference/configuration.md": configurationPage,
   "docs/reference/http.md": httpPage,
   "docs/reference/metrics.md": metricsPage,
+  "src/http/openapi.json": openApiText,
 };

@@ -1,4 +1,6 @@
 // A typical request for each route, and the data that it refers to. Lists need rows, or their filters would not run.
+import { generateKeyPairSync } from "node:crypto";
+import { SignJWT } from "jose";
 import type { RouteRow } from "../../src/http/route-table.ts";
 import type { TestAgent, TestBody } from "../../test/support/agent.ts";
 
@@ -27,9 +29,24 @@ const ENTRY = { Kind: "service-defaults", Name: "web" };
 const INTENTION = { SourceName: "api", DestinationName: "web", Action: "allow" };
 const KEY = { Key: btoa("0123456789abcdef") };
 const COORDINATE = { Node: "n1", Coord: { Vec: [0, 0, 0, 0, 0, 0, 0, 0], Error: 1, Adjustment: 0, Height: 1 } };
+const ISSUER = generateKeyPairSync("ec", { namedCurve: "P-256" });
+const METHOD = {
+  Name: "web",
+  Type: "jwt",
+  Config: {
+    JWTValidationPubKeys: [ISSUER.publicKey.export({ type: "spki", format: "pem" })],
+    JWTSupportedAlgs: ["ES256"],
+  },
+};
+const RULE = { AuthMethod: "web", BindType: "service", BindName: "web" };
+const JWT = await new SignJWT({})
+  .setProtectedHeader({ alg: "ES256" })
+  .setIssuedAt()
+  .setExpirationTime("1d")
+  .sign(ISSUER.privateKey);
 
 /** Creates one of everything. */
-export async function populate(server: TestAgent): Promise<Fixtures> {
+export async function populate(server: Pick<TestAgent, "fetch" | "advance">): Promise<Fixtures> {
   const create = async (path: string, body: TestBody, method = "PUT"): Promise<string> => {
     const reply = await server.fetch(method, `/v1/${path}`, body, HEADERS);
     if (reply.status !== 200) throw new Error(`${method} ${path}: ${reply.text}`);
@@ -41,6 +58,7 @@ export async function populate(server: TestAgent): Promise<Fixtures> {
   await create("agent/check/register", { Name: "disk", TTL: "1h" });
   await create("kv/web", "x");
   await create("event/fire/web", "x");
+  await create("acl/auth-method", METHOD);
   await create("config", ENTRY);
   await create("config", {
     Kind: "ingress-gateway",
@@ -61,7 +79,7 @@ export async function populate(server: TestAgent): Promise<Fixtures> {
     policy: await create("acl/policy", { Name: "web" }),
     role: await create("acl/role", { Name: "web" }),
     token: await create("acl/token", {}),
-    rule: TOKEN,
+    rule: await create("acl/binding-rule", RULE),
   };
   return { ids, snapshot: (await server.fetch("GET", "/v1/snapshot", undefined, HEADERS)).bytes };
 }
@@ -120,6 +138,15 @@ const VARIANTS: Record<string, Variant[]> = {
   "/v1/internal/ui/exported-services": [{ suffix: "?peer=east" }],
   "/v1/internal/service-virtual-ip": [{ body: { Service: "web", ManualVIPs: ["10.0.0.9"] } }],
   "/v1/internal/acl/authorize": [{ body: [{ Resource: "key", Segment: "web", Access: "read" }] }],
+  "/v1/acl/login": [{ body: { AuthMethod: "web", BearerToken: JWT } }],
+  "/v1/acl/auth-method": [{ body: METHOD }],
+  "/v1/acl/auth-method/*": [{ body: METHOD }],
+  "/v1/acl/binding-rule": [{ body: RULE }],
+  "/v1/acl/binding-rule/*": [{ body: RULE }],
+  "/v1/acl/policy": [{ body: { Name: "new" } }],
+  "/v1/acl/policy/*": [{ body: { Name: "web" } }],
+  "/v1/acl/role": [{ body: { Name: "new" } }],
+  "/v1/acl/role/*": [{ body: { Name: "web" } }],
   "/v1/acl/explain": [{ body: [] }, { label: "`?accessor`", suffix: `?accessor=${TOKEN}`, body: [] }],
   "/v1/agent/connect/authorize": [
     { body: { Target: "web", ClientCertURI: "spiffe://x.consul/ns/default/dc/dc1/svc/api" } },

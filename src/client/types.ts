@@ -59,6 +59,10 @@ export interface CatalogService extends Indexed {
   ServicePorts?: ServicePort[] | null;
   ServiceWeights: Weights;
   ServiceEnableTagOverride: boolean;
+  ServiceSocketPath?: string;
+  ServiceProxy?: UserMap<unknown>;
+  ServiceConnect?: UserMap<unknown>;
+  ServiceLocality?: UserMap | null;
 }
 
 /** A service instance without its node. */
@@ -75,6 +79,10 @@ export interface AgentService {
   TaggedAddresses?: UserMap<ServiceAddress> | null;
   Weights: Weights;
   EnableTagOverride: boolean;
+  Proxy?: UserMap<unknown>;
+  Connect?: UserMap<unknown>;
+  Locality?: UserMap | null;
+  PeerName?: string;
   Datacenter?: string;
   ContentHash?: string;
   CreateIndex?: number;
@@ -189,6 +197,7 @@ export interface AgentSelf {
     PrimaryDatacenter: string;
     NodeName: string;
     NodeID: string;
+    BindAddr?: string;
     Revision: string;
     Server: boolean;
     Version: string;
@@ -423,6 +432,7 @@ export interface AutopilotServer {
   /** Why the server is unhealthy, if the other fields do not show it. Proconsul only. */
   Reason?: string;
   StableSince: string;
+  ReadReplica?: boolean;
   Status: string;
   Meta: UserMap | null;
   NodeType: string;

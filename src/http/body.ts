@@ -1,6 +1,6 @@
 // Shared decoders for JSON request bodies. As in Consul, unknown fields are refused: ignoring a misspelt one would
 // apply only part of the request. This file also lists fields that clients send but that have no effect.
-import { DecodeError, type Decoder, object, type ObjectOptions, raw } from "../util/decode.ts";
+import { DecodeError, type Decoder, madeOf, object, type ObjectOptions, raw } from "../util/decode.ts";
 import { quote } from "../util/quote.ts";
 
 type Dropped = NonNullable<ObjectOptions["dropped"]>;
@@ -13,12 +13,11 @@ export const record = <F extends Dropped>(fields: F, dropped: Dropped = {}): Ret
 export const indexes: Dropped = { CreateIndex: raw, ModifyIndex: raw };
 
 /** A string that must be empty. */
-const empty =
-  (why: string): Decoder<string> =>
-  (value, path) => {
+const empty = (why: string): Decoder<string> =>
+  madeOf({ words: [""] }, (value, path) => {
     if (value === undefined || value === null || value === "") return "";
     throw new DecodeError(`${path} cannot be ${quote(String(value))}: ${why}`);
-  };
+  });
 
 /** Refuses a peer name. Without peering, the record would be mistaken for a local one. */
 export const noPeer: Decoder<string> = empty("cluster peering is not supported");
@@ -27,10 +26,10 @@ export const noPeer: Decoder<string> = empty("cluster peering is not supported")
 export const noSamenessGroup: Decoder<string> = empty("sameness groups are a Consul Enterprise feature");
 
 /** Accepts only the default namespace or partition. */
-export const onlyDefault: Decoder<unknown> = (value, path) => {
+export const onlyDefault: Decoder<unknown> = madeOf({ words: ["", "default"] }, (value, path) => {
   if (value === undefined || value === null || value === "" || value === "default") return "";
   throw new DecodeError(`json: unknown field ${quote(path.slice(path.lastIndexOf(".") + 1))}`);
-};
+});
 
 /** For bodies in which Consul's clients send a namespace and a partition. */
 export const tenancy: Dropped = { Namespace: onlyDefault, Partition: onlyDefault };

@@ -4,7 +4,7 @@ import { readRoots } from "../agent/actions/ca.ts";
 import { virtualIpEnsure } from "../agent/actions/virtual-ips.ts";
 import type { ChainOverrides } from "../endpoint/config-entry/chain-compiler.ts";
 import { meshGatewayMode } from "../endpoint/config-entry/field-rules.ts";
-import { durationText, lowerText, struct, unknownKey } from "../endpoint/config-entry/field-types.ts";
+import { durationText, type Field, lowerText, struct, unknownKey } from "../endpoint/config-entry/field-types.ts";
 import { discoveryChain, exportedServiceList } from "../endpoint/mesh.ts";
 import { virtualIpSet } from "../endpoint/virtual-ip.ts";
 import { READ_STALE } from "../rpc/request.ts";
@@ -56,7 +56,8 @@ async function setVirtualIps(c: Context): Promise<Reply> {
   return c.reply({ Found: outcome.isFound, UnassignedFrom });
 }
 
-const overrideFields = struct({
+/** The body of a request for a discovery chain. */
+export const overrideFields: Field = struct({
   OverrideProtocol: lowerText,
   OverrideConnectTimeout: durationText,
   OverrideMeshGateway: struct({ Mode: meshGatewayMode }),

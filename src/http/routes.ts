@@ -18,6 +18,7 @@ import { meshDataRoutes } from "./mesh-data.ts";
 import { meshRoutes } from "./mesh.ts";
 import { metricsRoutes } from "./metrics.ts";
 import { migrationRoutes } from "./migration.ts";
+import { openApiRoutes } from "./openapi.ts";
 import { operatorRoutes } from "./operator.ts";
 import { pageRoutes } from "./page.ts";
 import { queryRoutes } from "./query.ts";
@@ -56,4 +57,5 @@ export const routes: readonly RouteRow[] = [
   ...intentionRoutes,
   ...meshDataRoutes,
   ...meshRoutes,
+  ...openApiRoutes,
 ];

@@ -12,7 +12,7 @@ import {
 import { READ_NOW } from "../rpc/request.ts";
 import { SERF_HEALTH } from "../server/leader/reconcile.ts";
 import { OperationalError } from "../types/error.ts";
-import { type Decoder, duration, list, mapped, nullable, object, optional, string } from "../util/decode.ts";
+import { type Decoder, duration, list, madeOf, mapped, nullable, object, optional, string } from "../util/decode.ts";
 import type { Context } from "./context.ts";
 import { type Reply, TRUE } from "./reply.ts";
 import { READ_PARAMS, type RouteRow } from "./route-table.ts";
@@ -75,7 +75,9 @@ const lockDelay: Decoder<number | undefined> = optional(
 );
 
 /** Null if the field is absent. As in Consul, an explicit null is an empty list, and so turns the default check off. */
-const checkIds: Decoder<string[] | null> = (value, path) => (value === undefined ? null : list(string)(value, path));
+const checkIds: Decoder<string[] | null> = madeOf({ list: string }, (value, path) =>
+  value === undefined ? null : list(string)(value, path),
+);
 
 /** Unknown fields are ignored, as in Consul. */
 const sessionBody = object({

@@ -31,6 +31,20 @@ export class DecodeError extends Error {
 /** `value` is undefined where a field is absent; `path` is dotted, "" at the top. @throws DecodeError */
 export type Decoder<T> = (value: unknown, path: string) => T;
 
+/** What a decoder is made of. The OpenAPI document derives the schemas of request bodies from this. */
+export type DecoderParts =
+  | { list: Decoder<unknown> }
+  | { map: Decoder<unknown> }
+  | { like: Decoder<unknown> }
+  | { words: readonly string[] }
+  | { fields: Fields; options: ObjectOptions };
+
+/** Records on a decoder what input it takes. */
+export function madeOf<T>(parts: DecoderParts, decoder: Decoder<T> & { parts?: DecoderParts }): Decoder<T> {
+  decoder.parts = parts;
+  return decoder;
+}
+
 /** The result type of a decoder. */
 export type Decoded<D> = D extends Decoder<infer T> ? T : never;
 
@@ -115,44 +129,44 @@ export const raw: Decoder<unknown> = (value) => value;
 
 /** A list; empty when absent. */
 export function list<T>(item: Decoder<T>): Decoder<T[]> {
-  return (value, path) => {
+  return madeOf({ list: item }, (value, path) => {
     if (isAbsent(value)) return [];
     if (!Array.isArray(value)) throw wrongType(value, path, "list");
     const items: T[] = [];
     for (const entry of value as unknown[]) items.push(item(entry, path));
     return items;
-  };
+  });
 }
 
 /** A map with user-defined keys that inherits nothing; empty when absent. */
 export function map<T>(item: Decoder<T>): Decoder<Record<string, T>> {
-  return (value, path) => {
+  return madeOf({ map: item }, (value, path) => {
     const items = userMap<T>();
     if (isAbsent(value)) return items;
     if (!isObject(value)) throw wrongType(value, path, "map");
     for (const key of Object.keys(value)) items[key] = item(value[key], join(path, key));
     return items;
-  };
+  });
 }
 
 /** Like `decoder`, but returns undefined for an absent or null value. */
 export function optional<T>(decoder: Decoder<T>): Decoder<T | undefined> {
-  return (value, path) => (isAbsent(value) ? undefined : decoder(value, path));
+  return madeOf({ like: decoder }, (value, path) => (isAbsent(value) ? undefined : decoder(value, path)));
 }
 
 /** Like `decoder`, but returns null for an absent or null value. */
 export function nullable<T>(decoder: Decoder<T>): Decoder<T | null> {
-  return (value, path) => (isAbsent(value) ? null : decoder(value, path));
+  return madeOf({ like: decoder }, (value, path) => (isAbsent(value) ? null : decoder(value, path)));
 }
 
 /** Like `decoder`, but returns `fallback` for an absent or null value. */
 export function withDefault<T>(decoder: Decoder<T>, fallback: T): Decoder<T> {
-  return (value, path) => (isAbsent(value) ? fallback : decoder(value, path));
+  return madeOf({ like: decoder }, (value, path) => (isAbsent(value) ? fallback : decoder(value, path)));
 }
 
 /** Transforms the result of `decoder` with `then`, which may throw a DecodeError. */
 export function mapped<T, U>(decoder: Decoder<T>, then: (value: T, path: string) => U): Decoder<U> {
-  return (value, path) => then(decoder(value, path), path);
+  return madeOf({ like: decoder }, (value, path) => then(decoder(value, path), path));
 }
 
 export interface ObjectOptions {
@@ -189,7 +203,7 @@ export function object<F extends Fields>(fields: F, options: ObjectOptions = {})
   // Most clients send the exact spelling, which then needs no folding.
   for (const [slot, name] of names.entries()) slots.set(name, slot);
 
-  return (value, path) => {
+  return madeOf({ fields, options }, (value, path) => {
     const found = absent.slice();
     if (!isAbsent(value)) {
       if (!isObject(value)) throw wrongType(value, path, "object");
@@ -207,7 +221,7 @@ export function object<F extends Fields>(fields: F, options: ObjectOptions = {})
       if (slot < kept) record[name] = decoded;
     }
     return record as DecodedFields<F>;
-  };
+  });
 }
 
 function unknownField(object: Record<string, unknown>, path: string, key: string): DecodeError {

@@ -21,6 +21,7 @@ const PUBLIC_ROUTES = new Set([
   "GET status/peers",
   "GET internal/ui/self",
   "GET agent/version",
+  "GET openapi.json",
   "GET catalog/datacenters",
   "GET coordinate/datacenters",
   "GET connect/ca/roots",

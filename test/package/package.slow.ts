@@ -27,12 +27,19 @@ describe("package", () => {
 
   test("package: it has the built files and what a reader needs, and nothing else", () => {
     const expected =
-      /^(?:dist\/(?:[\w-]+\/)?[\w-]+\.(?:js|d\.ts)|(?:ARCHITECTURE|CHANGELOG|README|SECURITY)\.md|LICENSE|package\.json|systemd\/proconsul\.service)$/;
+      /^(?:dist\/(?:[\w-]+\/)?[\w-]+\.(?:js|d\.ts)|(?:ARCHITECTURE|CHANGELOG|README|SECURITY)\.md|LICENSE|src\/http\/openapi\.json|package\.json|systemd\/proconsul\.service)$/;
     assert.deepEqual(
       built.files.filter((path) => !expected.test(path)),
       [],
     );
-    for (const path of ["dist/cli.js", "dist/index.js", "dist/index.d.ts", "README.md", "LICENSE"])
+    for (const path of [
+      "dist/cli.js",
+      "dist/index.js",
+      "dist/index.d.ts",
+      "src/http/openapi.json",
+      "README.md",
+      "LICENSE",
+    ])
       assert.ok(built.files.includes(path), path);
     assert.ok(built.unpackedBytes < UNPACKED_BYTES_MAX, `${built.unpackedBytes} bytes`);
   });

@@ -1,5 +1,5 @@
 // Helpers shared by the service, check and proxy decoders: both spellings of field names, and Consul's error formats.
-import { decode, DecodeError, type Decoder, list } from "../../util/decode.ts";
+import { decode, DecodeError, type Decoder, list, madeOf } from "../../util/decode.ts";
 import { OperationalError } from "../../types/error.ts";
 
 /** Where a definition comes from: a request body, or a file read by the agent or by `services register`. */
@@ -13,10 +13,10 @@ export const strictFields: { strict: true; snakeCase: true } = { strict: true, s
 /** Decodes a list of blocks. In HCL, a single block counts as a list of one. */
 export function blocks<T>(item: Decoder<T>): Decoder<T[]> {
   const many = list(item);
-  return (value, path) => {
+  return madeOf({ like: many }, (value, path) => {
     const one = typeof value === "object" && value !== null && !Array.isArray(value);
     return many(one ? [value] : value, path);
-  };
+  });
 }
 
 /** An error in a definition from a file, with its location. */

@@ -3,7 +3,7 @@
 // https://developer.hashicorp.com/consul/docs/reference/proxy/connect-proxy
 import { quote } from "../../util/quote.ts";
 import { userMap } from "../../util/user-map.ts";
-import { bool, type Decoder, int, object, type ObjectOptions, raw, string } from "../../util/decode.ts";
+import { bool, type Decoder, int, madeOf, mapped, object, type ObjectOptions, raw, string } from "../../util/decode.ts";
 import { joinHostPort } from "../../util/ip-address.ts";
 import type { ServicePort, UserMap } from "../../types/records.ts";
 import { blocks, strictFields } from "./definition-decoder.ts";
@@ -67,8 +67,9 @@ export interface ProxyDefinition {
 }
 
 /** Any object, undefined when absent. */
-const opaque: Decoder<UserMap<unknown> | undefined> = (value) =>
-  typeof value === "object" && value !== null && !Array.isArray(value) ? (value as UserMap<unknown>) : undefined;
+const opaque: Decoder<UserMap<unknown> | undefined> = madeOf({ map: raw }, (value) =>
+  typeof value === "object" && value !== null && !Array.isArray(value) ? (value as UserMap<unknown>) : undefined,
+);
 
 function proxyDecoder(options: ObjectOptions): Decoder<ProxyDefinition> {
   const meshGateway = object({ Mode: string }, options);
@@ -138,7 +139,7 @@ export const proxy: Decoder<ProxyDefinition> = proxyDecoder(strictFields);
 export const lenientProxy = (): Decoder<ProxyDefinition> => proxyDecoder({});
 
 /** Decodes the `proxy` of a service definition. @throws DecodeError */
-export const proxyFields: Decoder<ProxyDefinition> = (value, path) => typedUpstreams(proxy(value, path));
+export const proxyFields: Decoder<ProxyDefinition> = mapped(proxy, (given) => typedUpstreams(given));
 
 /** Returns a copy in which each upstream's type defaults to "service". */
 export const typedUpstreams = (given: ProxyDefinition): ProxyDefinition => ({

@@ -99,6 +99,9 @@ const fieldsWith = (check: Decoder<CheckDefinition>) =>
 type Fields = Decoded<ReturnType<typeof fieldsWith>>;
 const fields = { http: fieldsWith(checkFields.http), file: fieldsWith(checkFields.file) };
 
+/** The fields of a service in a request, for the OpenAPI document. */
+export const serviceRequestFields: Decoder<unknown> = fields.http;
+
 /** The known kinds. In a file, any other kind means an ordinary service. */
 const kinds = new Set(["connect-proxy", "mesh-gateway", "terminating-gateway", "ingress-gateway", "api-gateway"]);
 

@@ -16,7 +16,7 @@ const ruled = <T>(field: Field, fault: (value: T) => string | null): Field => ({
 
 /** One of these words, or empty. */
 export const oneOf = (field: Field, ...words: readonly string[]): Field =>
-  ruled<string>(field, (value) =>
+  ruled<string>({ ...field, type: { words: ["", ...words] } }, (value) =>
     value === "" || words.includes(value) ? null : `must be one of ${words.join(", ")}, not ${quote(value)}`,
   );
 

@@ -11,6 +11,8 @@ import { userMap } from "../../util/user-map.ts";
 
 /** The type of a field. */
 export interface Field {
+  /** The name of a Go type, or what the field is made of. The OpenAPI document derives schemas from this. */
+  readonly type: string | { list: Field } | { map: Field } | { fields: Fields } | { words: readonly string[] };
   /**
    * Returns the stored form of a value. `path` is dotted. Unknown keys below it are added to `unknown`.
    * @throws Error naming the path if the value has the wrong type.
@@ -47,6 +49,7 @@ function scalar<T extends string | number | bigint | boolean>(
   convert: (value: string | number | bigint | boolean) => T | null,
 ): Field {
   return {
+    type: expected,
     read(value, path) {
       if (isAbsent(value)) return zero;
       const sole = soleItem(value);
@@ -135,6 +138,7 @@ export const durationText: Field = {
 
 /** Arbitrary user data, copied into objects without a prototype. */
 export const opaque: Field = {
+  type: "any",
   read: (value) => (isAbsent(value) ? null : plain(value)),
   zero: () => null,
   isZero: isEmptyMap,
@@ -146,6 +150,7 @@ export const opaque: Field = {
 /** Like `opaque`, but the value must be a map. */
 export const opaqueMap: Field = {
   ...opaque,
+  type: { map: opaque },
   read(value, path) {
     if (isAbsent(value)) return null;
     const object = soleItem(value);
@@ -179,6 +184,7 @@ export const pointer = (field: Field): Field => ({
 
 /** A list. A single value is read as a one-item list. */
 export const list = (item: Field): Field => ({
+  type: { list: item },
   read(value, path, unknown) {
     if (isAbsent(value)) return null;
     const items = Array.isArray(value) ? (value as unknown[]) : [value];
@@ -198,6 +204,7 @@ export const texts: Field = list(text);
 
 /** A map with user-defined keys. */
 export const map = (item: Field): Field => ({
+  type: { map: item },
   read(value, path, unknown) {
     if (isAbsent(value)) return null;
     const object = soleItem(value);
@@ -219,6 +226,7 @@ export const map = (item: Field): Field => ({
 export function struct(fields: Fields): Field {
   const names = namesOf(fields);
   return {
+    type: { fields },
     read(value, path, unknown) {
       const object = isAbsent(value) ? {} : soleItem(value);
       if (!isObject(object)) throw wrongType(value, path, "map");
