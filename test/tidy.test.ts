@@ -23,6 +23,7 @@ const ORDER: readonly string[] = [
   "host",
   "pki",
   "platform",
+  "archive",
   "codec",
   "replicator",
   "consul",

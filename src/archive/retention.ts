@@ -1,0 +1,85 @@
+// Deletes the runs of a timeline that are no longer needed. Their records stay, so that no number is used twice.
+import type { Archive } from "./archive.ts";
+import {
+  ArchiveDamaged,
+  asDamage,
+  EXPIRED,
+  type Expired,
+  manifestName,
+  partName,
+  pieceName,
+  proofName,
+  runName,
+  type RunRecord,
+} from "./format.ts";
+import { chainOf, countObjects, runsOf, type Survey } from "./survey.ts";
+
+/** How long moments can be restored, and how much longer their objects stay for a restore that is reading them. */
+export interface Retention {
+  readonly keepMs: number;
+  readonly graceMs: number;
+}
+
+const DELETES_AT_ONCE = 500;
+
+/** Deletes what has expired, and finishes an interrupted deletion. Returns the number of runs that expired now. */
+export async function expire(
+  archive: Archive,
+  found: Survey,
+  timeline: string,
+  retention: Retention,
+  nowMs: number,
+): Promise<number> {
+  const firstKept = oldestNeeded(found, timeline, retention, nowMs);
+  const due = found.records
+    .filter((run) => run.timeline === timeline && run.number < firstKept)
+    .map(({ number }) => number);
+  const ranges = withNumbers(found.expired.ranges, due);
+  const deleting = [...found.expired.deleting, ...due];
+  // Readers must stop offering these runs before their objects go.
+  if (due.length > 0) await archive.set(EXPIRED, { ranges, deleting } satisfies Expired);
+  const others: number[] = [];
+  for (const number of deleting) {
+    const object = await archive.require<RunRecord>(runName(number)).catch(asDamage);
+    if (object instanceof ArchiveDamaged) continue;
+    if (object.header.timeline === timeline) await deleteRun(archive, object.header);
+    else others.push(number);
+  }
+  if (others.length < deleting.length) await archive.set(EXPIRED, { ranges, deleting: others } satisfies Expired);
+  return due.length;
+}
+
+/** The number of the oldest run that must stay, or 0 if all must. */
+function oldestNeeded(found: Survey, timeline: string, { keepMs, graceMs }: Retention, nowMs: number): number {
+  const runs = runsOf(found, timeline);
+  const cut = runs.findLastIndex(
+    ({ record, manifest, proof }) =>
+      manifest !== null && proof?.damage === "" && Math.max(record.start.atMs + keepMs, proof.atMs) + graceMs <= nowMs,
+  );
+  // A new leader may have continued an older run while that snapshot was still being written.
+  return cut < 0 ? 0 : Math.min(...runs.slice(cut).map((run) => chainOf(run)[0].record.number));
+}
+
+async function deleteRun(archive: Archive, run: RunRecord): Promise<void> {
+  await archive.delete([proofName(run), manifestName(run)]);
+  for (const nameOf of [pieceName, partName]) {
+    const count = await countObjects(archive, (at) => nameOf(run, at));
+    // Delete from the end, so that the rest can still be counted after an interruption.
+    for (let left = count; left > 0; left -= DELETES_AT_ONCE)
+      await archive.delete(
+        Array.from({ length: Math.min(left, DELETES_AT_ONCE) }, (_, at) => nameOf(run, left - 1 - at)),
+      );
+  }
+}
+
+function withNumbers(ranges: Expired["ranges"], numbers: readonly number[]): Expired["ranges"] {
+  const merged: [number, number][] = [];
+  for (const [from, to] of [...ranges, ...numbers.map((number) => [number, number] as const)].sort(
+    (a, b) => a[0] - b[0],
+  )) {
+    const last = merged.at(-1);
+    if (last !== undefined && from <= last[1] + 1) last[1] = Math.max(last[1], to);
+    else merged.push([from, to]);
+  }
+  return merged;
+}
