@@ -1,11 +1,14 @@
 // The interfaces that an agent needs from its environment. Each runtime in `runtimes/` implements `Platform`, as does
 // the simulator. Agent code uses no global clock, timer, fetch or randomness.
+import type { ArchiveAccess } from "./archive/archive.ts";
+import type { ArchiveKey } from "./archive/keys.ts";
 import type { CheckOutcome } from "./check/alias.ts";
 import type { CheckerAnswer, CheckerOrder } from "./check/checker-orders.ts";
 import type { CheckSpec, CheckTls, SystemCheckSpec } from "./check/spec.ts";
 import type { RotatedFileOptions } from "./config/audit.ts";
 import type { CloudQuery } from "./config/cloud-join.ts";
 import type { StatsdAddress } from "./config/config-types.ts";
+import type { BackupConfig } from "./config/backup.ts";
 import type { Entry, HardState } from "./raft/types.ts";
 import type { TableStorage } from "./state/stored-tables.ts";
 
@@ -88,8 +91,18 @@ export interface Platform {
    * Present if the platform's listeners and `peers` honour the `tls` settings. If absent, those settings are refused.
    */
   readonly tls?: AgentTls;
+  /** Opens the archive of a `backup` block, without making a request. Absent if the runtime cannot reach one. */
+  openArchive?(config: BackupConfig, datacenter: string): Promise<ArchivePlace>;
   /** True if the platform implements `auto_reload_config`. Otherwise that setting is refused. */
   readonly watchesConfig?: boolean;
+}
+
+/** A server's access to its backup archive. */
+export interface ArchivePlace extends Pick<ArchiveAccess, "storage" | "gzip"> {
+  /** Reads the current keys. @throws OperationalError */
+  readKeys(): readonly ArchiveKey[];
+  /** Proves a timeline's new snapshots in another process, which stores the results. Absent if there can be none. */
+  readonly prove?: (timeline: string, signal: AbortSignal) => Promise<void>;
 }
 
 /** The live holder of an agent's certificates and trusted roots, all in PEM. A change applies to new connections. */

@@ -90,3 +90,12 @@ declare global {
     1: ObjectSocket;
   }
 }
+
+/** The binding of an R2 bucket. */
+export interface BoundBucket {
+  get(key: string): Promise<{ arrayBuffer(): Promise<ArrayBuffer> } | null>;
+  head(key: string): Promise<object | null>;
+  /** Returns null if the condition fails. */
+  put(key: string, value: Uint8Array, options?: { onlyIf: Headers }): Promise<object | null>;
+  delete(keys: string[]): Promise<void>;
+}

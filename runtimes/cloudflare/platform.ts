@@ -40,6 +40,8 @@ export class ObjectPlatform implements Platform {
   readonly http: HttpProbe;
   readonly tcp: TcpProbe;
   readonly checkers?: Checkers;
+  /** Set by a datacenter object. */
+  openArchive?: NonNullable<Platform["openArchive"]>;
   readonly checkRefusal: (spec: CheckSpec) => string | null = checkRefusal;
   readonly report: (event: ReportEvent) => void;
   /** The lowest level that is logged. */

@@ -1,7 +1,7 @@
 // Reads the Worker's variables: which datacenters exist, and where their objects run. Agent configuration is in
 // agent-settings.ts.
 import { OperationalError } from "../../src/types/error.ts";
-import type { ObjectNamespace, ObjectStub } from "./object-state.ts";
+import type { BoundBucket, ObjectNamespace, ObjectStub } from "./object-state.ts";
 import { type AskerPlace, nearestRegion, REGION_NAMES } from "./regions.ts";
 
 /** The Worker's bindings, variables and secrets. */
@@ -27,6 +27,9 @@ export interface Environment {
   /** Objects that act as the third voter for the two-server datacenters in `WITNESS_FOR` (`dc1,dc2`). */
   readonly WITNESS?: ObjectNamespace;
   readonly WITNESS_FOR?: string;
+  /** The bucket for continuous backups, and the lines of their key file. */
+  readonly BACKUP?: BoundBucket;
+  readonly PROCONSUL_BACKUP_KEY?: string;
   /** The secret that grants full access. With ACLs on, it is a management token. */
   readonly PROCONSUL_TOKEN?: string;
   /** With ACLs on, admits leaves and other datacenters. It is not an ACL token. */

@@ -26,11 +26,7 @@ import type {
 const SIGNALS: readonly CliSignal[] = ["SIGINT", "SIGTERM", "SIGHUP"];
 
 /** @param args the arguments after the program name */
-export function nodeCliIo(
-  args: readonly string[],
-  version: VersionInfo,
-  runAgent: (args: readonly string[]) => Promise<number>,
-): CliIo {
+export function nodeCliIo(args: readonly string[], version: VersionInfo, runAgent: CliIo["runAgent"]): CliIo {
   endWithReader(args[0] === "agent");
   return {
     ...connectionIo(),
@@ -39,8 +35,11 @@ export function nodeCliIo(
     stdout: (chunk) => void process.stdout.write(chunk),
     stderr: (text) => void process.stderr.write(text),
     stdin: readStdin,
+    confirm,
     writeFile: writeWhole,
     storage: (url) => openStorage(url, process.env),
+    archive: async (url, keyFile) =>
+      (await import("./backup/open-archive.ts")).archiveAccess(url, keyFile, process.env),
     spawn: spawnChild,
     serve: async (port, handle) => (await import("./cli-server.ts")).serveLocally(port, handle),
     browse,
@@ -136,6 +135,14 @@ async function readStdin(): Promise<Uint8Array> {
   const chunks: Uint8Array[] = [];
   for await (const chunk of process.stdin) chunks.push(chunk as Uint8Array);
   return new Uint8Array(Buffer.concat(chunks));
+}
+
+async function confirm(question: string): Promise<boolean> {
+  process.stderr.write(`${question} [y/N] `);
+  let typed = "";
+  for await (const chunk of process.stdin) if ((typed += String(chunk)).includes("\n")) break;
+  if (!process.stdin.isTTY) process.stderr.write("\n");
+  return /^y(?:es)?\s*(?:\n|$)/i.test(typed);
 }
 
 /** Rethrows a system error with a readable message. */

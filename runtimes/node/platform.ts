@@ -57,6 +57,8 @@ export interface NodePlatformOptions {
   tls?: NodeTls | undefined;
   /** The caller implements `auto_reload_config`. */
   watchesConfig?: boolean;
+  /** The words that start the `proconsul` command. Without them, the server does not prove its backups. */
+  tool?: readonly string[];
 }
 
 /** The platform that Node, Deno and Bun share. */
@@ -89,6 +91,7 @@ export class NodePlatform implements Platform {
     (await import("./statsd-sender.ts")).sendStatsd(...args);
   readonly cipher: Cipher = cipher;
   readonly webSocket: NonNullable<Platform["webSocket"]> = openWebSocket;
+  readonly openArchive: NonNullable<Platform["openArchive"]>;
   readonly #wake: () => void;
   #timer: NodeJS.Timeout | undefined;
   #immediate: NodeJS.Immediate | undefined;
@@ -100,6 +103,8 @@ export class NodePlatform implements Platform {
     if (options.raftFiles !== undefined) this.raftFiles = options.raftFiles;
     this.report = options.report;
     this.#wake = options.wake;
+    this.openArchive = async (config, datacenter) =>
+      (await import("./backup/open-archive.ts")).archivePlace(config, datacenter, options.tool);
     this.watchesConfig = options.watchesConfig ?? false;
     if (options.tls !== undefined) this.tls = options.tls;
     this.peers = options.tls?.peers ?? withGossip(options.peers ?? httpPeers());

@@ -7,7 +7,7 @@ import { runAgent, type Runtime } from "./run-agent.ts";
 /** Runs one command line and ends the process with its exit code. */
 export async function run(args: readonly string[], runtime: Runtime): Promise<void> {
   const version = { version: VERSION, revision: "", buildDate: "" };
-  const code = await runCli(nodeCliIo(args, version, (words) => runAgent(words, runtime)));
+  const code = await runCli(nodeCliIo(args, version, (words, backupStore) => runAgent(words, runtime, backupStore)));
   await drain();
   process.exit(code);
 }

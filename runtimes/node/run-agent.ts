@@ -11,6 +11,7 @@ import { tlsSettingInUse, usesTlsBetweenAgents } from "../../src/config/tls-conf
 import { MemoryBlobs, MemoryLogStore } from "../../src/host/memory-store.ts";
 import { createAgent, type RunningAgent } from "../../src/index.ts";
 import type { Blobs, LogStore, Peers } from "../../src/platform.ts";
+import type { StateStore } from "../../src/state/store.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import { whenShellEnds } from "../script-shell.ts";
 import { readIntroToken, settingsFromServers } from "./auto-config.ts";
@@ -28,6 +29,7 @@ import { LogSink, print } from "./log-output.ts";
 import { listenPeers, type PeerHandle, type PeerListener } from "./peers.ts";
 import { NodePlatform } from "./platform.ts";
 import { serverPortLimit } from "./server-port-limit.ts";
+import { selfCommand } from "./self-command.ts";
 import { keepSpareDescriptors } from "./spare-descriptors.ts";
 import { openBlobs } from "./storage/blobs.ts";
 import { acquireDataDir, type DataDirLock } from "./storage/data-dir-lock.ts";
@@ -53,7 +55,7 @@ export type DnsHandle = (
 ) => Uint8Array | null | Promise<Uint8Array | null>;
 
 /** Runs the `agent` command until it ends, and returns the exit code. */
-export async function runAgent(args: readonly string[], runtime: Runtime): Promise<number> {
+export async function runAgent(args: readonly string[], runtime: Runtime, backupStore?: StateStore): Promise<number> {
   const flags = parseAgentFlags(args);
   if ("error" in flags) {
     if (flags.help) console.log(agentUsage("proconsul"));
@@ -69,7 +71,7 @@ export async function runAgent(args: readonly string[], runtime: Runtime): Promi
   const { config, warnings } = read;
   const process_ = new AgentProcess(config, flags, runtime);
   try {
-    return await process_.run(warnings);
+    return await process_.run(warnings, backupStore);
   } catch (error) {
     console.error(
       `==> Error starting agent: ${error instanceof OperationalError ? error.message : ((error as Error).stack ?? error)}`,
@@ -117,7 +119,7 @@ class AgentProcess {
     this.#watch = config.autoReloadConfig ? new ConfigWatch(() => [...flags.configPaths, ...this.#tlsPaths]) : null;
   }
 
-  async run(warnings: readonly string[]): Promise<number> {
+  async run(warnings: readonly string[], backupStore: StateStore | undefined): Promise<number> {
     const sink = new LogSink({
       level: this.#config.logLevel,
       json: this.#config.logJson,
@@ -153,8 +155,9 @@ class AgentProcess {
       peers: this.#runtime.httpPeers(),
       tls: this.#tls,
       watchesConfig: true,
+      tool: selfCommand(),
     });
-    print(`==> Starting Proconsul agent...\n${banner(config, this.#runtime.name)}\n`);
+    if (backupStore === undefined) print(`==> Starting Proconsul agent...\n${banner(config, this.#runtime.name)}\n`);
     if (advice !== null) print(`==> ${advice}\n`);
     // Listen first: other agents may call as soon as this one starts, and bind errors must surface before then. Early
     // calls wait until it has started.
@@ -162,7 +165,8 @@ class AgentProcess {
     const started = new Promise<RunningAgent>((resolve) => {
       made = resolve;
     });
-    await this.#listenToPeers(async (path, body, from) => (await started).peer(path, body, from), config);
+    if (backupStore === undefined)
+      await this.#listenToPeers(async (path, body, from) => (await started).peer(path, body, from), config);
     if (config.server && config.ports.gateway > 0) {
       const at = { address: config.bindAddress, port: config.ports.gateway, ...this.#protection() };
       await this.#open(
@@ -176,6 +180,7 @@ class AgentProcess {
       stopped: end,
       introToken: () => readIntroToken(config),
       migration: async (agent) => (await import("./migration.ts")).loadMigration(agent),
+      backupStore,
     });
     this.#running = running;
     made(running);

@@ -30,7 +30,7 @@ async function call({ method, url, headers = {}, body }: Call): Promise<Uint8Arr
 }
 
 /** Extracts the code and message from an S3 XML error. */
-function refusalOf({ headers, statusText }: Response, said: string): string {
+export function refusalOf({ headers, statusText }: Response, said: string): string {
   const [code, message] = ["Code", "Message"].map((tag) => new RegExp(`<${tag}>([^<]*)`).exec(said)?.[1]);
   const region = headers.get("x-amz-bucket-region") ?? /<Region>([^<]*)/.exec(said)?.[1];
   const hint = region ? ` (the bucket is in ${region}: set AWS_REGION, or ?region= in the URL)` : "";

@@ -63,6 +63,14 @@ export const keyEffects: Record<string, Record<string, string>> = {
     "witness.token": "That Worker's secret.",
     "config_entries.bootstrap": "Config entries that the primary creates if they are missing.",
   },
+  Backups: {
+    "backup.to": "The URL of the archive for [continuous backups](../operating/backup.md). Client agents ignore it.",
+    "backup.every": "The longest a write waits before the leader sends it.",
+    "backup.snapshot_every": "The time between snapshots, and so between proofs.",
+    "backup.keep": "How far back a restore can go.",
+    "backup.key_file": "A file with one key on each line. The first encrypts. A reload reads it again.",
+    "backup.verify": "With `off`, the servers run no proofs.",
+  },
   "Joining and gossip": {
     retry_join:
       "Addresses of agents to join, [cloud auto-join](../operating/cloud-join.md) entries, or the URL of a datacenter on Cloudflare.",

@@ -1,6 +1,7 @@
 // The metrics reference, from what running servers register.
 import type { Platform } from "../../src/platform.ts";
 import type { Labels } from "../../src/util/instrument.ts";
+import { MemoryObjects } from "../../test/archive/support.ts";
 import { startTestAgent, type TestAgent } from "../../test/support/agent.ts";
 import { fakeHost } from "../../test/support/host.ts";
 import { code, codeList, page, plain, table } from "./markdown.ts";
@@ -17,6 +18,7 @@ const SECONDARY = {
   primary_datacenter: "dc2",
   remote_datacenters: [{ name: "dc2", address: "https://dc2.invalid", token: "0123456789abcdef" }],
   kv_replication: [{ from: "dc2", prefix: "shared/" }],
+  backup: { to: "s3://bucket" },
   audit: { enabled: true, sink: { main: { path: "audit.json" } } },
   telemetry: { enable_host_metrics: true, otlp_endpoint: "https://metrics.invalid" },
   acl: { enabled: true, enable_token_replication: true },
@@ -50,7 +52,11 @@ async function metricsOf(
   settings: Record<string, unknown>,
   use: (server: TestAgent) => Promise<unknown>,
 ): Promise<Metric[]> {
-  const platform: Partial<Platform> = { host: fakeHost(), rotatedFile: () => ({ write() {}, close() {} }) };
+  const platform: Partial<Platform> = {
+    host: fakeHost(),
+    openArchive: async () => new MemoryObjects().place(() => 0),
+    rotatedFile: () => ({ write() {}, close() {} }),
+  };
   const server = await startTestAgent({ settings, platform });
   try {
     await use(server);

@@ -18,6 +18,7 @@ import { Route } from "../rpc/route.ts";
 import { type Member, poolNodes } from "../server/leader/reconcile.ts";
 import type { Server } from "../server/server.ts";
 import { discardStaleBackups } from "../server/snapshots/backup.ts";
+import type { StateStore } from "../state/store.ts";
 import { OperationalError } from "../types/error.ts";
 import type { Coordinate, UserMap } from "../types/records.ts";
 import { assert } from "../util/assert.ts";
@@ -67,6 +68,8 @@ export interface AgentOptions {
   introToken?(): string;
   /** Set by a runtime that can migrate from Consul. */
   migration?: MigrationLoader | undefined;
+  /** Makes a `-dev` agent serve this store, for `backup open`. It takes no writes, and nothing expires. */
+  backupStore?: StateStore | undefined;
 }
 
 /** One agent. */
@@ -308,6 +311,12 @@ export class Agent implements Topology {
     if (!this.config.disableCoordinates) this.#coordinate.start();
   }
 
+  /** Starts only the parts that answer reads: see `AgentOptions.backupStore`. */
+  async startReadOnly(store: StateStore): Promise<void> {
+    await this.lan.pool.start(await this.#role.loadTags());
+    await this.server.startReadOnly(store);
+  }
+
   /** Answers one DNS message. */
   dns(packet: Uint8Array, transport: "udp" | "tcp", from: string): Uint8Array | null | Promise<Uint8Array | null> {
     return this.#dns.handle(packet, transport, from);
@@ -325,7 +334,9 @@ export class Agent implements Topology {
 
   /** Applies the reloadable settings. @throws OperationalError if they are invalid, without changing anything. */
   reload(config: AgentConfig): void {
+    const useBackupKeys = this.#serverRole?.continuousBackup?.prepareReload();
     this.local.reload(config);
+    useBackupKeys?.();
     const warning = restartWarning(diffReloadable(this.config, config));
     if (warning !== null) this.log.warn(warning);
     this.tokens.reload(config.acl.tokens);

@@ -23,8 +23,19 @@ export const canReplay = (archive: Archive, run: Run): boolean =>
 export const unproven = (archive: Archive, runs: readonly Run[]): Run[] =>
   runs.filter((run) => run.manifest !== null && run.proof === null && canReplay(archive, run));
 
-/** Proves the snapshot of a run, and the log that leads to it. @throws if the storage fails. */
-export async function prove(archive: Archive, run: Run, atMs: number): Promise<Proof> {
+/** Proves the unproven snapshots among these runs, and records the results. @throws if the storage fails. */
+export async function proveNew(archive: Archive, runs: readonly Run[], atMs: number): Promise<Proof[]> {
+  const proofs: Proof[] = [];
+  for (const run of unproven(archive, runs)) {
+    const proof = await prove(archive, run, atMs);
+    await recordProof(archive, run, proof);
+    proofs.push(proof);
+  }
+  return proofs;
+}
+
+/** Proves the snapshot of a run, and the log that leads to it. */
+async function prove(archive: Archive, run: Run, atMs: number): Promise<Proof> {
   const coversLog = run.parent !== null && canReplay(archive, run.parent);
   try {
     if (coversLog) await (await startOf(archive, run.parent)).enter(run);

@@ -5,7 +5,7 @@ import { formatMoment, type Moment } from "../util/moment.ts";
 import type { Archive } from "./archive.ts";
 import { ArchiveDamaged, asDamage, type Position } from "./format.ts";
 import { Playback, type PlayOptions } from "./playback.ts";
-import { chainOf, countPieces, newestOf, type Run, runsOf, type Survey, survey } from "./survey.ts";
+import { chainOf, countPieces, newestOf, type Run, runsOf, survey, type Survey } from "./survey.ts";
 
 /** What to replay. Without `at`, the replay ends at the newest state. */
 export interface ReplayOptions extends PlayOptions {
@@ -48,10 +48,8 @@ async function replayTimeline(
   options: ReplayOptions,
 ): Promise<Replayed> {
   const { at, since, observe } = options;
-  const runs = runsOf(found, timeline);
-  const newest = await newestOf(archive, found, timeline);
-  if (newest === null)
-    throw new OperationalError("not-found", `the archive has no timeline ${timeline}: see "backup list"`);
+  const runs = selectRuns(archive, found, timeline);
+  const newest = (await newestOf(archive, found, timeline)) as Run;
   const last = runs.findLast((run) => startsBy(run, at));
   if (last === undefined) throw tooEarly(runs[0] as Run);
   const target = last === runs.at(-1) && startsBy(newest, at) ? newest : last;
@@ -116,8 +114,7 @@ async function observeUpTo(
 
 /** Picks the only timeline that can be meant. A rebuilt datacenter that is still empty must not hide the old one. */
 async function chooseTimeline(archive: Archive, found: Survey, at: Moment | undefined): Promise<string> {
-  const [oldest] = found.runs;
-  if (oldest === undefined) throw found.problems[0]?.error ?? emptyArchive(archive);
+  const oldest = selectRuns(archive, found, "")[0] as Run;
   const begun = found.runs.filter((run) => startsBy(run, at)).map(({ record }) => record);
   if (begun.length === 0) throw tooEarly(oldest);
   const all = [...new Set(begun.map(({ timeline }) => timeline))];
@@ -144,12 +141,15 @@ async function chooseTimeline(archive: Archive, found: Survey, at: Moment | unde
   return first;
 }
 
-/** The error for an archive in which nothing can be restored. */
-export const emptyArchive = ({ datacenter }: Archive): OperationalError =>
-  new OperationalError(
-    "not-found",
-    `there is no backup of datacenter ${datacenter} here: check the URL and -datacenter`,
-  );
+/** The runs of a timeline, or of all if it is "". @throws OperationalError if there are none. */
+export function selectRuns({ datacenter }: Archive, found: Survey, timeline: string): readonly Run[] {
+  const runs = timeline === "" ? found.runs : runsOf(found, timeline);
+  if (runs.length > 0) return runs;
+  if (found.runs.length > 0)
+    throw new OperationalError("not-found", `the archive has no timeline ${timeline}: see "backup list"`);
+  const advice = `there is no backup of datacenter ${datacenter} here: check the URL and -datacenter`;
+  throw found.problems[0]?.error ?? new OperationalError("not-found", advice);
+}
 
 function startsBy({ record: { start } }: Run, at: Moment | undefined): boolean {
   return at === undefined || ("index" in at ? start.index <= at.index : start.atMs <= at.atMs);

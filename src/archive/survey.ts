@@ -3,12 +3,13 @@ import type { Archive, Unpacked } from "./archive.ts";
 import {
   ArchiveDamaged,
   asDamage,
-  EXPIRED,
   type Expired,
+  EXPIRED,
   LATEST,
   type Link,
   type Manifest,
   manifestName,
+  partName,
   type PieceHeader,
   pieceName,
   type Position,
@@ -157,4 +158,20 @@ export async function newestOf(archive: Archive, found: Survey, timeline: string
     if (position.term >= run.record.term || run.manifest !== null) break;
   }
   return best?.run ?? null;
+}
+
+/**
+ * Checks that a new run can build on this place. A storage that loses writes loses the newest ones, and their writer
+ * may have stopped before it noticed. So this looks at the last objects of each run. @throws ArchiveDamaged
+ */
+export async function checkChain(archive: Archive, run: Run, end: Link): Promise<void> {
+  const chain = chainOf(run);
+  const { record: first, manifest } = chain[0];
+  const names = [manifestName(first), partName(first, (manifest as Manifest).parts - 1)];
+  for (const [at, { record }] of chain.entries()) {
+    const { pieces } = chain[at + 1]?.record.parent ?? end;
+    names.push(runName(record.number));
+    for (let piece = Math.max(0, pieces - 2); piece < pieces; piece++) names.push(pieceName(record, piece));
+  }
+  for (const name of names) if (!(await archive.has(name))) throw new ArchiveDamaged(name, "is missing");
 }

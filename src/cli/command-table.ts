@@ -2,6 +2,7 @@
 import type { Command } from "./command.ts";
 import { aclCommands } from "./commands/acl/index.ts";
 import { agent } from "./commands/agent.ts";
+import { backupCommands } from "./commands/backup/index.ts";
 import { catalogDatacenters } from "./commands/catalog-datacenters.ts";
 import { catalogNodes } from "./commands/catalog-nodes.ts";
 import { catalogServices } from "./commands/catalog-services.ts";
@@ -58,6 +59,7 @@ export const commandTable: readonly Command[] = [
   ...groups,
   ...aclCommands,
   agent,
+  ...backupCommands,
   catalogDatacenters,
   catalogNodes,
   catalogServices,

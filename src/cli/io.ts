@@ -1,9 +1,11 @@
 // The command line's only interface to the outside world. A runtime's `main` builds a `CliIo` and calls `runCli(io)`;
 // tests pass a scripted one.
 
+import type { ArchiveAccess } from "../archive/archive.ts";
 import type { ClientStorage } from "../client/storage.ts";
 import type { InterfaceAddress } from "../config/address-template/network-interface.ts";
 import type { AgentConfig } from "../config/config-types.ts";
+import type { StateStore } from "../state/store.ts";
 
 /** The subset of `fetch` that we use: an absolute URL and the usual options. */
 export type Fetch = (url: string, init?: RequestInit) => Promise<Response>;
@@ -22,6 +24,8 @@ export interface CliIo {
   stderr(text: string): void;
   /** Reads standard input to the end. */
   stdin(): Promise<Uint8Array>;
+  /** Asks a yes-or-no question. The end of the input counts as no. */
+  confirm?(question: string): Promise<boolean>;
 
   /** @throws Error with a readable message such as `open x: no such file or directory`. */
   readFile(path: string): Promise<Uint8Array>;
@@ -35,6 +39,8 @@ export interface CliIo {
    * @throws Error naming the missing setting or package.
    */
   storage?(url: string): Promise<ClientStorage>;
+  /** Opens a backup archive. `keyFile` may be "". Absent if unsupported. @throws OperationalError */
+  archive?(url: string, keyFile: string): Promise<ArchiveAccess>;
   /** Names in a directory, sorted, without "." and "..". */
   listDir(path: string): Promise<string[]>;
   /** Returns null if the path does not exist. */
@@ -73,8 +79,8 @@ export interface CliIo {
   /** Loads the certificates of a configuration as an agent would. @throws OperationalError if they are unusable. */
   checkCertificates?(config: AgentConfig): Promise<void>;
 
-  /** Runs an agent with these arguments until it stops, and returns the exit code. */
-  runAgent(args: readonly string[]): Promise<number>;
+  /** Runs an agent until it stops, and returns the exit code. See `AgentOptions.backupStore`. */
+  runAgent(args: readonly string[], backupStore?: StateStore): Promise<number>;
 }
 
 /** A running HTTP server on loopback. */

@@ -1,5 +1,6 @@
 // Raft, autopilot and the keyring: https://developer.hashicorp.com/consul/api-docs/operator
 import type { MigrationOutcome, MigrationStatus, MigrationStep } from "../types/migration.ts";
+import type { BackupStatus } from "../types/backup.ts";
 import type { CasOptions } from "./config.ts";
 import { parseJson } from "./json.ts";
 import type { Method, Read, ReadOptions, RequestOptions, Transport } from "./transport.ts";
@@ -44,6 +45,8 @@ export interface OperatorArea {
   /** Returns normally even if the cluster is unhealthy. */
   autopilotHealth(options?: ReadOptions): Promise<UserMap<unknown> & { Healthy: boolean }>;
   autopilotState(options?: ReadOptions): Promise<Read<AutopilotState>>;
+  /** Returns the state of continuous backups, also if they are unhealthy. Proconsul only. */
+  backup(options?: RequestOptions): Promise<BackupStatus>;
   keyringList(options?: KeyringOptions & { localOnly?: boolean }): Promise<KeyringResponse[]>;
   keyringInstall(key: string, options?: KeyringOptions): Promise<void>;
   keyringUse(key: string, options?: KeyringOptions): Promise<void>;
@@ -95,6 +98,10 @@ export function operatorArea(transport: Transport): OperatorArea {
       return parseJson(await response.text()) as UserMap<unknown> & { Healthy: boolean };
     },
     autopilotState: (options) => transport.read("operator/autopilot/state", options),
+    async backup(options) {
+      const response = await transport.send({ method: "GET", path: "operator/backup", options, outcomes: [429] });
+      return parseJson(await response.text()) as BackupStatus;
+    },
     async keyringList(options) {
       const query = {
         "relay-factor": options?.relayFactor || undefined,

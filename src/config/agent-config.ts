@@ -10,6 +10,7 @@ import { AddressResolver, type AgentAddresses } from "./agent-addresses.ts";
 import type { AgentFlags } from "./agent-flags.ts";
 import { anchorOf, withAnchor } from "./anchor.ts";
 import { auditSinksOf } from "./audit.ts";
+import { backupOf } from "./backup.ts";
 import {
   aclConfig,
   defaultIntentionPolicy,
@@ -184,6 +185,7 @@ function assemble({ reader, hostname, dev, ports, addresses: resolved, resolver,
     },
     anchor: anchorOf(joined),
     remoteDatacenters: remoteDatacenters(reader),
+    backup: backupOf(reader),
     witness: witnessOf(reader, datacenter),
     migration: migrationOf(reader),
     gatewayToken: reader.string("gateway_token"),

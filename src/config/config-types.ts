@@ -3,6 +3,7 @@
 import type { KVRuleInput, UserMap } from "../types/records.ts";
 import type { IpNetwork } from "../util/ip-address.ts";
 import type { RotatedFileOptions } from "./audit.ts";
+import type { BackupConfig } from "./backup.ts";
 import type { ConnectConfig } from "./connect.ts";
 import type { CheckDefinition, ServiceDefinition } from "./definitions/service-definition.ts";
 import type { WatchDefinition } from "./definitions/watch-definition.ts";
@@ -354,6 +355,8 @@ export interface AgentConfig {
   /** The URL through which a client agent joins its datacenter, `https://host[:port]`. "" if it uses a pool. */
   anchor: string;
   remoteDatacenters: RemoteDatacenter[];
+  /** Null if continuous backups are off. */
+  backup: BackupConfig | null;
   /** The address and token of a two-server datacenter's witness, or null. */
   witness: { address: string; token: string } | null;
   migration: MigrationConfig | null;

@@ -4,6 +4,7 @@
 import { formatDuration, nsPerMs } from "../util/duration.ts";
 import { formatCidr, joinHostPort } from "../util/ip-address.ts";
 import { hideJoinSecrets } from "./cloud-join.ts";
+import { shownUrl } from "./backup.ts";
 import type { AgentConfig, GossipPoolConfig, ListenAddress, TlsListener } from "./config-types.ts";
 import { connectConfig } from "./connect.ts";
 import { checkDisplay, hidden, hideSecrets, serviceDisplay } from "./definitions/definition-display.ts";
@@ -33,6 +34,7 @@ export function sanitise(config: AgentConfig, build: BuildFacts): Record<string,
     ...gossip("WAN", config.gossipWan),
     ...membership(config),
     ...gateways(config),
+    ...(config.backup && { Backup: { To: shownUrl(config.backup.to) } }),
     ...raftAndAutopilot(config, reader),
     ...agent(config),
     ...limits(config),

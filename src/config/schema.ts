@@ -98,6 +98,8 @@ add("supported", "ports.", "int", {
   dns_tls: { default: -1 },
 });
 add("supported", "", "any-maps", { remote_datacenters: { reload } });
+add("supported", "backup.", "string", { ...names("to key_file"), keep: { default: "30d" }, verify: { default: "on" } });
+add("supported", "backup.", "string", { every: { default: "10s" }, snapshot_every: { default: "1d" } });
 add("supported", "witness.", "string", names("address token"));
 add("supported", "migration.", "string", names("consul_address consul_token consul_ca_file"));
 add("supported", "migration.", "duration", { copy_interval: { default: "5m" } });

@@ -1,4 +1,5 @@
 // /v1/operator: https://developer.hashicorp.com/consul/api-docs/operator.
+import { backupStatus } from "../agent/actions/backup.ts";
 import { keyringChange, keyringList } from "../agent/actions/keyring.ts";
 import { recoveryPlan, recoveryRun } from "../agent/actions/recovery.ts";
 import type { KeyringOperation } from "../agent/keys/keyring-pool.ts";
@@ -95,6 +96,13 @@ export const operatorRoutes: readonly RouteRow[] = [
     params: [],
     summary: "Reports each server's health and role",
     handle: async (c) => c.reply(stateShape(await c.command(autopilotHealth, null))),
+  },
+  {
+    method: "GET",
+    path: "/v1/operator/backup",
+    params: [],
+    summary: "Reports on continuous backups; returns 429 if they are behind or failed their proof",
+    handle: getBackup,
   },
   {
     method: "GET",
@@ -231,6 +239,11 @@ function casOf(value: string): number | bigint {
   } catch (error) {
     throw new OperationalError("invalid-request", `Error parsing cas value: ${(error as Error).message}`);
   }
+}
+
+async function getBackup(c: Context): Promise<Reply> {
+  const status = await c.act(backupStatus, null);
+  return c.reply(status, status.Healthy ? 200 : 429);
 }
 
 async function getHealth(c: Context): Promise<Reply> {

@@ -4,9 +4,11 @@ import type { PoolConstructors } from "../agent/pool/pool-constructors.ts";
 import { bootstrapEntries } from "../agent/serving/bootstrap-config-entries.ts";
 import { refuseUnsupported } from "../agent/unsupported-settings.ts";
 import type { AgentConfig } from "../config/agent-config.ts";
+import { READ_ONLY } from "../server/writes.ts";
 import { HttpApp } from "./app.ts";
-import type { Reply } from "./reply.ts";
+import { type Reply, textReply } from "./reply.ts";
 import type { HttpRequest } from "./request.ts";
+import type { RouteRow } from "./route-table.ts";
 import { routes } from "./routes.ts";
 
 /** A started agent, as a runtime sees it. */
@@ -50,8 +52,8 @@ export async function startAgent(options: AgentOptions, pools: PoolConstructors 
   // Only servers write these entries, but client agents validate them too.
   if (!options.config.server) bootstrapEntries(options.config);
   const agent = new Agent(options, pools);
-  const app = new HttpApp(agent, routes);
-  await agent.start();
+  const app = new HttpApp(agent, options.backupStore === undefined ? routes : routes.map(readOnly));
+  await (options.backupStore === undefined ? agent.start() : agent.startReadOnly(options.backupStore));
   return {
     agent,
     handle: (request) => app.handle(request),
@@ -71,4 +73,10 @@ export async function startAgent(options: AgentOptions, pools: PoolConstructors 
       app.close();
     },
   };
+}
+
+/** A transaction may only read, so the server decides on it. A snapshot would reveal the secrets of tokens. */
+function readOnly(route: RouteRow): RouteRow {
+  const isAllowed = route.method === "GET" ? route.path !== "/v1/snapshot" : route.path === "/v1/txn";
+  return isAllowed ? route : { ...route, handle: () => textReply(403, READ_ONLY) };
 }

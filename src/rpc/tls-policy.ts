@@ -12,7 +12,7 @@ export const CERTIFICATE_REQUIRED = 496;
 const GOSSIP_PREFIX = "/gossip/";
 const WAN_PATH = "/gossip/1/wan";
 /** Calls that only the servers of one datacenter make to each other. */
-const SERVERS_ONLY = /^\/raft\/|^\/rpc\/1\/(?:hello|read-index|call|restore)$/;
+const SERVERS_ONLY = /^\/raft\/|^\/rpc\/1\/(?:hello|backup-proof|read-index|call|restore)$/;
 /** Captures the path of a SPIFFE ID in the trust domain of the servers' own authority. */
 const ISSUED_ID = /^spiffe:\/\/[^/]+\.consul(\/.*)$/i;
 

@@ -79,6 +79,7 @@ const APPLIES: Record<Command["type"], readonly [name: string, op: string]> = {
   "virtual-ip.start": ["virtual_ip", "start"],
   "virtual-ip.assign": ["virtual_ip", "assign"],
   "ca.set": ["ca", "set"],
+  "timeline.start": ["timeline", "start"],
   "level.set": ["level", "set"],
   "migration.set": ["migration", "set"],
   "migration.copy": ["migration", "copy"],

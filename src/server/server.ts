@@ -59,6 +59,8 @@ export class Server implements Authority, BlockingHost {
   readonly reads: Reads;
   readonly writes: Writes;
   readonly restores: RestoreWriter = new RestoreWriter(this);
+  /** Told of each applied entry, and when another store replaces the current one. */
+  logObserver: { applied(logIndex: number): void; replaced(): void } | null = null;
   readonly #options: ServerOptions;
   readonly #instruments: ServerInstruments;
   readonly #raftMetrics: RaftMetrics;
@@ -283,6 +285,15 @@ export class Server implements Authority, BlockingHost {
     this.group.recovery.start();
   }
 
+  /** Starts a single server without stored data that answers from `store`, and has none of a leader's duties. */
+  async startReadOnly(store: StateStore): Promise<void> {
+    this.writes.isReadOnly = true;
+    // During a migration, reads would go to the live Consul.
+    if (store.migration !== null) store.restored(store.lastIndex, { ...store.lasting(), migration: null });
+    await this.start();
+    this.#store.install(store, this.#running.pointAt(this.appliedIndex));
+  }
+
   /** Gives a new group its first configuration, which must be the same on all its servers. Ignored if there is data. */
   bootstrap(configuration: Configuration): void {
     this.#running.bootstrap(configuration);
@@ -362,6 +373,7 @@ export class Server implements Authority, BlockingHost {
       },
       applied: (logIndex) => {
         this.group.stateCheck.note(logIndex, this.state.hash());
+        this.logObserver?.applied(logIndex);
         this.reads.applied(logIndex);
       },
       commandDone: (bytes) => {
@@ -372,6 +384,7 @@ export class Server implements Authority, BlockingHost {
       replaced: (logIndex) => {
         this.cache.clear();
         this.gate.storeReplaced();
+        this.logObserver?.replaced();
         this.#blocking.replaced();
         this.watches.notifyAll();
         this.reads.applied(logIndex);
@@ -391,6 +404,7 @@ export class Server implements Authority, BlockingHost {
       server: this,
       instruments: this.#instruments,
       gained: () => {
+        if (this.writes.isReadOnly) return;
         this.#duties.start();
         this.aclDuties.start();
         this.group.led();

@@ -10,6 +10,7 @@ import { checkCommand } from "../state/command-form.ts";
 import type { Author, Command, CommandResult } from "../state/command.ts";
 import { AUTHOR_LEVEL } from "../state/journal.ts";
 import { isFrozen, MIGRATING } from "../state/migration.ts";
+import { OperationalError } from "../types/error.ts";
 import { andThen } from "../util/and-then.ts";
 import { uuid } from "../util/bytes.ts";
 import type { Sample } from "../util/instrument.ts";
@@ -35,10 +36,15 @@ export interface WritesHost extends Pick<ServerOptions, "platform" | "nodeName" 
   consensus(): Consensus;
 }
 
+/** Why a read-only server refuses a write. */
+export const READ_ONLY = "This agent shows a backup and is read-only";
+
 const NOTHING = new Uint8Array(0);
 
 /** The writes of one server. Nothing here checks permissions: requests arrive through `Server.command`. */
 export class Writes {
+  /** Refuses every write. */
+  isReadOnly = false;
   readonly #host: WritesHost;
   readonly #context: PrepareContext;
 
@@ -89,6 +95,7 @@ export class Writes {
   ): CommandResult | Promise<CommandResult> {
     const { store, instruments, consensus } = this.#host;
     const { state } = store;
+    if (this.isReadOnly) throw new OperationalError("permission-denied", READ_ONLY);
     // Parts of the command may have come from another agent or datacenter.
     if (command.type !== "server.restore") checkCommand(command, state.level);
     else if (isFrozen(state.migration) && command.data.length > 0) throw refused(MIGRATING);

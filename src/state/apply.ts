@@ -15,6 +15,7 @@ import { kvCas, kvDelete, kvDeleteCas, kvDeleteTree, kvLock, kvSet, kvUnlock } f
 import { ignoresFreeze, isFrozen, MIGRATING, migrationCopy, migrationSet } from "./migration.ts";
 import { queryDelete, querySet } from "./prepared-query.ts";
 import { endSessions, sessionCreate, sessionDestroy } from "./session.ts";
+import { timelineStart } from "./timeline.ts";
 import type { Transaction } from "./transaction.ts";
 import { runTxn } from "./txn.ts";
 import { settleVirtualIps, virtualIpAssign, virtualIpStart } from "./virtual-ip.ts";
@@ -104,6 +105,8 @@ function dispatch(tx: Transaction, topics: IndexTable, command: Command): Comman
       return done(migrationSet(tx, topics, command));
     case "migration.copy":
       return done(migrationCopy(tx, command));
+    case "timeline.start":
+      return done(timelineStart(tx, command.id));
     case "level.set":
       return done(levelSet(tx, command.level));
     default:

@@ -274,6 +274,7 @@ export type Action =
   | CaSet
   | VirtualIpStart
   | VirtualIpAssign
+  | TimelineStart
   | Txn
   | TombstoneReap
   | FederationSet
@@ -400,6 +401,7 @@ export interface CommandValues extends Record<AclAction["type"], AclReceipt> {
   /** False if the epoch does not match. */
   "migration.set": boolean;
   "migration.copy": boolean;
+  "timeline.start": boolean;
 }
 
 export type CommandValue = CommandValues[Command["type"]];
@@ -438,4 +440,10 @@ export interface CaSet {
   type: "ca.set";
   authority: Unindexed<CaRecord>;
   cas: number;
+}
+
+/** Gives the datacenter its identity in backup archives, unless it has one. */
+export interface TimelineStart {
+  type: "timeline.start";
+  id: string;
 }

@@ -2,6 +2,7 @@
 import type { Migration } from "../types/migration.ts";
 import type { Federation } from "../types/records.ts";
 import type { SenderRecord } from "./applied-writes.ts";
+import type { Timeline } from "./tables/timeline.ts";
 
 /** What a storage-backed store needs, besides its rows, to resume after a restart. */
 export interface StateMark {
@@ -18,6 +19,7 @@ export interface StateMark {
 export interface Lasting {
   federation: Federation | null;
   migration: Migration | null;
+  timeline: Timeline | null;
   writes: readonly SenderRecord[];
   level: number;
 }

@@ -29,8 +29,10 @@ import { NODES_TOPIC } from "./tables/nodes.ts";
 import { isTemplate, QUERIES_TOPIC, queryTopic } from "./tables/queries.ts";
 import { INSTANCES_TOPIC } from "./tables/services.ts";
 import { nodeSessionsTopic, SESSIONS_TOPIC, sessionTopic } from "./tables/sessions.ts";
+import type { Timeline } from "./tables/timeline.ts";
 import { VIRTUAL_IP_RANGE_TOPIC } from "./tables/virtual-ip-range.ts";
 import { type VirtualIp, virtualIpTopic } from "./tables/virtual-ips.ts";
+import { timelineRestored } from "./timeline.ts";
 import { connectTopic, COORDINATES_TOPIC, KV_TOPIC, kvPrefixTopic } from "./topic.ts";
 import { Transaction } from "./transaction.ts";
 import { runTxn } from "./txn.ts";
@@ -105,6 +107,10 @@ export class StateStore extends AclReads {
   get migration(): Migration | null {
     return this.tables.migration.record;
   }
+  /** This datacenter's identity in backup archives. */
+  get timeline(): Timeline | null {
+    return this.tables.timeline.record;
+  }
   /** The index of the last entry that was applied or skipped. Initially 0. */
   get lastIndex(): number {
     return this.appliedIndex;
@@ -121,13 +127,14 @@ export class StateStore extends AclReads {
     return {
       federation: this.tables.federation.record,
       migration: this.migration,
+      timeline: this.timeline,
       writes: this.#writes.records(),
       level: this.level,
     };
   }
 
   /** Records that entry `index` replaced the previous store with this one, whose own index may be higher. */
-  restored(index: number, { federation, migration, writes, level }: Lasting): void {
+  restored(index: number, { federation, migration, timeline, writes, level }: Lasting): void {
     this.tables.level = level;
     if (index > this.appliedIndex) this.skip(index);
     this.#writes.load(writes);
@@ -135,6 +142,7 @@ export class StateStore extends AclReads {
     federationRestored(tx, federation);
     if (migration !== this.migration)
       tx.write({ table: "migration", key: "", before: this.migration, after: migration });
+    timelineRestored(tx, timeline);
     this.#settle(tx);
   }
 

@@ -23,7 +23,7 @@ import { setImmediate } from "node:timers/promises";
 import type { AgentConfig } from "../../src/config/agent-config.ts";
 import { MemoryBlobs, MemoryLogStore } from "../../src/host/memory-store.ts";
 import { type AgentOptions, createAgent, OperationalError, type RunningAgent } from "../../src/index.ts";
-import type { LogEvent, Peers, Platform, ReportEvent } from "../../src/platform.ts";
+import type { ArchivePlace, LogEvent, Peers, Platform, ReportEvent } from "../../src/platform.ts";
 import { makeConfiguration } from "../../src/raft/configuration.ts";
 import type { Configuration } from "../../src/raft/types.ts";
 import { Heap } from "../../src/util/heap.ts";
@@ -42,6 +42,8 @@ export interface ClusterOptions {
   /** What agents with an `encrypt` key seal with; another one for each node, such as none. */
   cipherOf?: (node: Node) => Platform["cipher"];
   migration?: AgentOptions["migration"];
+  /** The archive of a server with a `backup` block. */
+  archiveOf?: (node: Node) => ArchivePlace;
   /** How long the pool remembers who has failed. */
   reconnectTimeoutMs?: number;
 }
@@ -572,6 +574,10 @@ class LifePlatform implements Platform {
 
   fetch(request: Request): Promise<Response> {
     return this.#node.cluster.fetch(this.#node, request);
+  }
+
+  async openArchive(): Promise<ArchivePlace> {
+    return this.#node.cluster.options.archiveOf?.(this.#node) ?? assert.fail("the cluster has no archive");
   }
 
   report(event: ReportEvent): void {

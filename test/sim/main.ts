@@ -27,6 +27,7 @@ const USAGE = `npm run sim -- [options]
   --witness           two servers and a witness
   --upgrade           agents are upgraded from version 0.1.0, and go back
   --acl               ACLs are on, and tokens and policies keep changing
+  --backup            the servers back up to a faulty storage, and are rebuilt from it
   --seconds S         how long faults happen in each run
   --ops N             operations a second
   --jobs N            so many processes at once
@@ -64,6 +65,7 @@ const { values: flags } = parseArgs({
     witness: { type: "boolean" },
     upgrade: { type: "boolean" },
     acl: { type: "boolean" },
+    backup: { type: "boolean" },
     seconds: { type: "string" },
     ops: { type: "string" },
     jobs: { type: "string" },
@@ -199,6 +201,7 @@ function wishesOf(): ScenarioWishes {
   if (flags.witness === true) wishes.witness = true;
   if (flags.upgrade === true) wishes.upgrade = true;
   if (flags.acl === true) wishes.acl = true;
+  if (flags.backup === true) wishes.backup = true;
   if (seconds !== undefined) wishes.chaosMs = seconds * SECOND_MS;
   if (ops !== undefined) wishes.opsPerSecond = ops;
   const names = flags.faults?.split(",").filter((name) => name !== "") ?? [];

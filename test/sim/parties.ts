@@ -1,5 +1,6 @@
 // Who takes part in a run besides the cluster: the clients and the checkers of suite.ts, at the scenario's rate; with several
 // datacenters those of each, and those who look at all of them.
+import { Disasters } from "./backup/disasters.ts";
 import { createFederationSuite } from "./federation/suite.ts";
 import type { Scenario } from "./scenario.ts";
 import type { Parties } from "./simulate.ts";
@@ -9,10 +10,14 @@ import { Access } from "./check/access.ts";
 import { Tokens } from "./workload/tokens.ts";
 
 /** Makes them anew for a run. */
-export function parties({ opsPerSecond, workloads, acl }: Scenario, worlds: readonly World[]): Parties {
+export function parties({ opsPerSecond, workloads, acl, backup }: Scenario, worlds: readonly World[]): Parties {
   const options = { opsPerSecond, ...(workloads === undefined ? {} : { workloads }) };
   if (worlds.length > 1) return createFederationSuite(worlds, options);
   const suite = createSuite(options);
+  if (backup !== undefined) {
+    const { difference, rebuild } = new Disasters(worlds[0] as World, suite.reference);
+    return { ...suite, difference, epilogue: rebuild };
+  }
   if (acl === undefined) return suite;
   const access = new Access(worlds[0] as World, suite.reference, acl);
   const tokens = new Tokens(access);

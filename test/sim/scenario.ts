@@ -1,5 +1,7 @@
 // A run as data: what decides it is here and in the code, nothing else. A seed makes one; a shrunk failure is one in a file.
+import type { BackupConfig } from "../../src/config/backup.ts";
 import { Random } from "../../src/util/random.ts";
+import { makeBackupConfig } from "./backup/bucket.ts";
 import { between, chance, exponential, pick, Streams } from "./streams.ts";
 import { type AclSettings, makeAclSettings } from "./acl-settings.ts";
 
@@ -52,6 +54,8 @@ export interface Scenario {
   upgradeTo?: number;
   /** Absent: ACLs are off. */
   acl?: AclSettings;
+  /** Absent: no backups. */
+  backup?: BackupConfig;
   /** Client agents besides. */
   clients: number;
   /** How long faults happen. */
@@ -72,6 +76,8 @@ export interface ScenarioWishes {
   upgrade?: true;
   /** ACLs are on. */
   acl?: true;
+  /** The servers back up to a faulty storage. */
+  backup?: true;
   servers?: number;
   clients?: number;
   chaosMs?: number;
@@ -93,6 +99,8 @@ export interface Rhythm {
   readonly isFar?: boolean;
   /** It is about a witness. */
   readonly isWitness?: boolean;
+  /** It is about the storage of backups. */
+  readonly isBackup?: boolean;
 }
 
 /** Where agents are upgraded it is always on, and comes often. */
@@ -134,6 +142,8 @@ export function makeScenario(seed: number, rhythms: readonly Rhythm[], wishes: S
   const { datacenters = 1 } = wishes;
   if (wishes.acl === true && (datacenters > 1 || wishes.upgrade === true))
     throw new Error("--acl cannot be combined with --datacenters or --upgrade");
+  if (wishes.backup === true && (datacenters > 1 || wishes.upgrade === true || wishes.acl === true))
+    throw new Error("--backup cannot be combined with --datacenters, --upgrade or --acl");
   const clients = wishes.acl === true ? ACL_CLIENTS : CLIENTS;
   const federation = datacenters === 1 ? null : makeFederation(streams.of("federation"), datacenters);
   const faults = rhythms.flatMap((rhythm): FaultInstance[] => {
@@ -141,8 +151,9 @@ export function makeScenario(seed: number, rhythms: readonly Rhythm[], wishes: S
     const { share, pace } = federation === null ? near : rhythm.isFar === true ? federation.far : federation.near;
     if (rhythm.isFar === true && federation === null) return [];
     if (rhythm.isWitness === true && wishes.witness !== true) return [];
+    if (rhythm.isBackup === true && wishes.backup !== true) return [];
     const isUpgrade = wishes.upgrade === true && rhythm.name === UPGRADE.name;
-    const isOn = chance(own, share) || isUpgrade;
+    const isOn = chance(own, rhythm.isBackup === true ? 0.5 : share) || isUpgrade;
     if (wishes.kinds === undefined ? !isOn : !wishes.kinds.includes(rhythm.name)) return [];
     if (wishes.without?.includes(rhythm.name) === true) return [];
     const scheduled = schedule(isUpgrade ? { ...rhythm, ...UPGRADE } : rhythm, own, pace, chaosMs);
@@ -157,6 +168,7 @@ export function makeScenario(seed: number, rhythms: readonly Rhythm[], wishes: S
     ...(wishes.witness === true ? { witness: true } : {}),
     ...(wishes.upgrade === true ? { upgradeTo: pick(streams.of("upgrade"), [1, 2]) } : {}),
     ...(wishes.acl === true ? { acl: makeAclSettings(streams.of("acl")) } : {}),
+    ...(wishes.backup === true ? { backup: makeBackupConfig(streams.of("backup")) } : {}),
     servers: wishes.witness === true ? 2 : (wishes.servers ?? (federation === null ? servers : SERVERS[0]!)),
     clients: wishes.clients ?? pick(streams.of("clients"), federation === null ? clients : FAR_CLIENTS),
     chaosMs,

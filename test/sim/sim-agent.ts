@@ -4,7 +4,7 @@ import type { AgentConfig } from "../../src/config/agent-config.ts";
 import type { HttpRequest } from "../../src/http/request.ts";
 import type { Reply, RunningAgent } from "../../src/index.ts";
 import { Timers } from "../../src/host/timers.ts";
-import type { LogEvent, Platform, ReportEvent } from "../../src/platform.ts";
+import type { ArchivePlace, LogEvent, Platform, ReportEvent } from "../../src/platform.ts";
 import type { Configuration } from "../../src/raft/types.ts";
 import type { Server } from "../../src/server/server.ts";
 import { OperationalError } from "../../src/types/error.ts";
@@ -38,6 +38,7 @@ export interface SimAgentOptions {
   touched(agent: SimAgent): void;
   /** The settings of the next life. */
   config(): AgentConfig;
+  archive(): ArchivePlace;
   /** A life has ended by itself, or could not begin. */
   stopped(agent: SimAgent, why: string): void;
   /** The agent reported that it has a bug. */
@@ -328,6 +329,7 @@ class LifePlatform implements Platform {
   readonly log: Platform["log"];
   readonly blobs: Platform["blobs"];
   readonly peers: Platform["peers"];
+  readonly openArchive: () => Promise<ArchivePlace>;
   readonly #agent: SimAgent;
   readonly #life: number;
   readonly #random: Random;
@@ -335,11 +337,12 @@ class LifePlatform implements Platform {
   constructor(
     agent: SimAgent,
     life: number,
-    { network, random }: SimAgentOptions,
+    { network, random, archive }: SimAgentOptions,
     stores: Pick<Platform, "log" | "blobs">,
   ) {
     this.#agent = agent;
     this.#life = life;
+    this.openArchive = async () => archive();
     this.#random = random;
     const own = agent.isReleased ? forReleased : <T>(part: T): T => part;
     this.log = own(stores.log);

@@ -2,6 +2,7 @@
 // stand the checks of what its clients were told. The same scenario goes the same way every time.
 import { setImmediate } from "node:timers/promises";
 import { RAFT_DEFAULTS } from "../../src/raft/options.ts";
+import { loadContinuousBackup } from "../../src/server/backup/load.ts";
 import { LEVELS } from "../../src/version.ts";
 import { federationProblem } from "./check/federation.ts";
 import { membersProblem } from "./check/members.ts";
@@ -43,6 +44,8 @@ export interface Parties {
   readonly checkers: readonly Checker[];
   /** What datacenters do not agree about yet; null when there is nothing. */
   difference?(): string | null;
+  /** Runs after all other checks. */
+  epilogue?(): Promise<void>;
   /** Requests answered so far. */
   operations(): number;
 }
@@ -90,6 +93,7 @@ const EVENTS_PER_BREATH = 50_000;
 export async function simulate(scenario: Scenario, options: SimulateOptions): Promise<Outcome> {
   const startedAt = performance.now();
   if (scenario.upgradeTo !== undefined) await prepareReleased();
+  if (scenario.backup !== undefined) await loadContinuousBackup();
   LEVELS.usual = scenario.upgradeTo ?? 1;
   const run = new Run(scenario, options);
   const violation = await run.toEnd();
@@ -127,6 +131,7 @@ class Run {
   readonly #checkers: readonly Checker[];
   readonly #operations: () => number;
   readonly #difference: () => string | null;
+  readonly #epilogue: Parties["epilogue"];
   readonly #active = new Set<() => void>();
   readonly #isTraced: boolean;
   #release: () => void = () => {};
@@ -138,8 +143,9 @@ class Run {
     RAFT_DEFAULTS.limits.maxEntriesPerCommit = scenario.seed % 2 === 0 ? 2 : 1024;
     this.world = new World(scenario, this.#isTraced);
     this.worlds = this.world.federate(scenario.datacenters ?? 1);
-    const { workloads, checkers, operations, difference } = parties(scenario, this.worlds);
+    const { workloads, checkers, operations, difference, epilogue } = parties(scenario, this.worlds);
     this.#difference = difference ?? ((): null => null);
+    this.#epilogue = epilogue;
     this.#workloads = workloads;
     this.#checkers = checkers;
     this.#operations = operations;
@@ -217,6 +223,7 @@ class Run {
       checker.healed?.(world);
     }
     for (const workload of this.#workloads) workload.finish(world);
+    await this.#epilogue?.();
   }
 
   /** One event for all who look as often. */

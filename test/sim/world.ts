@@ -5,6 +5,7 @@ import { makeConfiguration } from "../../src/raft/configuration.ts";
 import type { Configuration } from "../../src/raft/types.ts";
 import type { Random } from "../../src/util/random.ts";
 import { testConfig } from "../support/agent.ts";
+import { SimBucket } from "./backup/bucket.ts";
 import { SimDisk } from "./disk.ts";
 import { COPIED, COPY, SHARED } from "./federation/replicated.ts";
 import { EventQueue } from "./event-queue.ts";
@@ -57,6 +58,7 @@ export class World implements Sim {
   /** What befalls datacenters and the links between them. */
   readonly weather: Weather;
   readonly operator: Operator;
+  readonly bucket: SimBucket;
   readonly nodes: SimAgent[] = [];
   /** The witness of two servers: no client asks it, and the faults of servers do not befall it. */
   witness: SimAgent | null = null;
@@ -110,6 +112,7 @@ export class World implements Sim {
         fired: (kind) => this.fire(kind),
       });
     this.operator = new Operator(this);
+    this.bucket = new SimBucket(this);
   }
 
   /** Puts further datacenters beside the first one, until there are so many. */
@@ -295,6 +298,7 @@ export class World implements Sim {
       network: this.network,
       random: this.random(`agent ${name}`),
       touched: (which) => this.touched.add(which),
+      archive: () => this.bucket.placeOf(agent),
       config: () => this.#config(agent),
       stopped: (which, why) => this.#stopped(which, why),
       bug: (which, text) => this.found("no bug reported", `${which.name}: ${text}`),
@@ -381,6 +385,7 @@ export class World implements Sim {
     return {
       ...this.#base,
       acl: aclConfigOf(this.#base.acl, this.scenario.acl),
+      backup: this.scenario.backup ?? null,
       nodeName: agent.name,
       nodeId: agent.id,
       server: agent.kind === "server",

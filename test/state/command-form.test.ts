@@ -108,6 +108,7 @@ const VALID: { readonly [T in Command["type"]]: Extract<Command, { type: T }> } 
   "ca.set": CA_SET,
   "virtual-ip.start": { type: "virtual-ip.start", cidr: "240.0.0.0/4" },
   "virtual-ip.assign": { type: "virtual-ip.assign", service: "web", addresses: ["10.0.0.1"] },
+  "timeline.start": { type: "timeline.start", id: "0123456789ab" },
   "level.set": { type: "level.set", level: 2 },
 };
 
@@ -137,6 +138,7 @@ function commandsBefore({ type }: Command): readonly Command[] {
   if (type === "ca.set") return [VALID["level.set"]];
   if (type === "virtual-ip.start") return [...BEFORE, VALID["level.set"]];
   if (type === "virtual-ip.assign") return [...BEFORE, VALID["level.set"], VALID["virtual-ip.start"]];
+  if (type === "timeline.start") return [VALID["level.set"]];
   const at = Object.keys(ACL_COMMANDS).indexOf(type);
   if (at >= 0) return [VALID["level.set"], ...Object.values(ACL_COMMANDS).slice(0, at)];
   return type === "replicate" ? [...BEFORE, ELSEWHERE] : BEFORE;

@@ -64,6 +64,7 @@ const COMMANDS: Command[] = [
   CA_SET,
   { type: "migration.set", epoch: 0, record: { ...NO_MIGRATION, Phase: "done" }, minIndex: 0, raisesIndexes: false },
   { type: "virtual-ip.start", cidr: "240.0.0.0/4" },
+  { type: "timeline.start", id: "0123456789ab" },
 ];
 
 const log = new Log();

@@ -37,6 +37,7 @@ export interface TestAgentOptions {
       | "host"
       | "peers"
       | "cipher"
+      | "openArchive"
       | "resolve"
       | "readFile"
       | "barrier"

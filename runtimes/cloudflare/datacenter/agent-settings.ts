@@ -56,6 +56,8 @@ function build(environment: Environment, datacenter: string, defaults: object): 
     // the log filled the 128 MB of memory, the object could never start again.
     raft_snapshot_threshold: 32,
     raft_trailing_logs: 1,
+    // The object also ships its log before it sleeps.
+    backup: { every: "1m" },
     log_level: "warn",
     max_query_time: `${WAIT_MAX_MS}ms`,
     default_query_time: `${WAIT_MAX_MS}ms`,

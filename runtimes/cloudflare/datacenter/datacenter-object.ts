@@ -4,6 +4,7 @@
 import { WebRequest } from "../../../src/http/web-request.ts";
 import { type Reply, toResponse } from "../../../src/http/reply.ts";
 import { type RunningAgent, startAgent } from "../../../src/http/running-agent.ts";
+import type { ContinuousBackup } from "../../../src/server/backup/continuous-backup.ts";
 import { OperationalError } from "../../../src/types/error.ts";
 import { uuid } from "../../../src/util/bytes.ts";
 import { configOf, sizeNote } from "./agent-settings.ts";
@@ -55,6 +56,7 @@ export class DatacenterObject {
   #starting: Promise<RunningAgent> | null = null;
   /** Null while ACLs are off. */
   #acl: { readonly management: ManagementToken; readonly dns: TokenDns } | null = null;
+  #backup: ContinuousBackup | null = null;
   #inFlight = 0;
   #idleTimer: ReturnType<typeof setTimeout> | undefined;
   /** Called when the last outgoing call has finished. */
@@ -97,6 +99,7 @@ export class DatacenterObject {
         this.#platform?.alarmRang();
         agent.wake();
         await this.#untilQuiet();
+        await this.#backup?.drain(ALARM_MS_MAX);
       } finally {
         agent.timers.setAlarm();
       }
@@ -193,6 +196,7 @@ export class DatacenterObject {
     const settings = configOf(this.#environment, datacenter);
     platform.logLevel = settings.logLevel;
     platform.hasAcls = settings.acl.enabled;
+    platform.openArchive = async (backup) => (await import("./archive.ts")).bucketArchive(this.#environment, backup);
     const note = sizeNote(this.#environment);
     if (note !== "") console.log(`[WARN] ${note}: a deployment may fail`);
     const nodeId = settings.nodeId || kept(storage.sql, "node-id", () => uuid(platform.random(16)));
@@ -200,6 +204,7 @@ export class DatacenterObject {
     const stopped = (): void => this.#state.abort("the agent has stopped: the log says why");
     running = withTextHeaders(await startAgent({ config, platform, stopped }, null));
     this.#platform = platform;
+    this.#backup = running.agent.serverRole.continuousBackup;
     // Run any timer that fired while the agent was starting.
     running.wake();
     await this.#resume(running).catch((error: unknown) => {
@@ -240,7 +245,11 @@ export class DatacenterObject {
     const platform = this.#platform;
     if (platform?.busy !== true) this.#quiet?.();
     if (this.#inFlight > 0 || platform === null || platform.busy) return;
-    this.#idleTimer = setTimeout(() => platform.pause(), IDLE_MS);
+    this.#idleTimer = setTimeout(() => {
+      this.#backup?.flush();
+      if (this.#backup?.isBusy === true) this.#checkIdle();
+      else platform.pause();
+    }, IDLE_MS);
   }
 
   /** Waits for this alarm's outgoing calls to finish. */

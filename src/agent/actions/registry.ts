@@ -1,6 +1,7 @@
 // The endpoints that other agents may call. Actions that run on the agent that was asked are not among them.
 import { storeEndpoints } from "../../endpoint/registry.ts";
 import type { AnyEndpoint, AnyRequest } from "../../rpc/request.ts";
+import { backupStatus } from "./backup.ts";
 import { caConfigGet, caConfigSet, caEnsure, caIntroduce, caSign } from "./ca.ts";
 import { datacenterList } from "./datacenters.ts";
 import { eventFire } from "./events.ts";
@@ -15,6 +16,7 @@ import { snapshotMayRestore, snapshotRestore, snapshotSave } from "./snapshots.t
 import { virtualIpEnsure } from "./virtual-ips.ts";
 
 const FORWARDED_ACTIONS: readonly AnyEndpoint[] = [
+  backupStatus,
   caConfigGet,
   caConfigSet,
   caEnsure,

@@ -1,4 +1,5 @@
 // What only a server agent has: the server itself, and the parts that connect it to the LAN pool.
+import type { BackupConfig } from "../../config/backup.ts";
 import type { AgentConfig } from "../../config/config-types.ts";
 import type { MemberEventKind, MemberView, Tags } from "../../gossip/types.ts";
 import type { Timers } from "../../host/timers.ts";
@@ -9,6 +10,8 @@ import type { DatacenterRouter } from "../../rpc/datacenter-router.ts";
 import type { Gate } from "../../rpc/gate.ts";
 import type { Peer, PeerClient, PeerDoor } from "../../rpc/peer-door.ts";
 import type { Route } from "../../rpc/route.ts";
+import type { ContinuousBackup } from "../../server/backup/continuous-backup.ts";
+import { loadContinuousBackup } from "../../server/backup/load.ts";
 import { raftTimings } from "../../server/consensus/election-timeout.ts";
 import type { ServerMember } from "../../server/group/server-health.ts";
 import type { Member } from "../../server/leader/reconcile.ts";
@@ -83,6 +86,8 @@ export class ServerRole {
   readonly server: Server;
   readonly backups: Backups;
   readonly failover: Failover;
+  /** Null without a `backup` block. */
+  continuousBackup: ContinuousBackup | null = null;
   readonly #options: ServerRoleOptions;
   readonly #logger: Logger;
   readonly #log: ServerOptions["log"] = (level, message, fields) => this.#logger[level](message, fields);
@@ -253,10 +258,26 @@ export class ServerRole {
 
   async start(): Promise<void> {
     await this.#founders.load();
+    if (this.#options.config.backup !== null) await this.#openBackup(this.#options.config.backup);
     await this.server.start();
     this.#servers.start();
     // Until the others are up, a DNS name in `retry_join` may resolve to this server only.
     if (!this.#isWithLeader) this.#seeker.lost();
+  }
+
+  async #openBackup(config: BackupConfig): Promise<void> {
+    const { metrics, logs } = this.#options;
+    const loaded = await loadContinuousBackup();
+    this.continuousBackup = await loaded.open({
+      ...this.#options,
+      config,
+      datacenter: this.#options.config.datacenter,
+      server: this.server,
+      meter: metrics,
+      log: (level, message, fields) => logs.log(level, "agent.server.backup", message, fields),
+      reachLevel: (level) => this.reachLevel(level, "backups"),
+    });
+    metrics.gauges((gauge) => this.continuousBackup?.gauges(gauge));
   }
 
   /** Raises the group's level, as the leader. @throws OperationalError if a server is too old or does not answer. */
@@ -281,10 +302,12 @@ export class ServerRole {
     this.#witness.stop();
     this.#seeker.stop();
     this.server.stop();
+    this.continuousBackup?.stop();
   }
 
   /** Transfers leadership, which avoids an election. */
   async handOver(): Promise<void> {
+    if (this.continuousBackup !== null) await this.continuousBackup.drain();
     if (!this.server.leading || this.server.alone) return;
     const log = this.#options.logs.logger("agent.server");
     await this.server.group
@@ -296,6 +319,7 @@ export class ServerRole {
 
   /** Handles a change in the LAN pool. The leader updates the catalog. */
   memberChanged(event: MemberEventKind, view: MemberView): void {
+    if (this.server.writes.isReadOnly) return;
     // A failed member that is reaped is gone for good. Ignore the reaping of a member that had already left, because
     // its name may have been reused by now.
     if (event === "reap" && view.status !== "failed") return;
@@ -324,6 +348,7 @@ export class ServerRole {
   }
 
   #leadership(leading: boolean, leader: string | null): void {
+    if (this.server.writes.isReadOnly) return;
     const { config, logs, leaderFound } = this.#options;
     const log = logs.logger("agent");
     this.#reconciler.stop();

@@ -68,7 +68,7 @@ export class StateCheck {
   serve(door: PeerDoor): void {
     door.serve(PATH, (from, body) => {
       const { index, wanted } = decode(body) as Question;
-      const own = this.#at(index);
+      const own = this.hashAt(index);
       // Stop only if the caller is in the group and our hash at that index really differs.
       const isFellow = this.#host.servers().some(({ id }) => id === from.id);
       if (typeof wanted === "string" && own !== null && own !== wanted && isFellow) this.#stop(index, own, wanted);
@@ -76,7 +76,8 @@ export class StateCheck {
     });
   }
 
-  #at(index: number): string | null {
+  /** The hash after a recent entry, or null. */
+  hashAt(index: number): string | null {
     return Number.isSafeInteger(index) && index > 0 && this.#indexes[index % KEPT] === index
       ? (this.#hashes[index % KEPT] as string)
       : null;
@@ -85,7 +86,7 @@ export class StateCheck {
   async #round(): Promise<void> {
     const { id, server, log } = this.#host;
     const index = server.appliedIndex;
-    const own = this.#at(index);
+    const own = this.hashAt(index);
     if (!server.leading || own === null) return;
     const others = this.#host.servers().filter((other) => other.id !== id);
     const answers = await Promise.all(others.map(async (other) => ({ other, hash: await this.#ask(other, index) })));

@@ -23,3 +23,4 @@ export { ca } from "./ca.ts";
 export { virtualIpRange } from "./virtual-ip-range.ts";
 export { virtualIps } from "./virtual-ips.ts";
 export { migration } from "./migration.ts";
+export { timeline } from "./timeline.ts";

@@ -21,4 +21,6 @@ export interface Bug {
   readonly upgrade?: true;
   /** It shows only with ACLs on. */
   readonly acl?: true;
+  /** It shows only with backups on. */
+  readonly backup?: true;
 }

@@ -1,4 +1,5 @@
 // All kinds of fault.
+import { storageFaults } from "../backup/bucket.ts";
 import { diskFaults } from "./disk-faults.ts";
 import type { FaultKind } from "./fault-kind.ts";
 import { groupFaults } from "./group-faults.ts";
@@ -14,6 +15,7 @@ export const faultKinds: readonly FaultKind[] = [
   ...groupFaults,
   ...linkFaults,
   ...witnessFaults,
+  ...storageFaults,
 ];
 
 /** The names under which they are counted. */

@@ -1,0 +1,37 @@
+// A datacenter object's backup archive, in the R2 bucket that is bound as BACKUP. It is loaded on first use.
+// https://developers.cloudflare.com/r2/api/workers/workers-api-reference/
+import { parseKeys } from "../../../src/archive/keys.ts";
+import type { BackupConfig } from "../../../src/config/backup.ts";
+import type { ArchivePlace } from "../../../src/platform.ts";
+import { OperationalError } from "../../../src/types/error.ts";
+import { webCipher } from "../../browser/cipher.ts";
+import { gzip } from "../../storage/gzip.ts";
+import type { Environment } from "../settings.ts";
+
+const invalid = (flaw: string): OperationalError => new OperationalError("invalid-request", `CONFIG: ${flaw}`);
+
+/** The binding decides the bucket. The bucket in the URL is for commands on other machines. @throws OperationalError */
+export function bucketArchive(
+  { BACKUP: bucket, PROCONSUL_BACKUP_KEY: keys }: Environment,
+  { to, keyFile }: BackupConfig,
+): ArchivePlace {
+  if (!to.startsWith("r2://")) throw invalid("backup.to must be r2://bucket/path here");
+  if (keyFile !== "") throw invalid("a Worker has no backup.key_file: set the secret PROCONSUL_BACKUP_KEY instead");
+  if (bucket === undefined) throw invalid("backup.to is set, but wrangler.toml binds no R2 bucket as BACKUP");
+  const prefix = `${decodeURIComponent(new URL(to).pathname).replace(/\/+$/, "")}/`.slice(1);
+  return {
+    gzip,
+    readKeys: () => (keys === undefined ? [] : parseKeys(keys, "PROCONSUL_BACKUP_KEY", webCipher)),
+    storage: {
+      async get(name) {
+        const object = await bucket.get(prefix + name);
+        return object && new Uint8Array(await object.arrayBuffer());
+      },
+      has: async (name) => (await bucket.head(prefix + name)) !== null,
+      set: async (name, bytes) => void (await bucket.put(prefix + name, bytes)),
+      create: async (name, bytes) =>
+        (await bucket.put(prefix + name, bytes, { onlyIf: new Headers({ "if-none-match": "*" }) })) !== null,
+      delete: (names) => bucket.delete(names.map((name) => prefix + name)),
+    },
+  };
+}

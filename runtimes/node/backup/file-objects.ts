@@ -1,0 +1,76 @@
+// An archive in a directory. Each object is a file that appears whole and synced, or not at all.
+import { link, mkdir, open, readFile, rename, rm, rmdir, stat } from "node:fs/promises";
+import { dirname, join } from "node:path";
+import type { ObjectStorage } from "../../../src/archive/archive.ts";
+
+const codeOf = (error: unknown): string | undefined => (error as NodeJS.ErrnoException).code;
+
+function nullIfMissing(error: unknown): null {
+  if (codeOf(error) !== "ENOENT") throw error;
+  return null;
+}
+
+const exists = async (path: string): Promise<boolean> => (await stat(path).catch(nullIfMissing)) !== null;
+
+/** The objects under a directory, which is created by the first write. */
+export function fileObjects(root: string): ObjectStorage {
+  return {
+    get: (name) => readFile(join(root, name)).then((bytes) => new Uint8Array(bytes), nullIfMissing),
+    has: (name) => exists(join(root, name)),
+    set: (name, bytes) => write(join(root, name), bytes, rename),
+    create: (name, bytes) => write(join(root, name), bytes, placeIfFree),
+    async delete(names) {
+      for (const name of names) await rm(join(root, name), { force: true });
+      // This fails unless the directory is empty.
+      if (names[0] !== undefined) await rmdir(dirname(join(root, names[0]))).catch(() => {});
+    },
+  };
+}
+
+async function write<T>(path: string, bytes: Uint8Array, place: (from: string, to: string) => Promise<T>): Promise<T> {
+  await makeDirectory(dirname(path));
+  const temporary = `${path}.${crypto.randomUUID()}.tmp`;
+  try {
+    const file = await open(temporary, "wx", 0o600);
+    await file
+      .writeFile(bytes)
+      .then(() => file.sync())
+      .finally(() => file.close());
+    const result = await place(temporary, path);
+    await syncDirectory(dirname(path));
+    return result;
+  } finally {
+    await rm(temporary, { force: true });
+  }
+}
+
+async function placeIfFree(from: string, to: string): Promise<boolean> {
+  try {
+    await link(from, to);
+  } catch (error) {
+    if (codeOf(error) === "EEXIST" || (await exists(to))) return false;
+    // Some network file systems have no hard links.
+    await rename(from, to);
+  }
+  return true;
+}
+
+async function makeDirectory(path: string): Promise<void> {
+  if (await exists(path)) return;
+  if (dirname(path) !== path) await makeDirectory(dirname(path));
+  await mkdir(path, { recursive: true, mode: 0o700 });
+  await syncDirectory(dirname(path));
+}
+
+async function syncDirectory(path: string): Promise<void> {
+  if (process.platform === "win32") return;
+  const directory = await open(path, "r");
+  try {
+    await directory.sync();
+  } catch (error) {
+    // Not every file system can sync a directory.
+    if (codeOf(error) !== "EINVAL" && codeOf(error) !== "ENOTSUP") throw error;
+  } finally {
+    await directory.close();
+  }
+}

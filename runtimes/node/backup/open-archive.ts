@@ -1,0 +1,116 @@
+// Opens the archive at a URL on Node, Bun and Deno, for a server or for a command. It is loaded on first use.
+import { readFileSync } from "node:fs";
+import { fileURLToPath } from "node:url";
+import type { ArchiveAccess, ObjectStorage } from "../../../src/archive/archive.ts";
+import { type ArchiveKey, parseKeys } from "../../../src/archive/keys.ts";
+import { archiveUrlFlaw, type BackupConfig, shownUrl } from "../../../src/config/backup.ts";
+import type { ArchivePlace } from "../../../src/platform.ts";
+import { OperationalError } from "../../../src/types/error.ts";
+import { reasonOf } from "../../../src/util/reason-of.ts";
+import { awsCredentials, configuredRegion } from "../../cloud/aws-credentials.ts";
+import { processHost } from "../../cloud/process-host.ts";
+import { gzip } from "../../storage/gzip.ts";
+import { runProgram } from "../checks/run-program.ts";
+import { cipher } from "../cipher.ts";
+import { readableError } from "../file-error.ts";
+import { fileObjects } from "./file-objects.ts";
+import { bucketObjects, webObjects } from "./http-objects.ts";
+import { redisObjects } from "./redis-objects.ts";
+
+type Env = Readonly<Record<string, string | undefined>>;
+
+const PROOF_TIMEOUT_MS = 6 * 3_600_000;
+
+/** Opens an archive for a command. @throws OperationalError */
+export async function archiveAccess(url: string, keyFile: string, env: Env): Promise<ArchiveAccess> {
+  const random = (length: number): Uint8Array => crypto.getRandomValues(new Uint8Array(length));
+  return { storage: await openObjects(url, env), keys: readKeys(keyFile), gzip, random };
+}
+
+/**
+ * Opens an archive for a server. @throws OperationalError
+ * @param tool the words that start the `proconsul` command. Without them this server runs no proofs.
+ */
+export async function archivePlace(
+  { to, keyFile }: BackupConfig,
+  datacenter: string,
+  tool?: readonly string[],
+): Promise<ArchivePlace> {
+  const place = { storage: await openObjects(to, process.env), gzip, readKeys: () => readKeys(keyFile) };
+  if (tool === undefined) return place;
+  return {
+    ...place,
+    async prove(timeline, signal) {
+      const words = [...tool, "backup", "verify", "-unproven", `-datacenter=${datacenter}`, `-timeline=${timeline}`];
+      // Every user can read a command line, and the URL may contain a password.
+      const env = { PROCONSUL_BACKUP_URL: to, PROCONSUL_BACKUP_KEY_FILE: keyFile };
+      const { exitCode, output } = await runProgram(words, {
+        env,
+        signal,
+        timeoutMs: PROOF_TIMEOUT_MS,
+        outputBytes: 1024,
+      });
+      if (exitCode === null) throw new Error('the proof was killed: if memory is short, set backup.verify = "off"');
+      if (exitCode !== 0) throw new Error(new TextDecoder().decode(output).trim() || `exit code ${exitCode}`);
+    },
+  };
+}
+
+function readKeys(path: string): ArchiveKey[] {
+  if (path === "") return [];
+  let text: string;
+  try {
+    text = readFileSync(path, "utf8");
+  } catch (error) {
+    throw new OperationalError("invalid-request", `cannot read the backup key: ${readableError(path, error).message}`);
+  }
+  return parseKeys(text, path, cipher);
+}
+
+/** Every error names the archive, without its secrets. */
+async function openObjects(url: string, env: Env): Promise<ObjectStorage> {
+  const failed = (error: unknown): never => {
+    throw new OperationalError("storage-failed", `${shownUrl(url)}: ${reasonOf(error)}`);
+  };
+  const objects = await objectsAt(url, env).catch(failed);
+  return {
+    get: (name) => objects.get(name).catch(failed),
+    has: (name) => objects.has(name).catch(failed),
+    set: (name, bytes) => objects.set(name, bytes).catch(failed),
+    create: (name, bytes) => objects.create(name, bytes).catch(failed),
+    delete: (names) => objects.delete(names).catch(failed),
+  };
+}
+
+async function objectsAt(written: string, env: Env): Promise<ObjectStorage> {
+  const flaw =
+    archiveUrlFlaw(written) ?? (URL.canParse(written) ? null : "is invalid: percent-encode special characters");
+  if (flaw !== null) throw new Error(`the URL ${flaw}`);
+  const url = new URL(written);
+  const { protocol, searchParams } = url;
+  if (protocol === "file:") return fileObjects(fileURLToPath(url));
+  if (protocol.startsWith("redis")) return redisObjects(url);
+  if (protocol.startsWith("http")) return webObjects(url);
+  const path = url.hostname + decodeURIComponent(url.pathname).replace(/\/+$/, "");
+  if (protocol === "s3:") {
+    const host = processHost(env);
+    const region = searchParams.get("region") || (await configuredRegion(host)) || "us-east-1";
+    const endpoint =
+      searchParams.get("endpoint") ||
+      env.AWS_ENDPOINT_URL_S3 ||
+      env.AWS_ENDPOINT_URL ||
+      `https://s3.${region}.amazonaws.com`;
+    return bucketObjects({ endpoint, region, path, keys: awsCredentials(host, region) });
+  }
+  const need = (name: string): string => {
+    if (!env[name]) throw new Error(`${name} is not set`);
+    return env[name];
+  };
+  const endpoint = searchParams.get("endpoint") || `https://${need("CLOUDFLARE_ACCOUNT_ID")}.r2.cloudflarestorage.com`;
+  const keys = {
+    accessKeyId: need("R2_ACCESS_KEY_ID"),
+    secretAccessKey: need("R2_SECRET_ACCESS_KEY"),
+    sessionToken: env.R2_SESSION_TOKEN,
+  };
+  return bucketObjects({ endpoint, region: "auto", path, keys: async () => keys });
+}

@@ -1,0 +1,110 @@
+// An archive in Redis or Valkey, with one key for each object. It needs only the scalar replies of RESP2:
+// https://redis.io/docs/latest/develop/reference/protocol-spec/
+import { Buffer } from "node:buffer";
+import { connect, isIP, type Socket } from "node:net";
+import { connect as connectTls } from "node:tls";
+import type { ObjectStorage } from "../../../src/archive/archive.ts";
+import { reasonOf } from "../../../src/util/reason-of.ts";
+import { withChainCheck } from "../tls/deno-chain.ts";
+
+type Reply = Uint8Array | string | null;
+type Word = Uint8Array | string;
+
+/** A connection that is silent for this long is closed, whether or not commands are waiting. */
+const SILENCE_MS = 25_000;
+const CRLF = Buffer.from("\r\n");
+
+/** The objects at `redis[s]://[user:password@]host[:port]/database/path`. @throws Error if the URL is invalid. */
+export function redisObjects(url: URL): ObjectStorage {
+  const [, database = "", ...path] = url.pathname.split("/");
+  if (!/^\d*$/.test(database))
+    throw new Error("the path must start with the database number, as in redis://host/0/path");
+  const prefix = `${path.filter(Boolean).join(":") || "proconsul"}:`;
+  let current: { connection: RedisConnection; ready: Promise<void> } | null = null;
+  const send = async (...words: Word[]): Promise<Reply> => {
+    if (current === null || current.connection.isClosed) {
+      const connection = new RedisConnection(url);
+      current = { connection, ready: connection.logIn(url, database) };
+    }
+    const { connection, ready } = current;
+    await ready;
+    return connection.send(words);
+  };
+  return {
+    get: async (name) => (await send("GET", prefix + name)) as Uint8Array | null,
+    has: async (name) => (await send("EXISTS", prefix + name)) === "1",
+    set: async (name, bytes) => void (await send("SET", prefix + name, bytes)),
+    create: async (name, bytes) => (await send("SET", prefix + name, bytes, "NX")) !== null,
+    delete: async (names) => void (await send("DEL", ...names.map((name) => prefix + name))),
+  };
+}
+
+class RedisConnection {
+  readonly #socket: Socket;
+  readonly #connected: Promise<void>;
+  readonly #waiting: { resolve(reply: Reply): void; reject(error: Error): void }[] = [];
+  #received: Buffer = Buffer.alloc(0);
+  #error: Error | null = null;
+
+  constructor({ protocol, hostname, port }: URL) {
+    const host = hostname.replaceAll(/^\[|\]$/g, "");
+    const to = { host, port: Number(port || 6379) };
+    const isTls = protocol === "rediss:";
+    const socket = isTls
+      ? connectTls({ ...to, ...withChainCheck({}), ...(isIP(host) === 0 && { servername: host }) })
+      : connect(to);
+    this.#socket = socket;
+    this.#connected = new Promise((resolve) =>
+      socket.once(isTls ? "secureConnect" : "connect", resolve).once("close", () => resolve()),
+    );
+    socket.setNoDelay(true).setTimeout(SILENCE_MS, () => this.#close("no reply in time"));
+    socket.on("error", (error) => this.#close(reasonOf(error)));
+    socket.on("close", () => this.#close("the connection was closed"));
+    socket.on("data", (chunk: Buffer) => this.#receive(chunk));
+  }
+
+  get isClosed(): boolean {
+    return this.#error !== null;
+  }
+
+  async logIn({ username, password }: URL, database: string): Promise<void> {
+    // The password must not be sent before the certificate is checked.
+    await this.#connected;
+    if (password !== "") await this.send(["AUTH", ...[username, password].filter(Boolean).map(decodeURIComponent)]);
+    if (Number(database) !== 0) await this.send(["SELECT", database]);
+  }
+
+  send(words: readonly Word[]): Promise<Reply> {
+    if (this.#error !== null) return Promise.reject(this.#error);
+    const parts = words.flatMap((word) => {
+      const bytes = typeof word === "string" ? Buffer.from(word) : word;
+      return [Buffer.from(`$${bytes.length}\r\n`), bytes, CRLF];
+    });
+    this.#socket.ref().write(Buffer.concat([Buffer.from(`*${words.length}\r\n`), ...parts]));
+    return new Promise((resolve, reject) => this.#waiting.push({ resolve, reject }));
+  }
+
+  #receive(chunk: Buffer): void {
+    let rest = Buffer.concat([this.#received, chunk]);
+    for (let lineEnd = rest.indexOf(CRLF); lineEnd >= 0; lineEnd = rest.indexOf(CRLF)) {
+      const line = rest.toString("utf8", 0, lineEnd);
+      // After an error, a new connection can log in again or reach a new primary.
+      if (line.startsWith("-")) return this.#close(line.slice(1));
+      if (!/^(?:[+:]|\$(?:-1|\d+)$)/.test(line)) return this.#close("the server does not speak the Redis protocol");
+      const length = line.startsWith("$") ? Number(line.slice(1)) : -1;
+      const end = lineEnd + 2 + (length < 0 ? 0 : length + 2);
+      if (rest.length < end) break;
+      const scalar = line === "$-1" ? null : line.slice(1);
+      this.#waiting.shift()?.resolve(length < 0 ? scalar : new Uint8Array(rest.subarray(lineEnd + 2, end - 2)));
+      rest = rest.subarray(end);
+    }
+    this.#received = rest;
+    if (this.#waiting.length === 0) this.#socket.unref();
+  }
+
+  #close(reason: string): void {
+    this.#error ??= new Error(reason);
+    this.#socket.destroy();
+    for (const { reject } of this.#waiting.splice(0)) reject(this.#error);
+  }
+}

@@ -1,0 +1,41 @@
+// Replays the moment that a `backup` command asks for, and describes the result.
+import { asDamage } from "../../../archive/format.ts";
+import { replay, type Replayed } from "../../../archive/replay.ts";
+import type { OpenArchive } from "../../archive.ts";
+import { CliError, type Invocation } from "../../command.ts";
+import { localTime, parseLocalMoment } from "../../moment.ts";
+
+/** Replays up to `-at`, and prints what it found. @throws CliError, OperationalError */
+export async function replayAsked(call: Invocation, { archive, timeline }: OpenArchive): Promise<Replayed> {
+  const at = call.flags.has("at") ? parseLocalMoment(call.flags.string("at"), call.io.wall()) : undefined;
+  const replayed = await replay(archive, { timeline, at }).catch(withAdvice);
+  const { store, atMs, gapUntil, survey } = replayed;
+  const { kvEntries, serviceInstances } = store.usage().value;
+  if (survey.runs.some(({ record }) => record.timeline !== replayed.timeline))
+    call.print(`Using timeline ${replayed.timeline}. "backup list" shows the others.`);
+  if (gapUntil !== null)
+    call.warn(`This is the last state before a gap or a restore. The archive resumes at ${localTime(gapUntil.atMs)}.`);
+  const counts = `${counted(kvEntries, "key")}, ${counted(serviceInstances, "instance")}`;
+  call.print(`Restored in memory: index ${store.lastIndex}, written ${localTime(atMs)}, ${counts}.`);
+  return replayed;
+}
+
+/** Compares the state hash, which may advance the store. @throws CliError if it differs. */
+export async function confirmHash(call: Invocation, replayed: Replayed): Promise<void> {
+  if (await replayed.confirm().catch(withAdvice)) call.print("The state hash is the one the servers had.");
+  else call.warn("The checksums are right, but the archive has no state hash for its last entries.");
+}
+
+/** Formats "1 key" or "51,204 keys". */
+export function counted(count: number, one: string, many: string = `${one}s`): string {
+  return `${count.toLocaleString("en-US")} ${count === 1 ? one : many}`;
+}
+
+function withAdvice(error: unknown): never {
+  const { message, intactIndex } = asDamage(error);
+  const advice =
+    intactIndex === null
+      ? 'Choose another moment from "backup list".'
+      : `To use the state before the damage, pass -at=${intactIndex}.`;
+  throw new CliError(`${message}\n${advice}`, { cause: error });
+}

@@ -1,0 +1,55 @@
+// `backup restore`: replays the archive in this process, and gives the result to the servers as an ordinary snapshot.
+import { indexAfterRestore, stateToRestore } from "../../../archive/restore.ts";
+import type { Client } from "../../../client/client.ts";
+import { ClientError } from "../../../client/transport.ts";
+import { packArchive } from "../../../server/snapshots/archive-file.ts";
+import { openArchive } from "../../archive.ts";
+import { CliError, type Invocation } from "../../command.ts";
+import { errorText } from "../../error-text.ts";
+import { printChanges } from "./changes.ts";
+import { confirmHash, replayAsked } from "./replay.ts";
+
+const LEADER_WAIT_MS = 120_000;
+const POLL_MS = 250;
+
+/** Runs the command. */
+export async function restoreBackup(call: Invocation): Promise<number> {
+  const client = await call.client();
+  await untilLeader(call, client);
+  const [own] = (await client.catalog.datacenters()).value;
+  const opened = await openArchive(call, call.args[0], own);
+  const { archive } = opened;
+  const replayed = await replayAsked(call, opened);
+  const view = replayed.store.snapshot();
+  await confirmHash(call, replayed);
+  await printChanges(call, client, view);
+  if (!call.flags.bool("yes") && !(await call.io.confirm?.(`Replace the state of ${archive.datacenter}?`)))
+    throw new CliError("Nothing was restored. Pass -yes to restore without being asked.");
+
+  const index = await indexAfterRestore(archive, replayed.survey, view.index);
+  const file = await packArchive(stateToRestore(view, index), index, call.io.wall());
+  try {
+    await client.snapshot.restore(file);
+  } catch (error) {
+    throw new CliError(`Error restoring backup: ${errorText(error)}`, { cause: error });
+  }
+  call.print(`Restored. New writes get indexes above ${index}.`);
+  return 0;
+}
+
+async function untilLeader(call: Invocation, client: Client): Promise<void> {
+  const untilMs = call.io.now() + LEADER_WAIT_MS;
+  for (let attempt = 0; ; attempt++) {
+    let reason = "there is none yet";
+    try {
+      if ((await client.status.leader()) !== "") return;
+    } catch (error) {
+      // The servers may still be starting.
+      if (!(error instanceof ClientError) || (error.status > 0 && error.status < 500)) throw error;
+      reason = errorText(error);
+    }
+    if (call.io.now() >= untilMs) throw new CliError(`Gave up waiting for a leader: ${reason}`);
+    if (attempt === 0) call.warn(`Waiting for a leader: ${reason}`);
+    await call.io.sleep(POLL_MS);
+  }
+}

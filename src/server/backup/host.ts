@@ -1,0 +1,21 @@
+// What the parts of continuous backups need from their server.
+import type { Archive } from "../../archive/archive.ts";
+import type { BackupConfig } from "../../config/backup.ts";
+import type { ServerOptions } from "../server-options.ts";
+import type { Server } from "../server.ts";
+
+/** The server that is backed up. */
+export interface BackupHost extends Pick<ServerOptions, "platform" | "timers" | "client" | "log"> {
+  readonly server: Server;
+  readonly config: BackupConfig;
+}
+
+/** The same, for the time in which it leads with one set of keys. */
+export interface LeadingHost extends BackupHost {
+  readonly archive: Archive;
+  readonly timeline: string;
+  countFailure(): void;
+}
+
+/** The message of an error. Storage errors have readable ones, without secrets. */
+export const messageOf = (error: unknown): string => (error instanceof Error ? error.message : String(error));

@@ -1,0 +1,73 @@
+// Runs proofs on this server, in a process of its own, and asks other servers to run them.
+import { decode, encode } from "../../codec/value.ts";
+import type { ArchivePlace } from "../../platform.ts";
+import type { PeerDoor } from "../../rpc/peer-door.ts";
+import { OperationalError } from "../../types/error.ts";
+import { type BackupHost, messageOf } from "./host.ts";
+
+const PATH = "/rpc/1/backup-proof";
+/** A call waits this long for the proof. The leader then asks again. */
+const WAIT_MS = 10_000;
+
+/** Why the proof failed, "" if it did not, or null if it is still running. */
+type Progress = string | null;
+
+/** The proofs of one server. */
+export class Prover {
+  readonly #host: BackupHost;
+  readonly #prove: NonNullable<ArchivePlace["prove"]> | undefined;
+  readonly #stopping = new AbortController();
+  #running: Promise<string> | null = null;
+
+  constructor(host: BackupHost, place: ArchivePlace) {
+    this.#host = host;
+    this.#prove = host.config.verifies ? place.prove : undefined;
+  }
+
+  get isOn(): boolean {
+    return this.#prove !== undefined;
+  }
+
+  serve(door: PeerDoor): void {
+    const { server, timers } = this.#host;
+    door.serve(PATH, async (from) => {
+      if (from.id !== server.leader) throw new OperationalError("refused", "only the leader asks for a proof");
+      const waited = new Promise<null>((resolve) => void timers.after(WAIT_MS, () => resolve(null)));
+      return encode((await Promise.race([this.#proveHere(), waited])) satisfies Progress);
+    });
+  }
+
+  /** One attempt for each server, this one last. An attempt returns why it failed, or "". */
+  attempts(): (() => Promise<string>)[] {
+    const { server, client } = this.#host;
+    const { configuration, id: self } = server.raft;
+    const others = configuration.servers.filter(({ id, witness }) => id !== self && witness !== true);
+    const ask = async (id: string, address: string): Promise<string> => {
+      let progress: Progress = null;
+      while (progress === null && server.leading)
+        progress = decode(await client.call({ id, address }, PATH, encode(null), 2 * WAIT_MS)) as Progress;
+      return progress ?? "";
+    };
+    return [
+      ...others.map(
+        ({ id, address }) =>
+          () =>
+            ask(id, address).catch(messageOf),
+      ),
+      () => this.#proveHere(),
+    ];
+  }
+
+  stop(): void {
+    this.#stopping.abort();
+  }
+
+  async #proveHere(): Promise<string> {
+    const timeline = this.#host.server.state.timeline?.ID;
+    if (this.#prove === undefined || !timeline) return "this server runs no proofs";
+    this.#running ??= this.#prove(timeline, this.#stopping.signal)
+      .then(() => "", messageOf)
+      .finally(() => (this.#running = null));
+    return this.#running;
+  }
+}

@@ -1,0 +1,26 @@
+// Keeps the identity under which this datacenter writes to a backup archive: see archive/DESIGN.md.
+
+import type { Timeline } from "./tables/timeline.ts";
+import type { Transaction } from "./transaction.ts";
+
+/** Sets the timeline's ID. Returns false if it already has one. */
+export function timelineStart(tx: Transaction, id: string): boolean {
+  const before = tx.tables.timeline.record;
+  if (before !== null && before.ID !== "") return false;
+  write(tx, id, before?.Origin ?? "");
+  return true;
+}
+
+/** Keeps this datacenter's own ID after a restore, and notes where the snapshot came from. */
+export function timelineRestored(tx: Transaction, own: Timeline | null): void {
+  const restored = tx.tables.timeline.record;
+  if (own === null && restored === null) return;
+  const other = restored?.ID === own?.ID ? "" : restored?.ID;
+  write(tx, own?.ID ?? "", other || (own?.Origin ?? ""));
+}
+
+function write(tx: Transaction, ID: string, Origin: string): void {
+  const before = tx.tables.timeline.record;
+  const after = { ID, Origin, CreateIndex: before?.CreateIndex ?? tx.index, ModifyIndex: tx.index };
+  tx.write({ table: "timeline", key: "", before, after });
+}

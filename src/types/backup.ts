@@ -1,0 +1,22 @@
+// The reply of GET /v1/operator/backup, which Consul does not have.
+
+/** The state of continuous backups, as the leader sees it. */
+export interface BackupStatus {
+  Healthy: boolean;
+  /** Why it is not healthy, or "". */
+  Reason: string;
+  /** The archive's URL, without secrets. */
+  To: string;
+  Datacenter: string;
+  Timeline: string;
+  /** The key that encrypts, or "" if there is none. */
+  KeyID: string;
+  /** The newest index that can be restored. 0 if this leader does not know it yet. */
+  StoredIndex: number;
+  /** The age of the oldest write that a restore would lack. 0 if there is none, and null if it is unknown. */
+  LagMs: number | null;
+  /** The age of the newest proven snapshot. Null if there is none. */
+  ProvenAgeMs: number | null;
+  /** Failures since this server became the leader. */
+  Failures: number;
+}
