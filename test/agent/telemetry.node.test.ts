@@ -38,6 +38,7 @@ test("DogStatsD gets tags, and a busy timer keeps its count, mean and extremes i
   await server.advance(10_000);
   assert.deepEqual(sent("isLeader"), ["consul.server.isLeader:1|g|#env:prod"]);
   assert.deepEqual(sent("query-tags"), ["consul.health.service.query-tags:1|c|#env:prod,service:web,tag:a:1_c_b__c"]);
+  assert.deepEqual(sent("pre_release"), []);
   const points = sent("busy").map((line) => /:([\d.]+)\|ms(?:\|@([\d.]+))?\|#/.exec(line)!);
   const total = (of: (value: number) => number) =>
     points.reduce((sum, [, value, rate = 1]) => sum + of(Number(value)) / Number(rate), 0);

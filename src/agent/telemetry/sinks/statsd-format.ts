@@ -12,7 +12,9 @@ const POINTS_MAX = 100;
 export function statsdLines(metrics: Metrics, interval: Interval, isDatadog: boolean): string[] {
   const lines: string[] = [];
   const writer = (name: string, labels: Labels): ((value: string) => void) => {
-    const tags = isDatadog ? [...metrics.telemetry.dogstatsdTags, ...labels.map((label) => label.join(":"))] : [];
+    // Receivers treat a tag with an empty value as malformed.
+    const pairs = labels.filter(([, value]) => value !== "").map((label) => label.join(":"));
+    const tags = isDatadog ? [...metrics.telemetry.dogstatsdTags, ...pairs] : [];
     const head = safeName(isDatadog ? name : [name, ...labels.map(([, value]) => value)].join("."));
     const tail = tags.length === 0 ? "" : `|#${tags.map(safeTag).join()}`;
     return (value) => void lines.push(`${head}:${value}${tail}`);
