@@ -44,6 +44,8 @@ export interface ClusterOptions {
   migration?: AgentOptions["migration"];
   /** The archive of a server with a `backup` block. */
   archiveOf?: (node: Node) => ArchivePlace;
+  /** Further parts of each agent's platform. */
+  platformOf?: (node: Node) => Partial<Platform>;
   /** How long the pool remembers who has failed. */
   reconnectTimeoutMs?: number;
 }
@@ -474,7 +476,7 @@ export class Node {
         ...cluster.options.config,
         ...cluster.options.configOf?.(this),
       },
-      platform: life,
+      platform: Object.assign(life, cluster.options.platformOf?.(this)),
       migration: cluster.options.migration,
       bootstrap: group ?? { servers: [] },
       stopped: (exitCode) => {

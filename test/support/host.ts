@@ -2,7 +2,7 @@
 import type { HostFacts } from "../../src/platform.ts";
 
 /** Each reading advances the totals by the same amounts. There is one garbage collection, of 20 ms. */
-export function fakeHost(): HostFacts {
+export function fakeHost(freeDiskBytes = 750): HostFacts {
   let readings = 0;
   let turns = 0;
   return {
@@ -22,7 +22,7 @@ export function fakeHost(): HostFacts {
         uptimeSeconds: 10 * n,
         memory: { total: 1000, available: 600, free: 100 },
         cores: [{ user: 3 * n, system: 2 * n, iowait: n, idle: 500 + 4 * n, all: 500 + 10 * n }],
-        disk: { size: 1100, used: 250, available: 750, inodes: 10, inodesUsed: 1 },
+        disk: { size: 1100, used: 1000 - freeDiskBytes, available: freeDiskBytes, inodes: 10, inodesUsed: 1 },
       };
     },
   };
