@@ -34,7 +34,7 @@ export interface NodeServices {
 export interface ServiceOptions {
   /** An instance must have all of these tags, ignoring case. */
   tags?: readonly string[];
-  /** Selects the service's Connect proxies and Connect-native instances instead. */
+  /** Selects the service's proxies, Connect-native instances and terminating gateways instead. */
   connect?: boolean;
 }
 

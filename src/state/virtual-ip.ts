@@ -8,6 +8,7 @@ import { toUserMap } from "../util/user-map.ts";
 import type { ManualVirtualIps, Unindexed, VirtualIpAssign } from "./command.ts";
 import { fold, isKeyPart, keyOf } from "./key.ts";
 import type { Tables } from "./tables.ts";
+import { linkedServices } from "./tables/config.ts";
 import type { VirtualIp } from "./tables/virtual-ips.ts";
 import { connectTarget } from "./topic.ts";
 import type { Transaction } from "./transaction.ts";
@@ -23,12 +24,10 @@ const SERVICE_KINDS = [
 
 const isStarted = (tables: Tables): boolean => tables.level >= 2 && tables.virtualIpRange.record !== null;
 
-/** The services that an entry puts in the mesh. The store does not check an entry's fields, so this trusts none. */
-function servicesOf({ Kind, Name, Services }: ConfigEntry): string[] {
-  const linked =
-    Kind === "terminating-gateway" && Array.isArray(Services) ? (Services as ({ Name?: unknown } | null)[]) : [];
-  const names = SERVICE_KINDS.includes(Kind) ? [Name] : linked.map((each) => each?.Name);
-  return names.filter((name): name is string => typeof name === "string" && name !== "*" && isKeyPart(name));
+/** The services that an entry puts in the mesh. */
+function servicesOf(entry: ConfigEntry): string[] {
+  const names = SERVICE_KINDS.includes(entry.Kind) ? [entry.Name] : linkedServices(entry);
+  return names.filter((name) => name !== "*" && isKeyPart(name));
 }
 
 /** True if the service has a proxy or a native instance, or if a config entry names it. */

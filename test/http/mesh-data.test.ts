@@ -180,3 +180,18 @@ withAgent("services export adds peers to the entry, and exported-services lists 
     assert.match(`${await runCli(io)} ${io.out}${io.err}`, expected);
   }
 });
+
+withAgent("a terminating gateway is a mesh instance of the services behind it", {}, async ({ get, put, native }) => {
+  const ids = async (name: string) =>
+    (await get(`catalog/connect/${name}`)).map((row: { ServiceID: string }) => row.ServiceID);
+  const register = (Service: object) => put("catalog/register", { Node: "m", Address: "10.0.0.1", Service });
+  assert.deepEqual(await ids("db"), []);
+  await put("config", { Kind: "terminating-gateway", Name: "out", Services: [{ Name: "db" }, { Name: "*" }] });
+  assert.deepEqual(await ids("db"), []);
+  await register({ Service: "out", Kind: "terminating-gateway", Port: 1 });
+  assert.deepEqual([await ids("db"), await ids("web")], [["out"], []]);
+  await register({ Service: "web" });
+  assert.deepEqual(await ids("web"), ["out"]);
+  await native("web");
+  assert.deepEqual(await ids("web"), ["web"]);
+});

@@ -6,6 +6,7 @@ import { fold } from "../key.ts";
 import type { InstanceHealth, NodeServices, Read, ServiceInstance, ServiceOptions } from "../read.ts";
 import type { Tables } from "../tables.ts";
 import { CHECKS_TOPIC, checkStateTopic, nodeChecksTopic } from "../tables/checks.ts";
+import { configKindTopic, linkedServices } from "../tables/config.ts";
 import { mayBeIdPrefix, NODES_TOPIC } from "../tables/nodes.ts";
 import { INSTANCES_TOPIC, SERVICES_TOPIC } from "../tables/services.ts";
 import { connectTopic, nodeTopic, serviceTopic } from "../topic.ts";
@@ -51,9 +52,13 @@ export class CatalogReads extends KVReads {
   }
   /** The instances of a service, sorted by node and service ID. */
   serviceNodes(name: string, options: ServiceOptions = {}): Read<readonly ServiceInstance[]> {
-    const found = options.connect === true ? this.tables.services.targeting(name) : this.tables.servicesNamed(name);
-    const value = serviceInstances(this.tables, found, options.tags);
-    return this.read(value, options.connect === true ? connectTopic(name) : serviceTopic(name));
+    if (options.connect !== true)
+      return this.read(
+        serviceInstances(this.tables, this.tables.servicesNamed(name), options.tags),
+        serviceTopic(name),
+      );
+    const { found, topics } = meshInstances(this.tables, name);
+    return this.read(serviceInstances(this.tables, found, options.tags), ...topics);
   }
   /** Like `serviceNodes`, with the checks of each instance. */
   healthService(name: string, options: ServiceOptions = {}): Read<readonly InstanceHealth[]> {
@@ -99,6 +104,24 @@ function findNode(tables: Tables, nameOrId: string): { node: Node | null; topics
   const byId = tables.nodes.byIdPrefix(nameOrId);
   if (byId === undefined) return { node: null, topics: [NODES_TOPIC] };
   return { node: byId, topics: [NODES_TOPIC, nodeTopic(byId.Node)] };
+}
+
+/** A service's proxies and native instances, then its terminating gateways, with the topics that they depend on. */
+function meshInstances(tables: Tables, name: string): { found: readonly NodeService[]; topics: Set<string> } {
+  const own = tables.services.targeting(name);
+  const topics = new Set([connectTopic(name), configKindTopic("terminating-gateway")]);
+  let found = own;
+  for (const entry of tables.config.ofKind("terminating-gateway")) {
+    const linked = linkedServices(entry).map(fold);
+    const hasWildcard = linked.includes("*") && fold(name) !== "consul";
+    if (hasWildcard) topics.add(serviceTopic(name));
+    // "*" covers the services that are not in the mesh themselves.
+    const isCovered = hasWildcard && own.length === 0 && tables.servicesNamed(name).some(({ Kind }) => Kind === "");
+    if (!isCovered && !linked.includes(fold(name))) continue;
+    topics.add(serviceTopic(entry.Name));
+    found = found.concat(tables.servicesNamed(entry.Name).filter(({ Kind }) => Kind === entry.Kind));
+  }
+  return { found, topics };
 }
 
 /** Joins services with their nodes, keeping only the services that have all of `tags`. */

@@ -20,6 +20,12 @@ export function configEntryTopic(kind: string, name: string): string {
   return "config-entry:" + kind + "/" + fold(name);
 }
 
+/** The names that a terminating gateway's entry lists. The store does not check its fields, so this trusts none. */
+export function linkedServices({ Kind, Services }: ConfigEntry): string[] {
+  if (Kind !== "terminating-gateway" || !Array.isArray(Services)) return [];
+  return Services.map((each: { Name?: unknown } | null) => each?.Name).filter((name) => typeof name === "string");
+}
+
 /** Entries; the key is kind and name. */
 export class ConfigTable extends RowTable<ConfigEntry> {
   readonly #kinds: Map<string, number> = new Map();
