@@ -1,6 +1,7 @@
 # Schemathesis hooks for scripts/fuzz-api.ts.
 import json
 import os
+import random
 import re
 
 import schemathesis
@@ -21,8 +22,40 @@ def explained_errors(ctx, response, case):
     assert not BUG.search(text), "An error that comes from a bug"
 
 
+RANDOM = random.Random(0)
+COMMON_PARAMETERS = ("dc", "consistent", "index", "wait", "max_stale", "cas", "filter", "peer", "node-meta")
+FIXED_NAMES = {"proxy-defaults": "global", "mesh": "mesh", "exported-services": "default"}
+
+
+def graft(valid, generated):
+    """Returns the valid body with one or two of the generated fields."""
+    if isinstance(valid, list) and isinstance(generated, list) and valid and generated:
+        return [graft(valid[0], generated[0])]
+    if not isinstance(valid, dict) or not isinstance(generated, dict):
+        return generated
+    names = RANDOM.sample(list(generated), min(len(generated), RANDOM.randint(1, 2)))
+    return {**valid, **{name: graft(valid.get(name, {}), generated[name]) for name in names}}
+
+
+def make_plausible(case):
+    """A wholly random request fails at its first check. This lets it reach the code behind that."""
+    definition = case.operation.definition.raw
+    case.query = {name: value for name, value in (case.query or {}).items() if name not in COMMON_PARAMETERS}
+    for parameter in definition["parameters"]:
+        if parameter["in"] == "path" and "example" in parameter and RANDOM.random() < 0.7:
+            case.path_parameters[parameter["name"]] = parameter["example"]
+    examples = definition.get("requestBody", {}).get("content", {}).get("application/json", {}).get("examples")
+    if case.path == "/v1/config" and isinstance(case.body, dict):
+        kind = str(case.body.get("Kind"))
+        case.body = graft({"Kind": kind, "Name": FIXED_NAMES.get(kind, "web")}, case.body)
+    elif examples:
+        case.body = graft(RANDOM.choice(list(examples.values()))["value"], case.body)
+
+
 @schemathesis.hook
 def before_call(ctx, case, kwargs):
+    if RANDOM.random() < 0.7:
+        make_plausible(case)
     if case.path == "/v1/watch":
         case.query = {**(case.query or {}), "once": "true"}
     # The run must not take the rights from its own token.

@@ -60,6 +60,7 @@ function addSamples(method: string, path: string, { parameters, requestBody }: O
       parameter.in === "path" ? pathname.split("/")[path.split("/").indexOf(`{${name}}`)] : searchParams.get(name);
     if (known && schema.type === "string" && schema.enum === undefined)
       Object.assign(parameter, { example: known, schema: { anyOf: [{ enum: [known] }, schema] } });
+    else if (known && (schema.enum as unknown[] | undefined)?.includes(known)) parameter.example = known;
   }
   const json = requestBody?.content["application/json"];
   if (json !== undefined)

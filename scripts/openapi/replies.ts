@@ -1,5 +1,6 @@
 // What each operation replies with, apart from errors. A plain type is JSON with status 200, and `void` is an empty
 // body. One route may serve several operations. A comment on an operation replaces its route's summary.
+import type { backupStatus } from "../../src/agent/actions/backup.ts";
 import type { sessionExpiry } from "../../src/agent/actions/session-expiry.ts";
 import type { MetricsSummary } from "../../src/agent/telemetry/metrics-format.ts";
 import type * as acl from "../../src/client/acl-types.ts";
@@ -134,6 +135,7 @@ export interface Replies {
   "GET /v1/operator/replication": api.ReplicationStatus;
   "GET /v1/operator/primary": api.PrimaryStatus | api.PrimaryMovePlan;
   "PUT /v1/operator/primary": api.PrimaryMove;
+  "GET /v1/operator/backup": Status<200 | 429, ResultOf<typeof backupStatus>>;
   "GET /v1/operator/migration": MigrationStatus;
   "PUT /v1/operator/migration/copy": MigrationOutcome;
   "PUT /v1/operator/migration/front": MigrationOutcome;
@@ -157,7 +159,7 @@ export interface Replies {
   /** Copies a token. Only the body's Description is used. */
   "PUT /v1/acl/token/{token}/clone": acl.AclToken;
   "DELETE /v1/acl/token/{token}": true;
-  "GET /v1/acl/policies": Omit<acl.AclPolicy, "Rules">[];
+  "GET /v1/acl/policies": shown.Nullable<Omit<acl.AclPolicy, "Rules">, "Datacenters">[];
   "GET /v1/acl/roles": acl.AclRole[];
   "GET /v1/acl/binding-rules": acl.AclBindingRule[];
   "GET /v1/acl/auth-methods": Omit<acl.AclAuthMethod, "Config">[];

@@ -125,7 +125,7 @@ const VARIANTS: Record<string, Variant[]> = {
     { label: "get a key", body: [{ KV: { Verb: "get", Key: "web" } }] },
   ],
   "/v1/coordinate/update": [{ body: COORDINATE }],
-  "POST /v1/query": [{ body: QUERY }],
+  "POST /v1/query": [{ body: { ...QUERY, Name: "new" } }],
   "PUT /v1/query/*": [{ body: QUERY }],
   "GET /v1/query/*": [{}, { label: "`/execute`", suffix: "/execute" }],
   "/v1/config": ENTRIES,
@@ -151,7 +151,8 @@ const VARIANTS: Record<string, Variant[]> = {
   "/v1/agent/connect/authorize": [
     { body: { Target: "web", ClientCertURI: "spiffe://x.consul/ns/default/dc/dc1/svc/api" } },
   ],
-  "/v1/connect/intentions": [{ body: INTENTION }],
+  "PUT /v1/connect/ca/configuration": [{ body: { Provider: "consul", Config: {} } }],
+  "/v1/connect/intentions": [{ body: { ...INTENTION, SourceName: "new" } }],
   "/v1/connect/intentions/*": [{ body: INTENTION }],
   "/v1/connect/intentions/match": [{ suffix: "?by=destination&name=web" }],
   "/v1/connect/intentions/check": [{ suffix: "?source=api&destination=web" }],
