@@ -81,6 +81,8 @@ export interface Platform {
   discover?(query: CloudQuery): Promise<readonly string[]>;
   /** Host information for `/v1/agent/host` and the metrics. */
   readonly host?: HostFacts;
+  /** Profiles the process, in pprof's format. Absent if the runtime has no profiler. @throws OperationalError */
+  profile?(order: ProfileOrder): Promise<Uint8Array<ArrayBuffer>>;
   /** Opens a WebSocket with request headers, to attach a leaf to its anchor. Absent if the runtime cannot. */
   webSocket?(url: string, headers: Readonly<Record<string, string>>, listener: SocketListener): Socket;
   /** The WebSockets of leaves, which stay open while this agent sleeps. Absent if the agent uses gossip. */
@@ -353,6 +355,8 @@ export interface ExecOptions {
   outputBytes: number;
   stdin?: Uint8Array;
   env?: Record<string, string>;
+  /** Receives all output as it is written. */
+  onOutput?(chunk: Uint8Array): void;
   /** Kills the program and everything it started. */
   signal?: AbortSignal;
 }
@@ -363,6 +367,15 @@ export interface ExecResult {
   output: Uint8Array;
   /** Total bytes written, including those cut from `output`. */
   outputTotal: number;
+}
+
+/** Which profile to take. */
+export interface ProfileOrder {
+  readonly kind: "cpu" | "heap";
+  /** A heap profile shows the change during this time, or the whole heap if it is 0. */
+  readonly durationMs: number;
+  /** Ends the profile early. */
+  readonly signal: AbortSignal;
 }
 
 /** Host information. Each call reads the current values. */

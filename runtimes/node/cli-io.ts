@@ -1,7 +1,7 @@
 // The CLI's I/O, using the `node:*` modules available on Node, Bun and Deno.
 import { spawn } from "node:child_process";
 import { createWriteStream } from "node:fs";
-import { open, readdir, readFile, rename, rm, stat, writeFile } from "node:fs/promises";
+import { mkdir, open, readdir, readFile, rename, rm, stat, writeFile } from "node:fs/promises";
 import { hostname } from "node:os";
 import { dirname, join } from "node:path";
 import { Readable } from "node:stream";
@@ -37,6 +37,7 @@ export function nodeCliIo(args: readonly string[], version: VersionInfo, runAgen
     stdin: readStdin,
     confirm,
     writeFile: writeWhole,
+    makeDir: (path) => readable(path, async () => void (await mkdir(path, { recursive: true }))),
     storage: (url) => openStorage(url, process.env),
     archive: async (url, keyFile) =>
       (await import("./backup/open-archive.ts")).archiveAccess(url, keyFile, process.env),

@@ -17,6 +17,7 @@ import type {
   LogStore,
   Peers,
   Platform,
+  ProfileOrder,
   ReportEvent,
   RotatedFile,
   RotatedFileOptions,
@@ -138,6 +139,10 @@ export class NodePlatform implements Platform {
 
   random(length: number): Uint8Array<ArrayBuffer> {
     return crypto.getRandomValues(new Uint8Array(length));
+  }
+
+  async profile(order: ProfileOrder): Promise<Uint8Array<ArrayBuffer>> {
+    return (await import("./profiles/profiler.ts")).takeProfile(order);
   }
 
   rotatedFile(options: RotatedFileOptions): RotatedFile {

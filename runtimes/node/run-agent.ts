@@ -6,7 +6,7 @@ import type { AgentConfig, ListenAddress } from "../../src/config/agent-config.t
 import { type AgentFlags, agentUsage, parseAgentFlags } from "../../src/config/agent-flags.ts";
 import type { GossipPoolConfig } from "../../src/config/config-types.ts";
 import type { ConfigSource } from "../../src/config/merge.ts";
-import { exposureWarning, lonelyAdvice, refusalAdvice } from "../../src/config/start-advice.ts";
+import { exposureWarning, lonelyAdvice, refusalAdvice, remoteExecWarning } from "../../src/config/start-advice.ts";
 import { tlsSettingInUse, usesTlsBetweenAgents } from "../../src/config/tls-config.ts";
 import { MemoryBlobs, MemoryLogStore } from "../../src/host/memory-store.ts";
 import { createAgent, type RunningAgent } from "../../src/index.ts";
@@ -186,6 +186,8 @@ class AgentProcess {
     made(running);
     // Run any timer that fired while the agent was starting.
     running.wake();
+    if (!config.disableRemoteExec)
+      this.#listeners.push((await import("./remote-exec.ts")).serveRemoteExec(running.agent));
     await this.#listen(running, config);
 
     this.#warn(running, warnings, config);
@@ -399,7 +401,9 @@ class AgentProcess {
   /** Logs configuration warnings that are new. */
   #warn({ agent }: RunningAgent, ofFiles: readonly string[], { limits }: AgentConfig): void {
     const complaint = this.#room.complaint(limits.httpMaxConnsPerClient);
-    const warnings = [...ofFiles, complaint, exposureWarning(agent.config)].filter((line) => line !== null);
+    const warnings = [...ofFiles, complaint, exposureWarning(agent.config), remoteExecWarning(agent.config)].filter(
+      (line) => line !== null,
+    );
     for (const warning of warnings) if (!this.#warnings.includes(warning)) agent.log.warn(warning);
     this.#warnings = warnings;
   }

@@ -75,6 +75,10 @@ const QUERY: Record<string, Parameter> = {
 
 /** Parameters whose meaning depends on the route, by the start of its path. Path parameters are in braces. */
 const BY_PATH: Record<string, Record<string, Parameter>> = {
+  "/debug/pprof/": {
+    "{profile}": [wordsOf("profile", "heap"), "CPU time, or live memory."],
+    seconds: [{ ...COUNT, maximum: 3600 }, "How long to record. Default: 30 for CPU time, and 0 for memory."],
+  },
   "/v1/acl/policy/name/": { "{policy}": [STRING, "The policy's name."] },
   "/v1/acl/role/name/": { "{role}": [STRING, "The role's name."] },
   "/v1/acl/templated-policy/": { "{policy}": [wordsOf(...POLICY_TEMPLATES.keys()), "The template's name."] },
@@ -100,6 +104,7 @@ const BY_PATH: Record<string, Record<string, Parameter>> = {
     tag: [STRING, "That service must also have a tag that matches this regular expression."],
   },
   "/v1/internal/ui/exported-services": { peer: [STRING, "The peer's name.", "required"] },
+  "/v1/internal/ui/metrics-proxy/": { "{path}": [STRING, "The path below `metrics_proxy.base_url`."] },
   "/v1/internal/ui/service-topology/": { kind: [wordsOf("", "ingress-gateway"), "The service's kind.", "required"] },
   "/v1/operator/migration": {
     "dry-run": [BOOLEAN, "Only reports what stands in the way of the step."],

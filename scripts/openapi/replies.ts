@@ -219,6 +219,8 @@ export interface Replies {
   "GET /v1/watch/changes": Events;
 
   "GET /v1/internal/ui/self": shown.PageSettings;
+  "GET /v1/internal/ui/metrics-proxy/{path}": Media<"*/*">;
+  "GET /debug/pprof/{profile}": Media<"application/octet-stream"> | Text;
   "GET /v1/internal/ui/key-counts": ResultOf<typeof uiKeyCounts>;
   "GET /v1/internal/ui/locks": ResultOf<typeof uiLocks>;
   "GET /v1/internal/ui/session-expiry": ResultOf<typeof sessionExpiry>["rows"];

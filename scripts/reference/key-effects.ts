@@ -107,6 +107,8 @@ export const keyEffects: Record<string, Record<string, string>> = {
     discard_check_output: "Does not store the output of checks.",
     enable_script_checks:
       "Allows script checks from files and the API. Anyone who can register a check can then run programs.",
+    disable_remote_exec:
+      "If false, the agent runs the commands of [`exec`](../operating/single-agent.md#remote-execution).",
     enable_local_script_checks: "Allows script checks from files only.",
     enable_agent_tls_for_checks: "Uses the agent's certificate and CA for checks.",
   },
@@ -168,6 +170,7 @@ export const keyEffects: Record<string, Record<string, string>> = {
   },
   "Logs and metrics": {
     log_level: "`trace`, `debug`, `info`, `warn` or `error`.",
+    enable_debug: "Serves [profiles](../operating/troubleshooting.md#profile-an-agent) while ACLs are off.",
     log_json: "Logs JSON lines.",
     enable_syslog: "Also sends the log to [syslog](../operating/single-agent.md#log-to-syslog).",
     syslog_facility: "The facility of those messages.",
@@ -254,6 +257,12 @@ export const keyEffects: Record<string, Record<string, string>> = {
     "ui_config.content_path": "The path of the page. Default: `/ui/`.",
     "ui_config.dashboard_url_templates": "The entry `service` links each service on the web page to a dashboard.",
     "ui_config.dir": "A directory to serve in place of the built-in page.",
+    "ui_config.metrics_proxy.base_url":
+      "The server behind `/v1/internal/ui/metrics-proxy/`. The built-in page does not use it.",
+    "ui_config.metrics_proxy.add_headers": "Headers for that server, each with a `name` and a `value`.",
+    "ui_config.metrics_proxy.path_allowlist": "The paths that the proxy allows. Default: all.",
+    "ui_config.metrics_provider":
+      "With `prometheus`, that list defaults to Prometheus's two query paths. It adds no graphs to the page.",
     "ui_config.read_only": "Hides the page's controls that write. It does not restrict the API.",
   },
   "Access control": {

@@ -75,6 +75,8 @@ export interface AgentOptions {
 /** One agent. */
 export class Agent implements Topology {
   readonly config: AgentConfig;
+  /** The configuration as it was last reloaded. Only its reloadable settings are in effect. */
+  reloaded: AgentConfig;
   readonly platform: Platform;
   readonly timers: Timers;
   readonly logs: Logs;
@@ -111,7 +113,7 @@ export class Agent implements Topology {
     ways: PoolConstructors | null,
   ) {
     const { telemetry, nodeName, timings, defaultQueryTimeMs: waitMs } = config;
-    this.config = config;
+    this.config = this.reloaded = config;
     this.platform = platform;
     this.#stopped = stopped;
     this.timers = new Timers(platform);
@@ -337,6 +339,7 @@ export class Agent implements Topology {
     const useBackupKeys = this.#serverRole?.continuousBackup?.prepareReload();
     this.local.reload(config);
     useBackupKeys?.();
+    this.reloaded = config;
     const warning = restartWarning(diffReloadable(this.config, config));
     if (warning !== null) this.log.warn(warning);
     this.tokens.reload(config.acl.tokens);

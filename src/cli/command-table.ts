@@ -8,6 +8,7 @@ import { catalogNodes } from "./commands/catalog-nodes.ts";
 import { catalogServices } from "./commands/catalog-services.ts";
 import { configEntries } from "./commands/config.ts";
 import { connectCa } from "./commands/connect-ca.ts";
+import { debug } from "./commands/debug/index.ts";
 import { event } from "./commands/event.ts";
 import { exec } from "./commands/exec.ts";
 import { forceLeave } from "./commands/force-leave.ts";
@@ -30,6 +31,7 @@ import { monitor } from "./commands/monitor.ts";
 import { operatorAutopilot } from "./commands/operator-autopilot.ts";
 import { operatorPrimary } from "./commands/operator-primary.ts";
 import { operatorRaft } from "./commands/operator-raft.ts";
+import { operatorUsage } from "./commands/operator-usage.ts";
 import { reload } from "./commands/reload.ts";
 import { rtt } from "./commands/rtt.ts";
 import { serviceExports } from "./commands/services-export.ts";
@@ -65,6 +67,7 @@ export const commandTable: readonly Command[] = [
   catalogServices,
   ...configEntries,
   ...connectCa,
+  debug,
   event,
   exec,
   forceLeave,
@@ -87,6 +90,7 @@ export const commandTable: readonly Command[] = [
   ...operatorAutopilot,
   ...operatorPrimary,
   ...operatorRaft,
+  ...operatorUsage,
   reload,
   rtt,
   ...services,

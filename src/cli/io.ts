@@ -41,6 +41,8 @@ export interface CliIo {
   storage?(url: string): Promise<ClientStorage>;
   /** Opens a backup archive. `keyFile` may be "". Absent if unsupported. @throws OperationalError */
   archive?(url: string, keyFile: string): Promise<ArchiveAccess>;
+  /** Creates a directory and its parents. Absent if files need no directories. */
+  makeDir?(path: string): Promise<void>;
   /** Names in a directory, sorted, without "." and "..". */
   listDir(path: string): Promise<string[]>;
   /** Returns null if the path does not exist. */

@@ -7,7 +7,7 @@ import { hideJoinSecrets } from "./cloud-join.ts";
 import { shownUrl } from "./backup.ts";
 import type { AgentConfig, GossipPoolConfig, ListenAddress, TlsListener } from "./config-types.ts";
 import { connectConfig } from "./connect.ts";
-import { checkDisplay, hidden, hideSecrets, serviceDisplay } from "./definitions/definition-display.ts";
+import { checkDisplay, hidden, hidePasswords, hideSecrets, serviceDisplay } from "./definitions/definition-display.ts";
 import { SettingReader } from "./setting-reader.ts";
 import { plain, type RawObject } from "./syntax/raw-value.ts";
 
@@ -408,7 +408,7 @@ function telemetryAndUi({ telemetry, uiConfig: ui }: AgentConfig, reader: Settin
       MetricsProviderFiles: ui.metricsProviderFiles,
       MetricsProviderOptionsJSON: ui.metricsProviderOptionsJson,
       MetricsProxy: {
-        BaseURL: ui.metricsProxy.baseUrl,
+        BaseURL: hidePasswords(ui.metricsProxy.baseUrl),
         AddHeaders: ui.metricsProxy.addHeaders.map(({ name }) => ({ Name: name, Value: hidden })),
         PathAllowlist: ui.metricsProxy.pathAllowlist,
       },

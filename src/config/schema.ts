@@ -210,18 +210,18 @@ add("supported", "", "bool", {
   discard_check_output: { default: false, reload },
   enable_script_checks: { default: false },
   enable_local_script_checks: {},
+  disable_remote_exec: { default: true },
+  enable_debug: { default: false, dev: true, reload },
   enable_central_service_config: { default: true },
   translate_wan_addrs: { default: false },
   disable_kv_key_validation: { default: false },
   disable_http_unprintable_char_filter: { default: false },
 });
 add("accepted", "", "bool", {
-  enable_debug: { default: false, dev: true, reload },
   use_streaming_backend: { default: true },
   "rpc.enable_streaming": {},
   disable_anonymous_signature: { default: false, dev: true },
   disable_update_check: { default: false },
-  disable_remote_exec: { default: true },
 });
 add("supported", "config_entries.", "any-maps", { bootstrap: {} });
 // Not in Consul.
@@ -324,10 +324,11 @@ add("supported", "telemetry.", "string-map", { otlp_headers: {} });
 // ---- User interface
 add("supported", "ui_config.", "bool", { enabled: { default: false, dev: true }, read_only: {} });
 add("supported", "ui_config.", "string", names("dir content_path"));
-add("accepted", "ui_config.", "string", { metrics_provider: { reload } });
-add("accepted", "ui_config.", "strings", names("metrics_provider_files metrics_proxy.path_allowlist", { reload }));
-add("accepted", "ui_config.", "string", names("metrics_provider_options_json metrics_proxy.base_url", { reload }));
-add("accepted", "ui_config.", "any-maps", { "metrics_proxy.add_headers": { reload } });
+add("supported", "ui_config.", "string", names("metrics_provider metrics_proxy.base_url", { reload }));
+add("supported", "ui_config.", "strings", { "metrics_proxy.path_allowlist": { reload } });
+add("supported", "ui_config.", "any-maps", { "metrics_proxy.add_headers": { reload } });
+add("accepted", "ui_config.", "strings", { metrics_provider_files: { reload } });
+add("accepted", "ui_config.", "string", { metrics_provider_options_json: { reload } });
 add("supported", "ui_config.", "string-map", { dashboard_url_templates: { reload } });
 
 // ---- ACLs

@@ -60,3 +60,9 @@ export function exposureWarning({ dev, acl, addresses, bindAddress }: AgentConfi
   if (exposed.size === 0) return null;
   return `ACLs ARE OFF and this agent listens on ${[...exposed].join(", ")}: whoever can send it requests can read and change everything. Set acl { enabled = true, default_policy = "deny" }`;
 }
+
+/** Returns a warning for an agent that runs anybody's commands, otherwise null. */
+export function remoteExecWarning({ disableRemoteExec, acl }: AgentConfig): string | null {
+  if (disableRemoteExec || (acl.enabled && acl.defaultPolicy === "deny")) return null;
+  return "disable_remote_exec is false and ACLs do not deny by default: whoever can reach any agent can run programs on this machine";
+}

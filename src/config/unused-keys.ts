@@ -18,7 +18,6 @@ const REASONS: readonly (readonly [keys: string, reason: string])[] = [
   ["raft_logstore.disable_log_cache", "The log is read from disk only at startup, so there is no cache to turn off."],
   ["raft_logstore.verification.*", "Servers always verify the log's checksums at startup, and compare state hashes."],
   ["ui_config.metrics_provider_*", "The web page has no metrics plug-ins."],
-  ["ui_config.dashboard_url_templates", "The web page does not link to dashboards."],
   ["audit.rpc_enabled", "The audit log records HTTP requests only."],
   ["auto_config.authorization.static.allow_reuse", "An intro token can always be reused until it expires."],
   ["experiments feature_gates.*", "There are no experimental features to turn on."],

@@ -96,16 +96,6 @@ export const internalRoutes: readonly RouteRow[] = [
   },
   {
     method: "GET",
-    path: "/v1/internal/ui/metrics-proxy/*",
-    tail: "path",
-    params: [],
-    summary: "Proxies the web UI's queries to a metrics server (not supported)",
-    handle: () => {
-      throw new OperationalError("not-found", "UI is not enabled");
-    },
-  },
-  {
-    method: "GET",
     path: "/v1/internal/rpc/methods",
     params: [],
     summary: "Lists the endpoints that agents can call on servers",

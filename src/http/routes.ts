@@ -8,6 +8,7 @@ import { caRoutes } from "./ca.ts";
 import { catalogRoutes } from "./catalog.ts";
 import { configRoutes } from "./config.ts";
 import { coordinateRoutes } from "./coordinate.ts";
+import { diagnosticRoutes } from "./diagnostics.ts";
 import { eventRoutes } from "./event.ts";
 import { federationRoutes } from "./federation.ts";
 import { healthRoutes } from "./health.ts";
@@ -52,6 +53,7 @@ export const routes: readonly RouteRow[] = [
   ...snapshotRoutes,
   ...internalRoutes,
   ...pageRoutes,
+  ...diagnosticRoutes,
   ...aclRoutes,
   ...aclRightsRoutes,
   ...intentionRoutes,

@@ -33,7 +33,6 @@ const PUBLIC_ROUTES = new Set([
   "POST internal/acl/authorize",
   // These only say that a feature is missing.
   "GET internal/ui/exported-services",
-  "GET internal/ui/metrics-proxy/*",
   "GET operator/utilization",
 ]);
 const PUBLIC_ENDPOINTS = new Set([

@@ -180,7 +180,7 @@ test("an option behind the arguments is refused, with the right order", async ()
 });
 
 test("commands that this build does not have say so", async () => {
-  for (const line of ["peering list", "connect proxy -service=x", "debug", "operator usage instances"]) {
+  for (const line of ["peering list", "connect proxy -service=x", "troubleshoot", "operator utilization"]) {
     const { code, out, err } = await run(line);
     assert.deepEqual([code, out], [1, ""], line);
     assert.match(err, /^"[a-z ]+" is unsupported: this build does not have /);

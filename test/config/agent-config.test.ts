@@ -894,8 +894,8 @@ const doubts: readonly [string, Given, string[]][] = [
   ],
   [
     "metrics in the web page",
-    client({ ui_config: { enabled: true, content_path: "/ui/", metrics_provider: "prometheus" } }),
-    ["these configuration keys have no effect in this build: ui_config.metrics_provider"],
+    client({ ui_config: { enabled: true, content_path: "/ui/", metrics_provider_files: ["a.js"] } }),
+    ["these configuration keys have no effect in this build: ui_config.metrics_provider_files"],
   ],
   [
     "commands of others that are to be run, and not of updates that are not to be looked for",

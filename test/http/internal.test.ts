@@ -294,7 +294,7 @@ const absent: readonly [string, string, number, string | RegExp][] = [
   ["GET", "/v1/internal/federation-states", 200, /^\[\]$/],
   ["GET", "/v1/internal/federation-states/mesh-gateways", 200, /^\{\}$/],
   ["GET", "/v1/internal/ui/exported-services?peer=x", 200, /^\[\]$/],
-  ["GET", "/v1/internal/ui/metrics-proxy/api", 404, "UI is not enabled"],
+  ["GET", "/v1/internal/ui/metrics-proxy/api", 404, "Metrics proxy is not enabled"],
 ];
 for (const [method, path, status, text] of absent) {
   test(`${method} ${path}: is ${status}`, async () => {

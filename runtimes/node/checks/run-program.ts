@@ -65,7 +65,10 @@ class Run {
       this.#killGroup();
     }, timeoutMs);
     for (const stream of [child.stdout, child.stderr])
-      stream?.on("data", (chunk: Uint8Array) => this.#tail.push(chunk));
+      stream?.on("data", (chunk: Uint8Array) => {
+        this.#tail.push(chunk);
+        this.#options.onOutput?.(chunk);
+      });
     child.on("error", (error: NodeJS.ErrnoException) => {
       // A failed kill also emits an error, but that is not a failure to start.
       if (child.pid !== undefined) return;

@@ -18,10 +18,9 @@ export const exec: Command = {
   name: "exec",
   synopsis: "Runs a command on many nodes",
   operands: "[options] [-|COMMAND...]",
-  help: `Runs a command on every matching node that allows it, that is, on Consul
-agents with disable_remote_exec = false. Proconsul agents never do. "-"
-reads a script from standard input. The exit code is 2 when the command failed
-on a node.`,
+  help: `Runs a command on every matching node whose agent has
+disable_remote_exec = false. "-" reads a script from standard input. The exit
+code is 2 when the command failed on a node.`,
   flags: [
     { name: "node", type: "string", placeholder: "regexp", usage: "Only nodes whose name matches." },
     { name: "prefix", type: "string", usage: "Key prefix for the job's data. The default is _rexec." },
@@ -156,7 +155,9 @@ class Job {
         break;
       }
       index = heard.index;
-      for (const key of heard.value) await this.#report(key);
+      // A node's "exit" key sorts before its output, but was written after it.
+      const rank = (key: string): number => Number(key.endsWith("/exit"));
+      for (const key of [...heard.value].sort((a, b) => rank(a) - rank(b))) await this.#report(key);
     }
     this.#call.print(`${this.#completed} / ${this.#acknowledged} node(s) completed / acknowledged`);
     if (signal.aborted) this.#call.warn("Stopped before all nodes were done");

@@ -1,0 +1,111 @@
+// Profiles this process through an inspector session, which opens no port. Profiles hold only function names and
+// amounts. Never add heap snapshots here: they hold every token, key and value.
+import { type HeapProfiler, type Profiler, Session } from "node:inspector";
+import { setTimeout as sleep } from "node:timers/promises";
+import type { ProfileOrder } from "../../../src/platform.ts";
+import { OperationalError } from "../../../src/types/error.ts";
+import { encodeProfile, type Frame, type Sample, type ValueType } from "./pprof.ts";
+
+/** The sampling rates are Go's. */
+const CPU_INTERVAL_US = 10_000;
+const HEAP_INTERVAL_BYTES = 512 * 1024;
+/** V8 also samples while the process waits. Deno reports that time as "(program)". */
+const IDLE = new Set("Deno" in globalThis ? ["(idle)", "(program)"] : ["(idle)"]);
+const IS_BUN = "Bun" in globalThis;
+
+let session: Session | undefined;
+let isProfilingCpu = false;
+let isSamplingHeap = false;
+
+/** Implements `Platform.profile`. */
+export async function takeProfile({ kind, durationMs, signal }: ProfileOrder): Promise<Uint8Array<ArrayBuffer>> {
+  const wait = (): Promise<void> => sleep(durationMs, undefined, { signal }).catch(() => {});
+  if (kind === "cpu") return encodeProfile(["cpu", "nanoseconds"], await cpuSamples(wait), durationMs);
+  const type: ValueType = IS_BUN ? ["inuse_objects", "count"] : ["inuse_space", "bytes"];
+  const read = IS_BUN ? objectCounts : heapSamples;
+  const first = await read();
+  if (durationMs === 0) return encodeProfile(type, first, 0);
+  await wait();
+  return encodeProfile(type, difference(await read(), first), durationMs);
+}
+
+function post<T>(method: string, params: object = {}): Promise<T> {
+  return new Promise<T>((resolve, reject) => {
+    if (session === undefined) (session = new Session()).connect();
+    session.post(method, params, (error, result) => (error ? reject(error) : resolve(result as T)));
+  }).catch((error: Error) => {
+    throw new OperationalError("unsupported", `This runtime cannot take the profile: ${error.message}`, {
+      status: 501,
+    });
+  });
+}
+
+async function cpuSamples(wait: () => Promise<void>): Promise<Sample[]> {
+  if (isProfilingCpu)
+    throw new OperationalError("refused", "Could not enable CPU profiling: cpu profiling already in use");
+  isProfilingCpu = true;
+  try {
+    await post("Profiler.enable");
+    await post("Profiler.setSamplingInterval", { interval: CPU_INTERVAL_US });
+    await post("Profiler.start");
+    await wait();
+    const { profile } = await post<Profiler.StopReturnType>("Profiler.stop");
+    await post("Profiler.disable");
+    return byStack(profile).filter(({ stack }) => !IDLE.has(stack[0]?.functionName ?? ""));
+  } finally {
+    isProfilingCpu = false;
+  }
+}
+
+function byStack({ nodes, samples = [], timeDeltas = [] }: Profiler.Profile): Sample[] {
+  const parents = new Map(nodes.flatMap((node) => (node.children ?? []).map((id) => [id, node] as const)));
+  const timesUs = new Map<number, number>();
+  // Bun takes no samples while it waits, so a long gap is not work.
+  for (const [at, id] of samples.entries())
+    timesUs.set(id, (timesUs.get(id) ?? 0) + Math.max(0, Math.min(timeDeltas[at] ?? 0, CPU_INTERVAL_US)));
+  return nodes
+    .filter(({ id }) => timesUs.has(id))
+    .map((leaf) => {
+      const stack: Frame[] = [];
+      for (let node = leaf; parents.has(node.id); node = parents.get(node.id) as typeof leaf)
+        stack.push(node.callFrame);
+      return { stack, value: (timesUs.get(leaf.id) as number) * 1000 };
+    });
+}
+
+/** Live memory by the stack that allocated it. Sampling starts with the first call, and then stays on. */
+async function heapSamples(): Promise<Sample[]> {
+  if (!isSamplingHeap) await post("HeapProfiler.startSampling", { samplingInterval: HEAP_INTERVAL_BYTES });
+  isSamplingHeap = true;
+  const { profile } = await post<HeapProfiler.GetSamplingProfileReturnType>("HeapProfiler.getSamplingProfile");
+  const samples: Sample[] = [];
+  const visit = ({ selfSize, children }: HeapProfiler.SamplingHeapProfileNode, stack: Frame[]): void => {
+    if (selfSize > 0) samples.push({ stack, value: selfSize });
+    for (const child of children) visit(child, [child.callFrame, ...stack]);
+  };
+  visit(profile.head, []);
+  const rest = process.memoryUsage().heapUsed - samples.reduce((sum, { value }) => sum + value, 0);
+  return [...samples, labelled("(not sampled)", Math.max(0, rest))];
+}
+
+/** Bun cannot sample allocations, but it can count live objects by type. */
+function objectCounts(): Sample[] {
+  const jsc = process.getBuiltinModule("bun:jsc") as unknown as {
+    heapStats(): { objectTypeCounts: Record<string, number> };
+  };
+  return Object.entries(jsc.heapStats().objectTypeCounts).map(([type, count]) => labelled(type, count));
+}
+
+const labelled = (functionName: string, value: number): Sample => ({
+  stack: [{ functionName, url: "", lineNumber: -1 }],
+  value,
+});
+
+function difference(after: readonly Sample[], before: readonly Sample[]): Sample[] {
+  const sums = new Map<string, Sample>();
+  for (const { stack, value } of [...after, ...before.map((old) => ({ ...old, value: -old.value }))]) {
+    const key = JSON.stringify(stack);
+    sums.set(key, { stack, value: value + (sums.get(key)?.value ?? 0) });
+  }
+  return [...sums.values()].filter(({ value }) => value !== 0);
+}
