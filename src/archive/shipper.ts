@@ -31,7 +31,7 @@ export type ShipperJob =
   | { type: "begin"; isLinked: boolean }
   /** Writes the next part of the captured snapshot. */
   | { type: "part" }
-  /** Checks that an idle run is still there. */
+  /** Checks that the run is still there. */
   | { type: "audit" };
 
 /** `capture` takes a view of the store at once, and has no answer. */
@@ -203,7 +203,7 @@ export class Shipper {
     this.#job = null;
     this.#isBusy = false;
     this.#wasPiece = type === "piece";
-    this.#auditAtMs = nowMs + AUDIT_MS;
+    if (type !== "piece" && type !== "part") this.#auditAtMs = nowMs + AUDIT_MS;
     // Keep backing off from a storage that loses each run right after it has begun.
     if (type !== "begin") this.#failures = 0;
     const capture = this.#capture;
@@ -270,7 +270,8 @@ export class Shipper {
     const isDue = batch !== undefined && (nowMs >= this.#pieceAtMs || this.#gapSinceMs < Infinity);
     // Pieces and parts take turns, so that neither a large snapshot nor a busy log holds up the other.
     if (capture?.hasRun === true && (!isDue || this.#wasPiece)) return { type: "part" };
-    if (!isDue) return nowMs >= this.#auditAtMs ? { type: "audit" } : null;
+    if (nowMs >= this.#auditAtMs) return { type: "audit" };
+    if (!isDue) return null;
     batch.isClosed = true;
     return { type: "piece", entries: batch.entries };
   }

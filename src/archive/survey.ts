@@ -96,7 +96,10 @@ export async function survey(archive: Archive): Promise<Survey> {
       else if (record.parent !== null && (await archive.has(pieceName(record, 0))))
         missing(record.number, `the snapshot that ${runName(record.number)} builds on`);
     }
-  if (numbers.includes(newest) && records.at(-1)?.number !== newest) missing(newest, runName(newest));
+  const unread = new Set(numbers);
+  for (const { number } of records) unread.delete(number);
+  for (const needed of [newest, ...records.map(({ parent }) => parent?.run ?? 0)])
+    if (unread.has(needed)) missing(needed, runName(needed));
   return { runs: [...runs.values()], records, expired, problems };
 }
 

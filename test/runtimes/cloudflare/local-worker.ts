@@ -6,6 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Miniflare, type WorkerOptions } from "miniflare";
+import type { BoundBucket } from "../../../runtimes/cloudflare/object-state.ts";
 import { buildWorker } from "../../../scripts/worker.ts";
 import { madeOnce } from "../../support/built.ts";
 
@@ -86,6 +87,7 @@ function workerOf(
         return [binding, { className, useSQLite: true, ...(scriptName === name ? {} : { scriptName }) }];
       }),
     ),
+    r2Buckets: bindings.CONFIG?.includes("r2://") === true ? ["BACKUP"] : [],
     bindings,
   };
 }
@@ -139,6 +141,11 @@ export class LocalWorker {
 
   put(path: string, body: unknown = ""): Promise<Response> {
     return this.fetch(path, { method: "PUT", body: typeof body === "string" ? body : JSON.stringify(body) });
+  }
+
+  /** The bucket for backups, which exists if CONFIG names one. */
+  async bucket(): Promise<BoundBucket> {
+    return (await this.#miniflare.getR2Bucket("BACKUP")) as unknown as BoundBucket;
   }
 
   /** Ends the object at once, as an eviction does: the next request makes another one. */

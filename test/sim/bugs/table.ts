@@ -1,12 +1,20 @@
 // All bugs that can be planted.
 import { ACL_BUGS } from "./acl-bugs.ts";
 import { AGENT_BUGS } from "./agent-bugs.ts";
+import { BACKUP_BUGS } from "./backup-bugs.ts";
 import type { Bug } from "./bug.ts";
 import { FEDERATION_BUGS } from "./federation-bugs.ts";
 import { RAFT_BUGS } from "./raft-bugs.ts";
 import { SERVER_BUGS } from "./server-bugs.ts";
 
-export const BUGS: readonly Bug[] = [...RAFT_BUGS, ...SERVER_BUGS, ...AGENT_BUGS, ...FEDERATION_BUGS, ...ACL_BUGS];
+export const BUGS: readonly Bug[] = [
+  ...RAFT_BUGS,
+  ...SERVER_BUGS,
+  ...AGENT_BUGS,
+  ...FEDERATION_BUGS,
+  ...ACL_BUGS,
+  ...BACKUP_BUGS,
+];
 
 export function bugNamed(name: string): Bug | undefined {
   return BUGS.find((bug) => bug.name === name);

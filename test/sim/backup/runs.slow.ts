@@ -1,0 +1,64 @@
+// Backups in the simulator. LOG_SECONDS sets how long version 0.1.0 writes the log that today's code replays.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { replay } from "../../../src/archive/replay.ts";
+import { RunWriter } from "../../../src/archive/run-writer.ts";
+import type { Entry } from "../../../src/raft/types.ts";
+import { MemoryObjects } from "../../archive/support.ts";
+import { loadRelease } from "../../release/released.ts";
+import { faultKinds } from "../faults/table.ts";
+import { parties } from "../parties.ts";
+import { makeScenario } from "../scenario.ts";
+import { simulate } from "../simulate.ts";
+import { createSuite } from "../suite.ts";
+
+test("sim: a run with backups passes all checks, and goes the same way twice", async () => {
+  const scenario = makeScenario(3, faultKinds, { backup: true, chaosMs: 40_000, opsPerSecond: 10 });
+  const { violation, hash } = await simulate(scenario, { parties });
+  assert.equal(violation, null);
+  assert.equal((await simulate(scenario, { parties })).hash, hash);
+});
+
+test("sim: a log that servers of version 0.1.0 wrote under faults replays to their hashes", async (t) => {
+  const chaosMs = Number(process.env.LOG_SECONDS ?? 20) * 1000;
+  const scenario = makeScenario(3, faultKinds, { upgrade: true, without: ["upgrade"], chaosMs });
+  const entries: Entry[] = [];
+  const hashes = new Map<number, string>();
+  const { violation } = await simulate(
+    { ...scenario, upgradeTo: 1 },
+    {
+      parties(_scenario, [world]) {
+        const suite = createSuite({ opsPerSecond: 100 });
+        suite.reference.onCommitted(({ entry }) => {
+          entries.push(entry);
+          for (const { server, isReleased } of world!.running) {
+            assert.ok(isReleased);
+            hashes.set(server!.appliedIndex, server!.state.hash());
+          }
+        });
+        return suite;
+      },
+    },
+  );
+  assert.equal(violation, null);
+
+  const archive = new MemoryObjects().archive();
+  const empty = new (await loadRelease()).StateStore().snapshot();
+  const start = { logIndex: 0, term: 0, index: 0, hash: empty.hash, atMs: 0 };
+  const writer = await RunWriter.begin(
+    archive,
+    { timeline: "old", origin: "", term: 0, start, parent: null },
+    async () => {},
+  );
+  for (const records = empty.records(); !(await writer.appendPart(records)););
+  const waiting: Uint8Array[] = [];
+  for (const { index, term, kind, data } of entries) {
+    waiting.push(kind === "command" ? data : new Uint8Array(0));
+    const hash = hashes.get(index);
+    if (hash !== undefined) await writer.append(waiting.splice(0), { logIndex: index, term, index, hash });
+  }
+  const { link, position } = writer.cursor.end;
+  assert.ok(link.pieces > 100);
+  assert.equal((await replay(archive)).store.hash(), position.hash);
+  t.diagnostic(`${position.index} entries, ${link.pieces} hashes compared`);
+});
