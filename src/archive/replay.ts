@@ -97,7 +97,8 @@ async function observeUpTo(
 ): Promise<Playback> {
   const runs = runsOf(found, target.record.timeline);
   const path: [Run, ...Run[]] = [target];
-  while (path[0].manifest === null || since === undefined || !startsBy(path[0], since)) {
+  const isEarlyEnough = (run: Run): boolean => run.manifest !== null && since !== undefined && startsBy(run, since);
+  while (!isEarlyEnough(path[0])) {
     const before = path[0].parent ?? runs[runs.indexOf(path[0]) - 1];
     if (before === undefined) break;
     path.unshift(before);

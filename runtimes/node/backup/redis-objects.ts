@@ -43,7 +43,9 @@ class RedisConnection {
   readonly #socket: Socket;
   readonly #connected: Promise<void>;
   readonly #waiting: { resolve(reply: Reply): void; reject(error: Error): void }[] = [];
-  #received: Buffer = Buffer.alloc(0);
+  #received: Buffer[] = [];
+  /** The bytes that the current reply still lacks. A large value is joined only once. */
+  #lacking = 0;
   #error: Error | null = null;
 
   constructor({ protocol, hostname, port }: URL) {
@@ -85,7 +87,9 @@ class RedisConnection {
   }
 
   #receive(chunk: Buffer): void {
-    let rest = Buffer.concat([this.#received, chunk]);
+    this.#received.push(chunk);
+    if ((this.#lacking -= chunk.length) > 0) return;
+    let rest = Buffer.concat(this.#received);
     for (let lineEnd = rest.indexOf(CRLF); lineEnd >= 0; lineEnd = rest.indexOf(CRLF)) {
       const line = rest.toString("utf8", 0, lineEnd);
       // After an error, a new connection can log in again or reach a new primary.
@@ -93,12 +97,12 @@ class RedisConnection {
       if (!/^(?:[+:]|\$(?:-1|\d+)$)/.test(line)) return this.#close("the server does not speak the Redis protocol");
       const length = line.startsWith("$") ? Number(line.slice(1)) : -1;
       const end = lineEnd + 2 + (length < 0 ? 0 : length + 2);
-      if (rest.length < end) break;
+      if ((this.#lacking = end - rest.length) > 0) break;
       const scalar = line === "$-1" ? null : line.slice(1);
       this.#waiting.shift()?.resolve(length < 0 ? scalar : new Uint8Array(rest.subarray(lineEnd + 2, end - 2)));
       rest = rest.subarray(end);
     }
-    this.#received = rest;
+    this.#received = [rest];
     if (this.#waiting.length === 0) this.#socket.unref();
   }
 
