@@ -27,6 +27,7 @@ import { lock } from "./commands/lock.ts";
 import { maint } from "./commands/maint.ts";
 import { members } from "./commands/members.ts";
 import { migrateCommands } from "./commands/migrate.ts";
+import { migrateCheck } from "./commands/migrate-check.ts";
 import { monitor } from "./commands/monitor.ts";
 import { operatorAutopilot } from "./commands/operator-autopilot.ts";
 import { operatorPrimary } from "./commands/operator-primary.ts";
@@ -49,6 +50,7 @@ const groups: readonly Command[] = [
   { name: "config", synopsis: "Reads and writes configuration entries" },
   { name: "kv", synopsis: "Reads and writes the key-value store" },
   { name: "migrate", synopsis: "Moves a running datacenter from Consul, and back" },
+  { name: "migrate", synopsis: "Moves a datacenter from Consul, and back" },
   { name: "operator", synopsis: "Tools for cluster operators" },
   { name: "operator autopilot", synopsis: "Shows and changes the autopilot configuration" },
   { name: "operator primary", synopsis: "Shows and moves the primary datacenter" },
@@ -86,6 +88,7 @@ export const commandTable: readonly Command[] = [
   maint,
   members,
   ...migrateCommands,
+  migrateCheck,
   monitor,
   ...operatorAutopilot,
   ...operatorPrimary,

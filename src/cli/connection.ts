@@ -132,11 +132,11 @@ export async function connect(io: CliIo, flags: FlagValues): Promise<Client> {
 }
 
 /** Resolves a command's connection flags. @throws CliError as `resolveConnection` does. */
-export async function connectionOf(io: CliIo, flags: FlagValues): Promise<ClientOptions> {
+export async function connectionOf(io: CliIo, flags: FlagValues, address?: string): Promise<ClientOptions> {
   refuseTenancy("namespace", flags.string("namespace") || io.env.CONSUL_NAMESPACE);
   refuseTenancy("partition", flags.string("partition") || io.env.CONSUL_PARTITION);
   return resolveConnection(io, {
-    address: flags.string("http-addr"),
+    address: address ?? flags.string("http-addr"),
     token: flags.string("token"),
     tokenFile: flags.string("token-file"),
     datacenter: flags.string("datacenter"),
