@@ -32,6 +32,7 @@ import { serverPortLimit } from "./server-port-limit.ts";
 import { selfCommand } from "./self-command.ts";
 import { keepSpareDescriptors } from "./spare-descriptors.ts";
 import { openBlobs } from "./storage/blobs.ts";
+import type { ConsulDataDir } from "./storage/consul-data-dir.ts";
 import { acquireDataDir, type DataDirLock } from "./storage/data-dir-lock.ts";
 import { trackLastSeen } from "./storage/last-seen.ts";
 import { openLogStore } from "./storage/log-store.ts";
@@ -136,9 +137,12 @@ class AgentProcess {
       const { NodeTls } = await import("./tls/agent-tls.ts");
       this.#tls = new NodeTls(this.#config, sink.report);
     }
+    const consulDir = await this.#consulDataDir();
     const { raftFiles, ...stores } = await this.#storage((message) =>
       sink.report({ type: "log", level: "warn", module: "agent.server.raft", message }),
     );
+    for (const message of (await consulDir?.copyTo(stores.blobs)) ?? [])
+      sink.report({ type: "log", level: "info", module: "agent", message });
     this.#lastSeen = await trackLastSeen(this.#config, stores.blobs, warn);
     if (this.#config.enrolment.mode === "auto_config") await this.#autoConfigure(stores.blobs, sink);
     const advice = (await stores.blobs.read(CLUSTER_ID_BLOB)) === null ? lonelyAdvice(this.#config) : null;
@@ -230,6 +234,12 @@ class AgentProcess {
       );
     this.#config = read.config;
     tls.prepareReload(read.config)();
+  }
+
+  async #consulDataDir(): Promise<ConsulDataDir | null> {
+    const dir = this.#config.takeOverDir;
+    if (dir === "") return null;
+    return new (await import("./storage/consul-data-dir.ts")).ConsulDataDir(dir, this.#config.dataDir);
   }
 
   /** @param notice called for each repair made after a crash */

@@ -50,7 +50,6 @@ const groups: readonly Command[] = [
   { name: "config", synopsis: "Reads and writes configuration entries" },
   { name: "kv", synopsis: "Reads and writes the key-value store" },
   { name: "migrate", synopsis: "Moves a running datacenter from Consul, and back" },
-  { name: "migrate", synopsis: "Moves a datacenter from Consul, and back" },
   { name: "operator", synopsis: "Tools for cluster operators" },
   { name: "operator autopilot", synopsis: "Shows and changes the autopilot configuration" },
   { name: "operator primary", synopsis: "Shows and moves the primary datacenter" },

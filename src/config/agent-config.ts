@@ -75,6 +75,7 @@ export function buildConfig(input: ConfigInput): ConfigResult {
   const resolver = new AddressResolver(reader, input.interfaces);
   const addresses = resolver.resolve(ports, warnings);
   const config = assemble({ reader, hostname: input.hostname, dev, ports, addresses, resolver, warnings });
+  config.takeOverDir = input.flags?.values.string("take-over") ?? "";
   if (config.bootstrapExpect === 1) {
     config.bootstrap = true;
     config.bootstrapExpect = 0;
@@ -117,6 +118,7 @@ function assemble({ reader, hostname, dev, ports, addresses: resolved, resolver,
     bootstrapExpect: reader.number("bootstrap_expect"),
     dev,
     dataDir: reader.string("data_dir"),
+    takeOverDir: "",
 
     ...addresses,
     ports,

@@ -156,6 +156,12 @@ const table: readonly AgentFlag[] = [
   { name: "serf-wan-port", key: "ports.serf_wan", usage: "Port for gossip between datacenters." },
   { name: "server", key: "server", usage: "Runs a server rather than a client." },
   { name: "syslog", key: "enable_syslog", usage: "Also send the log to syslog." },
+  {
+    name: "take-over",
+    key: null,
+    type: "string",
+    usage: "A Consul agent's data directory, from which to copy services, checks, tokens and the node ID.",
+  },
   { name: "ui", key: "ui_config.enabled", usage: "Serves the web page." },
   { name: "ui-content-path", key: "ui_config.content_path", usage: "Path that the web page is served under: /ui/." },
   { name: "ui-dir", key: "ui_config.dir", usage: "Directory with a web page to serve in place of the built-in one." },

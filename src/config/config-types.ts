@@ -328,6 +328,8 @@ export interface AgentConfig {
   /** Null while syslog is off. */
   syslog: SyslogConfig | null;
   pidFile: string;
+  /** The data directory of the Consul agent that this agent replaces (`-take-over`), or "". */
+  takeOverDir: string;
   telemetry: TelemetryConfig;
   enableDebug: boolean;
   autoReloadConfig: boolean;

@@ -32,6 +32,7 @@ const flags: readonly [string, string | null, unknown][] = [
   ["-grpc-port=-1", "ports.grpc", -1],
   ["-grpc-tls-port=8503", "ports.grpc_tls", 8503],
   ["-hcl=retry_max = 1", null, null],
+  ["-take-over=old", null, null],
   ["-http-port=80", "ports.http", 80],
   ["-https-port=443", "ports.https", 443],
   ["-join=a", "retry_join", ["a"]],

@@ -45,6 +45,8 @@ export interface CheckRunnerOptions {
   logger: Logger;
   /** Consul's `check_update_interval`. */
   updateIntervalMs: number;
+  /** Runs the checks that exist at the start at once, rather than at a random point in their first interval. */
+  probesAtOnce?: boolean;
   /** Absent if there is no catalog. Aliases of other nodes are then critical, with the reason as output. */
   aliases?: AliasQuery;
   /** The rights of an alias check's token, or null if they are unknown. Absent if there is no access control. */
@@ -136,8 +138,9 @@ export class CheckRunner {
     const { CheckID: id, ServiceID: serviceId, Status: status, Output: output } = check;
     // Maintenance checks are never run.
     if (spec === null) return;
+    const firstAt = this.#options.probesAtOnce === true && spec.kind !== "ttl" ? this.#options.platform.now() : null;
     const times = isRestored
-      ? { dueAt: this.#due?.get(id) ?? null, criticalSince: this.#critical?.get(id) ?? null }
+      ? { dueAt: this.#due?.get(id) ?? firstAt, criticalSince: this.#critical?.get(id) ?? null }
       : null;
     const isElsewhere = this.#remote?.runs(spec) === true;
     const given = { type: "add", id, serviceId, spec, status, output, isElsewhere } as const;

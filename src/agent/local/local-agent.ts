@@ -88,6 +88,8 @@ export class LocalAgent {
       random,
       logger: logs.logger("agent"),
       updateIntervalMs: this.#config.checkUpdateIntervalMs,
+      // Consul persists only the results of TTL checks. The others are critical until they have run.
+      probesAtOnce: this.#config.takeOverDir !== "",
       aliases: aliasQuery(route, tokens, this.state),
       aliasRights: (id) => aliasRights(gate, tokens, this.state, id),
       ...(persistence === null

@@ -148,13 +148,17 @@ function named<T extends Record<K, string>, K extends string>(decoder: Decoder<T
 }
 
 /** Encodes a service record. */
-export function encodeService({ service, token, isSidecar }: LocalService): Uint8Array {
+export function encodeService({
+  service,
+  token,
+  isSidecar,
+}: Pick<LocalService, "service" | "token" | "isSidecar">): Uint8Array {
   const { Node: _node, PeerName: _peer, CreateIndex: _created, ModifyIndex: _modified, ...Service } = service;
   return seal({ Token: token, Sidecar: isSidecar, Service } satisfies PersistedService);
 }
 
 /** Encodes a check record. */
-export function encodeCheck({ check, declared, token }: LocalCheck): Uint8Array {
+export function encodeCheck({ check, declared, token }: Pick<LocalCheck, "check" | "declared" | "token">): Uint8Array {
   const { CheckID, Name, Notes, ServiceID, Interval, Timeout } = check;
   const Check = { CheckID, Name, Notes, ServiceID, Interval, Timeout };
   return seal({ Token: token, Check, Spec: declared } satisfies PersistedCheck);

@@ -268,7 +268,8 @@ export class LocalPersistence {
   }
 }
 
-function blobName(prefix: string, id: string): string {
+/** The name of the blob for a service or check in a folder. */
+export function blobName(prefix: string, id: string): string {
   return prefix + hex(sha256(utf8(id)));
 }
 
