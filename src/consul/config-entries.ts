@@ -4,6 +4,7 @@ import { fieldReader } from "../endpoint/config-entry/field-types.ts";
 import { configEntryFields, type ConfigEntryKind } from "../endpoint/config-entry/kinds.ts";
 import type { ConfigEntry } from "../types/records.ts";
 import { decodeBase64, encodeBase64 } from "../util/base64.ts";
+import { utf8 } from "../util/bytes.ts";
 import { decode, DecodeError, map, object, raw, string } from "../util/decode.ts";
 import { parseDuration } from "../util/duration.ts";
 import { binary, type Conversions, converted, indexes, time, timeBytes } from "./fields.ts";
@@ -35,11 +36,20 @@ const FROM_CONSUL = binaryFields(
 );
 
 const TO_CONSUL: Conversions = {
-  ...binaryFields((when: string) => timeBytes(Date.parse(when)), decodeBase64),
+  ...binaryFields((when: string) => timeBytes(Date.parse(when)), inlineBytes),
   ConnectTimeout: parseDuration,
   RequestTimeout: parseDuration,
   Routes: { Destination: { RequestTimeout: parseDuration, IdleTimeout: parseDuration } },
 };
+
+/** The API accepts any text here, not only base64. */
+function inlineBytes(given: string): Uint8Array {
+  try {
+    return decodeBase64(given);
+  } catch {
+    return utf8(given);
+  }
+}
 
 const anyFields = map(raw);
 const entryIndexes = object(indexes);

@@ -57,8 +57,8 @@ export class Unpacker {
     if (tag === 0xd1) return view.getInt16(this.#take(2));
     if (tag === 0xd2) return view.getInt32(this.#take(4));
     if (tag === 0xd3) return narrowed(view.getBigInt64(this.#take(8)));
-    if (tag === 0xca) return shortestFloat(view.getFloat32(this.#take(4)));
-    if (tag === 0xcb) return view.getFloat64(this.#take(8));
+    if (tag === 0xca) return shortestFloat(finite(view.getFloat32(this.#take(4))));
+    if (tag === 0xcb) return finite(view.getFloat64(this.#take(8)));
     throw new DecodeError(`0x${tag.toString(16)} is not a type that Consul writes`);
   }
 
@@ -111,6 +111,12 @@ export class Unpacker {
 }
 
 const narrowed = (value: bigint): number | bigint => (Number.isSafeInteger(Number(value)) ? Number(value) : value);
+
+/** The API cannot show other numbers, and engines may hash a NaN differently. */
+function finite(value: number): number {
+  if (!Number.isFinite(value)) throw new DecodeError("a number is not finite");
+  return value;
+}
 
 /** The shortest decimal that is the same float32, as Go prints it: 33.33 rather than 33.33000183105469. */
 function shortestFloat(value: number): number {

@@ -1,10 +1,8 @@
 // Converts our rows to the state of a Consul snapshot. A Consul server crashes on a snapshot that it cannot restore,
 // so whatever it would refuse is left out and reported. See DESIGN.md.
-import { sameData } from "../state/equal.ts";
 import { fold } from "../state/key.ts";
 import { TABLE_BY_NAME, type TableName } from "../state/schema.ts";
 import type { SnapshotRecord } from "../state/snapshot.ts";
-import type { NodeService } from "../types/records.ts";
 import { parseDuration } from "../util/duration.ts";
 import { ACL_TO_CONSUL } from "./acl-rows.ts";
 import { KIND_SINCE, packEntry } from "./config-entries.ts";
@@ -14,7 +12,8 @@ import { type LeftOut, Losses } from "./left-out.ts";
 import { Packer } from "./msgpack.ts";
 import { BOOTSTRAP_INDEX, type ConsulState } from "./read.ts";
 import { type Pause, SLICE_RECORDS, TYPE } from "./records.ts";
-import { dropOrphans, renders } from "./review.ts";
+import { makeRestorable } from "./restorable.ts";
+import { dropOrphans } from "./review.ts";
 import { RowSet } from "./row-set.ts";
 
 /** The rows to write, such as a `StateSnapshot`. Their order does not matter. */
@@ -61,7 +60,7 @@ const CONSUL_TABLES = new Map<TableName, readonly string[]>([
 ]);
 
 /** Our tables that hold no user data, and so are dropped without a report. */
-const BOOKKEEPING: ReadonlySet<string> = new Set(["links", "stamps", "timeline", "migration"]);
+const BOOKKEEPING: ReadonlySet<string> = new Set(["links", "stamps", "timeline", "virtualIpRange", "migration"]);
 
 /** Fields that an older Consul ignores, with the minor version that introduced them. */
 const FIELD_SINCE = Object.entries({
@@ -153,6 +152,7 @@ class ConsulWriter {
     const foreign = this.#base?.foreign ?? [];
     const isEarly = ([type]: Uint8Array): boolean => type === TYPE.ServiceVirtualIP || type === TYPE.FreeVirtualIP;
     dropOrphans(rows, this.#losses);
+    makeRestorable(rows, this.#minor, this.#base?.rows, this.#losses);
     yield* foreign.filter(isEarly);
     yield* this.#catalog();
     for (const session of rows.of("sessions").values()) yield [TYPE.Session, session];
@@ -160,7 +160,7 @@ class ConsulWriter {
     for (const entry of rows.of("kv").values())
       yield [TYPE.KVS, entry.Value.length > 0 ? entry : { ...entry, Value: null }];
     for (const [Key, ModifyIndex] of rows.tombstones) yield [TYPE.Tombstone, { Key, ModifyIndex }];
-    yield* this.#queries();
+    for (const query of rows.of("queries").values()) yield [TYPE.PreparedQuery, query];
     const autopilot = rows.of("autopilot").get("") ?? this.#base?.rows.of("autopilot").get("");
     if (autopilot !== undefined) yield [TYPE.Autopilot, autopilot];
     yield* this.#entries();
@@ -180,7 +180,7 @@ class ConsulWriter {
     for (const node of nodes.values()) yield [TYPE.Register, node];
     for (const { Node, ...service } of rows.of("services").values()) {
       this.#reportNewFields(service, `${Node}/${service.ID}`);
-      yield [TYPE.Register, { ...nodes.get(fold(Node)), Service: serviceRecord(service) }];
+      yield [TYPE.Register, { ...nodes.get(fold(Node)), Service: service }];
     }
     for (const check of rows.of("checks").values()) {
       const node = nodes.get(fold(check.Node))!;
@@ -196,14 +196,6 @@ class ConsulWriter {
         this.#reportNewFields(row, key);
         yield [type, converted(row, ACL_TO_CONSUL)];
       }
-    }
-  }
-
-  /** Consul compiles templates while it restores. One that we cannot expand is safe only if it came from there. */
-  *#queries(): Records {
-    for (const [key, query] of this.#rows.of("queries")) {
-      if (renders(query) || sameData(query, this.#base?.rows.of("queries").get(key))) yield [TYPE.PreparedQuery, query];
-      else this.#losses.add("query templates with unsupported expressions", query.Name);
     }
   }
 
@@ -236,9 +228,3 @@ class ConsulWriter {
     return indexes;
   }
 }
-
-/** The catalog API stores the other fields of `Connect` unchecked, so Consul might fail to decode them. */
-const serviceRecord = (service: Omit<NodeService, "Node">): object => ({
-  ...service,
-  Connect: { Native: service.Connect["Native"] === true },
-});

@@ -46,6 +46,24 @@ async function useOldState(
   assert.ok((await indexOf(ask, casKey)) > lastIndex, "indexes go on above those of the previous stop");
 }
 
+/** Each of these crashes Consul 1.7 if it reaches a snapshot. */
+async function addWhatCrashesConsul(ask: Ask): Promise<void> {
+  await ask("PUT", "/v1/config", { Kind: "mesh" });
+  await ask("PUT", "/v1/config", { Kind: "proxy-defaults", Name: "global", Config: { protocol: "http", a: null } });
+  await ask("PUT", "/v1/catalog/register", {
+    Node: "odd",
+    Address: "192.0.2.99",
+    Service: { Service: "gateway", Kind: "mesh-gateway", Port: 1, Meta: { "consul-wan-federation": "1" } },
+    Check: { Name: "odd", Definition: { OutputMaxSize: -1 } },
+  });
+  for (const [Name, Regexp, Service] of [
+    ["a", "", "${"],
+    ["b", "(?<name>b)", "b"],
+    ["c", "", `\${match(${"9".repeat(20)})}`],
+  ])
+    await ask("POST", "/v1/query", { Name, Template: { Type: "name_prefix_match", Regexp }, Service: { Service } });
+}
+
 const indexOf = async (ask: Ask, key: string): Promise<number> => (await ask("GET", `/v1/kv/${key}`))[0].ModifyIndex;
 
 /** @param keys at least 2. There is also a lock, a session and a token for every 100 keys. */
@@ -93,12 +111,7 @@ export async function roundTrip(lab: Lab, keys: number, print: (line: string) =>
   holders.push(await addHolder(here.ask, "held/here"));
   await here.ask("DELETE", "/v1/kv/upper");
   await here.ask("PUT", "/v1/connect/intentions/exact?source=a&destination=b", { Action: "allow" });
-  await here.ask("PUT", "/v1/config", { Kind: "mesh" });
-  await here.ask("POST", "/v1/query", {
-    Name: "bad-",
-    Template: { Type: "name_prefix_match" },
-    Service: { Service: "${" },
-  });
+  await addWhatCrashesConsul(here.ask);
   await timed("changed here and saved again", save(back));
   await timed("restored by Consul", second.run("consul", "snapshot", "restore", back));
   for (const path of ["/v1/kv/?recurse", "/v1/session/list"])

@@ -4,6 +4,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { Random } from "../../src/util/random.ts";
 import { type Call, isLinearizable, type Operation } from "../sim/linearizability.ts";
+import { eventually } from "../support/eventually.ts";
 import type { ServerProcess } from "./group.ts";
 import { HttpConnection, type Received } from "./http-connection.ts";
 
@@ -14,6 +15,8 @@ const PAUSE_MS_MAX = 25;
 const RETRY_MS = 20;
 /** A request was held and nobody was found to take it. */
 const UNDONE = "No cluster leader";
+
+type Target = Pick<ServerProcess, "name" | "host" | "httpPort">;
 
 interface Seen {
   readonly value: string | null;
@@ -35,11 +38,14 @@ export class History {
     this.#prefix = `history/${Date.now()}-${seed}`;
   }
 
-  /** Begins, with so many clients at each server. */
-  start(servers: readonly ServerProcess[], clients = 2): this {
+  /**
+   * Begins, with so many clients at each server.
+   * @param isConsistent makes every read `?consistent`. Consul does not promise that its default reads are linearizable.
+   */
+  start(servers: readonly Target[], clients = 2, isConsistent = false): this {
     for (const server of servers)
       for (let n = 0; n < clients; n += 1)
-        this.#clients.push(new Client(`${server.name}.${n}`, server, this.#random.next()));
+        this.#clients.push(new Client(`${server.name}.${n}`, server, this.#random.next(), isConsistent));
     this.#ended = Promise.all(this.#clients.map((client) => this.#run(client)));
     return this;
   }
@@ -48,6 +54,14 @@ export class History {
     this.#isOver = true;
     await this.#ended;
     for (const client of this.#clients) client.close();
+  }
+
+  /** Reads every key once more, so that the loss of a key's last write is a fault too. Call it after `stop`. */
+  async readAll(): Promise<void> {
+    const client = this.#clients[0]!;
+    for (const [key, calls] of this.#calls)
+      calls.push(await eventually(`${key} is read`, () => client.one(key, { kind: "get", result: null })));
+    client.close();
   }
 
   /** How many operations were answered. */
@@ -88,13 +102,15 @@ export class History {
 
 class Client {
   readonly #name: string;
-  readonly #server: ServerProcess;
+  readonly #server: Target;
+  readonly #isConsistent: boolean;
   readonly #random: Random;
   #connection: HttpConnection;
   #sent = 0;
   #seen: { key: string; seen: Seen } | null = null;
 
-  constructor(name: string, server: ServerProcess, seed: number) {
+  constructor(name: string, server: Target, seed: number, isConsistent: boolean) {
+    this.#isConsistent = isConsistent;
     this.#name = name;
     this.#server = server;
     this.#random = new Random(seed);
@@ -106,8 +122,7 @@ class Client {
   }
 
   /** Does one thing; null when it says nothing: a read without an answer, or a change that certainly was not made. */
-  async one(key: string): Promise<Call | null> {
-    const operation = this.#choose(key);
+  async one(key: string, operation = this.#choose(key)): Promise<Call | null> {
     const calledMs = performance.now();
     try {
       const { status, text, json } = await this.#send(key, operation);
@@ -149,7 +164,10 @@ class Client {
       case "cas":
         return this.#connection.send("PUT", `${path}?cas=${this.#seen?.seen.index ?? 0}`, operation.value);
       default:
-        return this.#connection.send("GET", this.#random.below(4) === 0 ? `${path}?consistent` : path);
+        return this.#connection.send(
+          "GET",
+          this.#isConsistent || this.#random.below(4) === 0 ? `${path}?consistent` : path,
+        );
     }
   }
 
