@@ -12,7 +12,7 @@ import { encodeSnapshot } from "./snapshot-store.ts";
 
 /** @throws OperationalError if the file is damaged or is not Consul's. */
 export async function readConsulArchive(file: Uint8Array, pause?: Pause): Promise<ConsulState> {
-  const { meta, state } = await unpackArchive(file);
+  const { meta, state } = await unpackArchive(file, pause);
   if (!isConsulState(state)) throw new OperationalError("refused", "the snapshot was not written by Consul");
   const read = await readConsulState(state, pause);
   return { ...read, index: Math.max(read.index, meta.Index) };
@@ -24,7 +24,7 @@ export async function writeConsulArchive(
   { wallMs, base, pause }: { wallMs: number; base?: ConsulState | undefined; pause?: Pause },
 ): Promise<WriteReport & { file: Uint8Array }> {
   const { state, ...report } = await writeConsulState(source, base, pause);
-  return { file: await packArchive(state, source.index, wallMs), ...report };
+  return { file: await packArchive(state, source.index, wallMs, pause), ...report };
 }
 
 /** Converts Consul's `state.bin` to ours. @throws OperationalError `invalid-request` if it is malformed. */
