@@ -32,8 +32,8 @@ export function nodeCliIo(args: readonly string[], version: VersionInfo, runAgen
     ...connectionIo(),
     args,
     version,
-    stdout: (chunk) => void process.stdout.write(chunk),
-    stderr: (text) => void process.stderr.write(text),
+    stdout: (chunk) => write(process.stdout, chunk),
+    stderr: (text) => write(process.stderr, text),
     stdin: readStdin,
     confirm,
     writeFile: writeWhole,
@@ -124,8 +124,18 @@ function endWithReader(isAgent: boolean): void {
   }
 }
 
+/** On Bun, an empty write completes before earlier ones, so `drain` must also wait for each real write. */
+const unfinished = new Set<Promise<unknown>>();
+
+function write(stream: NodeJS.WriteStream, chunk: string | Uint8Array): void {
+  const written = new Promise((resolve) => void stream.write(chunk, resolve));
+  unfinished.add(written);
+  void written.then(() => unfinished.delete(written));
+}
+
 /** Waits until stdout and stderr have been flushed. */
 export async function drain(): Promise<void> {
+  await Promise.all(unfinished);
   for (const stream of [process.stdout, process.stderr])
     await new Promise<void>((resolve) => {
       stream.write("", () => resolve());
