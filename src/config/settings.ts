@@ -113,6 +113,8 @@ function mistaken(spec: KeySpec, value: RawValue): string {
 }
 
 function describe(value: RawValue): string {
+  // A cloud auto-join entry may contain secrets.
+  if (typeof value === "string" && /\bprovider\s*=/.test(value)) return "a string";
   if (typeof value === "string") return `the string ${quote(value)}`;
   if (value instanceof BlockList) return value.items.length === 1 ? "a block" : `${value.items.length} blocks`;
   if (Array.isArray(value)) return "a list";

@@ -1,8 +1,12 @@
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
+import { autoConfigSource } from "../../src/agent/ca/auto-config.ts";
 import { configuredServers } from "../../src/agent/ca/enrolment-call.ts";
 import { formatText } from "../../src/agent/telemetry/logs.ts";
+import { encode } from "../../src/codec/value.ts";
+import { MemoryBlobs } from "../../src/host/memory-store.ts";
 import type { ReportEvent } from "../../src/platform.ts";
+import { encodeAnswer } from "../../src/rpc/envelope.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import { startTestAgent, testConfig } from "../support/agent.ts";
 
@@ -81,4 +85,16 @@ test("enrolment calls the discovered machines on the server port", async () => {
     "10.0.0.2:8300",
     "[fd00::2]:8300",
   ]);
+});
+
+test("auto_config takes only addresses from the servers", async () => {
+  const welcome = { issued: {}, settings: { retry_join: ["10.0.0.2", "provider=k8s", '{{ printf "a" }}'] } };
+  const source = await autoConfigSource(testConfig({}), {
+    blobs: new MemoryBlobs(),
+    peers: { call: async () => encodeAnswer(encode(welcome)) },
+    servers: async () => ["10.0.0.2:8300"],
+    introToken: () => "",
+    retry: (error) => assert.fail(error as Error),
+  });
+  assert.deepEqual(JSON.parse(source.text), { retry_join: ["10.0.0.2"] });
 });

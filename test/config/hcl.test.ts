@@ -86,6 +86,7 @@ const faults: readonly [string, string, string][] = [
   ["a closing brace too many", "a = 1\n}", "At 2:1: expected a key, got '}'"],
   ["an open block", "a {\n  b = 1\n", "At 3:1: expected a key, got the end of the text"],
   ["a list without commas", "a = [1 2]", "At 1:8: expected ',' or ']', got '2'"],
+  ["an unescaped quote", 'a = ["b="secret""]', `At 1:10: expected ',' or ']'; inside a string, write a quote as \\"`],
   ["a list with two commas", "a = [1,,2]", "At 1:8: expected a value, got ','"],
   ["an open list", "a = [1,", "At 1:8: expected a value, got the end of the text"],
   ["a bare word as value", "a = yes", "At 1:5: expected a value, got 'yes'"],

@@ -88,6 +88,10 @@ const faults: readonly [string, string][] = [
     "bootstrap_expect = 9007199254740993",
     "'bootstrap_expect' expected an integer, got 9007199254740993 (line 1, column 1)",
   ],
+  [
+    'retry_join = "provider=hcloud api_token=secret"',
+    "'retry_join' expected a list of strings, got a string (line 1, column 1)",
+  ],
   ["retry_join = [1]", "'retry_join' expected a list of strings, got a list (line 1, column 1)"],
   ["datacenter { }", "'datacenter' expected a string, got a block (line 1, column 1)"],
   ["datacenter = [{}]", "'datacenter' expected a string, got a list (line 1, column 1)"],

@@ -153,10 +153,16 @@ class HclParser {
       if (this.#token.type === ",") throw this.#unexpected("a value");
       items.push(this.#value(depth));
       if (this.#tokenType() === ",") this.#advance();
-      else if (this.#tokenType() !== "]") throw this.#unexpected("',' or ']'");
+      else if (this.#tokenType() !== "]") throw this.#missingComma(items.at(-1));
     }
     this.#advance();
     return items;
+  }
+
+  /** In `["token="secret""]`, the unexpected word is the secret, so it is not shown. */
+  #missingComma(previous: RawValue | undefined): ConfigSyntaxError {
+    if (typeof previous !== "string" || !previous.endsWith("=")) return this.#unexpected("',' or ']'");
+    return new ConfigSyntaxError(this.#token.position, `expected ',' or ']'; inside a string, write a quote as \\"`);
   }
 
   #unexpected(wanted: string): ConfigSyntaxError {
