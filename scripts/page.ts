@@ -10,14 +10,15 @@ const TARGET = `${root}src/http/page-built.js`;
 const LICENCES =
   "/*! Includes Preact (c) Jason Miller, Preact Signals (c) Preact Team, and node-diff3 (c) Tony Garnock-Jones and LShift Ltd. All are under the MIT licence. */";
 
-/** Builds the page. Several processes may do so at once. */
-export async function buildPage(): Promise<void> {
+/** Builds the page. Several processes may do so at once. @returns the paths of its source files */
+export async function buildPage(): Promise<string[]> {
   const { build } = await import("esbuild");
-  const { outputFiles } = await build({
+  const { outputFiles, metafile } = await build({
     absWorkingDir: root,
     entryPoints: ["page/main.tsx", "page/style/page.css"],
     outdir: "page",
     write: false,
+    metafile: true,
     bundle: true,
     minify: true,
     format: "esm",
@@ -32,17 +33,19 @@ export async function buildPage(): Promise<void> {
   const hash = createHash("sha256").update(`${script}${style}`).digest("hex").slice(0, 12);
   const text = `// Written by scripts/page.ts.\nexport const built = ${JSON.stringify({ hash, script, style })};\n`;
   // `wrangler dev` watches src, and would rebuild forever if every build touched the file.
-  if (existsSync(TARGET) && readFileSync(TARGET, "utf8") === text) return;
-  writeFileSync(`${TARGET}.${process.pid}`, text);
-  renameSync(`${TARGET}.${process.pid}`, TARGET);
+  if (!existsSync(TARGET) || readFileSync(TARGET, "utf8") !== text) {
+    writeFileSync(`${TARGET}.${process.pid}`, text);
+    renameSync(`${TARGET}.${process.pid}`, TARGET);
+  }
+  return Object.keys(metafile.inputs);
 }
 
 if (import.meta.main) {
   try {
     await buildPage();
   } catch (error) {
-    // After `npm ci --omit=dev` there is no bundler, but the agent should still start.
+    // After `npm ci --omit=dev` there is no bundler. The agent then serves the page that the install built.
     if (!process.argv.includes("--optional")) throw error;
-    console.error(`The web page was not built: ${(error as Error).message}`);
+    if (!existsSync(TARGET)) console.error(`The web page was not built: ${(error as Error).message}`);
   }
 }

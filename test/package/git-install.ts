@@ -1,10 +1,11 @@
-// `npm install git+…` and `bun add --trust git+…` of a clone, in an empty folder: the command and the exports work.
+// `npm install git+…` and `bun add --trust git+…` of a clone, in an empty folder: the command, the exports and the web
+// page work. So does `npm ci --omit=dev` in a clone.
 import assert from "node:assert/strict";
 import { cpSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { fileURLToPath } from "node:url";
-import { runtimeCommand } from "../conformance/agent-process.ts";
+import { runtimeCommand, startAgentProcess } from "../conformance/agent-process.ts";
 import { temporaryDir } from "../support/process.ts";
 import { packDependencies, succeed } from "./built-package.ts";
 
@@ -58,6 +59,15 @@ async function makeRepository(path: string, dependencies: Record<string, string>
     await succeed(git(...words), path);
 }
 
+async function checkPage(command: readonly string[]): Promise<void> {
+  const agent = await startAgentProcess(command);
+  try {
+    assert.match(await (await fetch(`${agent.base}/ui/`)).text(), /page-\w+\.js/);
+  } finally {
+    await agent.stop();
+  }
+}
+
 describe("package: from git", () => {
   const folder = temporaryDir();
   let archives: Record<string, string>;
@@ -98,5 +108,14 @@ console.log(typeof createClient, typeof createAgent);`;
       await succeed([...words, address], path);
       assert.match(await succeed([join(path, "node_modules/.bin/proconsul"), "version"], path), /^Proconsul v\d/);
       assert.equal(await succeed([...runtimeCommand(runtime), "program.js"], path), "function function\n");
+      await checkPage([...runtimeCommand(runtime), join(path, "node_modules/proconsul/dist/cli.js")]);
     });
+
+  test("package: a clone has the web page after `npm ci --omit=dev`", async () => {
+    const path = join(folder.path, "clone");
+    await succeed(git("clone", "-q", repository, path), folder.path);
+    for (const name of ["package.json", "package-lock.json"]) cpSync(join(root, name), join(path, name));
+    await succeed(["npm", "ci", "--omit=dev", "--prefer-offline", "--no-audit", "--no-fund"], path);
+    await checkPage([...runtimeCommand("node"), join(path, "agent.ts")]);
+  });
 });
