@@ -2,7 +2,6 @@
 import { commandTable } from "../../src/cli/command-table.ts";
 import { type Command, program } from "../../src/cli/command.ts";
 import { connectionFlags } from "../../src/cli/connection.ts";
-import { agentFlagSpecs } from "../../src/config/agent-flags.ts";
 import type { FlagSpec } from "../../src/config/flags.ts";
 import { code, page, plain, table } from "./markdown.ts";
 
@@ -31,7 +30,7 @@ function section(command: Command): string[] {
   return [
     `${isTopLevel ? "##" : "###"} ${name}`,
     `${plain(synopsis)}: ${code(`${program} ${name} ${operands}`.trim())}`,
-    flagTable(name === "agent" ? agentFlagSpecs : flags),
+    flagTable(flags),
   ];
 }
 

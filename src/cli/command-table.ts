@@ -6,6 +6,7 @@ import { backupCommands } from "./commands/backup/index.ts";
 import { catalogDatacenters } from "./commands/catalog-datacenters.ts";
 import { catalogNodes } from "./commands/catalog-nodes.ts";
 import { catalogServices } from "./commands/catalog-services.ts";
+import { completionCommands } from "./commands/completion.ts";
 import { configEntries } from "./commands/config.ts";
 import { connectCa } from "./commands/connect-ca.ts";
 import { debug } from "./commands/debug/index.ts";
@@ -66,6 +67,7 @@ export const commandTable: readonly Command[] = [
   catalogDatacenters,
   catalogNodes,
   catalogServices,
+  ...completionCommands(() => commandTable),
   ...configEntries,
   ...connectCa,
   debug,

@@ -1,5 +1,5 @@
 // `agent`: validates the arguments and hands them to the runtime, which runs the agent.
-import { agentUsage, parseAgentFlags } from "../../config/agent-flags.ts";
+import { agentFlagSpecs, agentUsage, parseAgentFlags } from "../../config/agent-flags.ts";
 import { hideJoinSecrets } from "../../config/cloud-join.ts";
 import { type Command, program } from "../command.ts";
 import { helpHint } from "../help.ts";
@@ -7,6 +7,7 @@ import { helpHint } from "../help.ts";
 export const agent: Command = {
   name: "agent",
   synopsis: "Runs an agent",
+  flags: agentFlagSpecs,
   raw: true,
   async run(call) {
     const parsed = parseAgentFlags(call.args);

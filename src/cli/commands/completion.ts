@@ -1,0 +1,24 @@
+// `completion bash`, `completion fish` and `completion zsh`: print a completion script.
+import type { Command } from "../command.ts";
+import type { Shell } from "../completion/scripts.ts";
+
+const SETUP: readonly [Shell, where: string, line: string][] = [
+  ["bash", "~/.bashrc", "source <(proconsul completion bash)"],
+  ["fish", "~/.config/fish/config.fish", "proconsul completion fish | source"],
+  ["zsh", "~/.zshrc, after compinit", "source <(proconsul completion zsh)"],
+];
+
+/** @param table returns all commands, including these. */
+export function completionCommands(table: () => readonly Command[]): Command[] {
+  const shells = SETUP.map(([shell, where, line]): Command => ({
+    name: `completion ${shell}`,
+    synopsis: `Prints the completion script for ${shell}`,
+    help: `Prints a script that completes commands and flags. Add this line to ${where}:\n\n    ${line}`,
+    async run(call) {
+      const { completionScript } = await import("../completion/scripts.ts");
+      call.print(completionScript(shell, table()));
+      return 0;
+    },
+  }));
+  return [{ name: "completion", synopsis: "Prints shell completion scripts" }, ...shells];
+}
