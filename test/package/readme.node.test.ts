@@ -2,79 +2,18 @@
 // ports, IDs and indexes.
 import assert from "node:assert/strict";
 import { spawn, spawnSync } from "node:child_process";
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { mkdtempSync, rmSync } from "node:fs";
 import { connect } from "node:net";
 import { tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
 import { test } from "node:test";
-import { fileURLToPath } from "node:url";
-import {
-  type AgentProcess,
-  childEnvironment,
-  freePorts,
-  startAgentProcess,
-  toolCommand,
-} from "../conformance/agent-process.ts";
+import { childEnvironment, freePorts, startAgentProcess, toolCommand } from "../conformance/agent-process.ts";
 import { eventually } from "../support/process.ts";
-
-const root = fileURLToPath(new URL("../../", import.meta.url));
-const read = (path: string): string => readFileSync(join(root, path), "utf8");
-const END = "--- end of a command ---";
-
-interface Line {
-  command: string;
-  output: string;
-}
-
-/** The text under a heading. */
-function section(path: string, heading: string): string {
-  const page = read(path);
-  const from = page.indexOf(`\n## ${heading}\n`);
-  assert.ok(from >= 0, `${path} has a section "${heading}"`);
-  return page.slice(from, page.indexOf("\n## ", from + 1));
-}
-
-/** The commands of the ```console blocks, in order, and what the page says they print. */
-function tour(page: string): Line[] {
-  const lines: Line[] = [];
-  for (const [, block] of page.matchAll(/^```console\n([\s\S]*?)^```$/gm)) {
-    for (const line of (block as string).split("\n").slice(0, -1)) {
-      if (line.startsWith("$ ")) lines.push({ command: line.slice(2), output: "" });
-      else (lines.at(-1) as Line).output += `${line}\n`;
-    }
-  }
-  return lines;
-}
-
-/** Types the commands into one shell; gives what each printed. */
-async function type(commands: readonly string[], http: string): Promise<string[]> {
-  const script = commands.map((command) => `${command}\necho; echo '${END}'`).join("\n");
-  const environment = childEnvironment({
-    CONSUL_HTTP_ADDR: http,
-    PATH: join(root, "node_modules/.bin") + delimiter + process.env.PATH,
-  });
-  const shell = spawn("bash", ["-u"], { cwd: root, env: environment, stdio: ["pipe", "pipe", "inherit"] });
-  let output = "";
-  shell.stdout.on("data", (chunk: Buffer) => (output += chunk.toString()));
-  const ended = new Promise((resolve) => shell.once("close", resolve));
-  shell.stdin.end(script);
-  await ended;
-  return output.split(`${END}\n`).slice(0, -1);
-}
-
-function withPorts(text: string, agent: AgentProcess): string {
-  return text.replaceAll("8500", String(agent.ports.http)).replaceAll("8600", String(agent.ports.dns));
-}
+import { checkTour, plain, root, section, tour, type } from "./console-examples.ts";
 
 /** The page's ports, exchanged for others. */
 const withOther = (text: string, ports: ReadonlyMap<string, number>): string =>
   text.replaceAll(/\b8\d{3}\b/g, (port) => String(ports.get(port) ?? port));
-
-const plain = (text: string): string =>
-  text
-    .replaceAll(/Index": \d+/g, 'Index": n')
-    .replaceAll(/[ \t]+/g, " ")
-    .trim();
 
 const missing = ["bash", "curl", "dig"].filter(
   (program) => spawnSync("sh", ["-c", `command -v ${program}`]).status !== 0,
@@ -84,16 +23,9 @@ test(
   "manual: the tour and the quick start print what the pages say",
   { skip: missing.length > 0 && `not on this machine: ${missing.join(", ")}` },
   async () => {
-    const lines = [...tour(read("docs/tour.md")), ...tour(section("README.md", "Quick start"))];
-    assert.ok(lines.length > 15, "there is a tour");
     const agent = await startAgentProcess(toolCommand("node"), { node: "vm" });
     try {
-      const printed = await type(
-        lines.map(({ command }) => withPorts(command, agent)),
-        agent.base,
-      );
-      for (const [at, { command, output }] of lines.entries())
-        assert.equal(plain(printed[at] ?? ""), plain(withPorts(output, agent)), command);
+      await checkTour(agent);
     } finally {
       await agent.stop();
     }
