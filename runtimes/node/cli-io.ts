@@ -9,7 +9,6 @@ import { pipeline } from "node:stream/promises";
 import type { ConnectionIo, ConnectionSettings } from "../../src/cli/connection.ts";
 import { resolveConnection } from "../../src/cli/connection.ts";
 import type { ClientOptions } from "../../src/client/edge.ts";
-import { openStorage } from "../storage/unstorage.ts";
 import { cliFetch } from "./cli-fetch.ts";
 import { interfaceAddresses } from "./config-files.ts";
 import { readableError } from "./file-error.ts";
@@ -38,7 +37,7 @@ export function nodeCliIo(args: readonly string[], version: VersionInfo, runAgen
     confirm,
     writeFile: writeWhole,
     makeDir: (path) => readable(path, async () => void (await mkdir(path, { recursive: true }))),
-    storage: (url) => openStorage(url, process.env),
+    storage: async (url) => (await import("./snapshot-storage.ts")).snapshotStorage(url),
     archive: async (url, keyFile) =>
       (await import("./backup/open-archive.ts")).archiveAccess(url, keyFile, process.env),
     spawn: spawnChild,

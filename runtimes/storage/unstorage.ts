@@ -5,7 +5,8 @@
 // stores bypass unstorage and use unescaped names (web-store.ts).
 import type { ClientStorage } from "../../src/client/index.ts";
 import type { SigningKeys } from "../cloud/signature-v4.ts";
-import { bucketStore, webStore, withOlder } from "./web-store.ts";
+import { escapeName, withEscaped } from "./escaped-names.ts";
+import { bucketStore, webStore } from "./web-store.ts";
 
 /** The part of an unstorage `Storage` that is used here. */
 export interface UnstorageLike {
@@ -47,15 +48,6 @@ function under(storage: UnstorageLike, keyOf: (name: string) => string): ClientS
       }
     },
   };
-}
-
-/** Hex-escapes everything except letters, digits, dots and hyphens. */
-function escapeName(name: string): string {
-  if (name === "" || /^\.+$/.test(name)) throw new Error(`"${name}" is not a valid name`);
-  return name.replaceAll(/[^A-Za-z\d.-]/gu, (character) => {
-    const bytes = new TextEncoder().encode(character);
-    return [...bytes].map((byte) => `_${byte.toString(16).padStart(2, "0")}`).join("");
-  });
 }
 
 /** Bytes encoded at a time. A multiple of three, so that the base64 parts can be concatenated. */
@@ -123,14 +115,6 @@ const servers: Readonly<Record<string, (place: string, url: URL, env: Env) => Cl
     );
   },
 };
-
-/** Falls back to the escaped names that 0.1.0 wrote. `before` is the folder it used, if that differs. */
-function withEscaped(store: ClientStorage, before: ClientStorage = store): ClientStorage {
-  return withOlder(store, async (name) => {
-    const escaped = escapeName(name.replace(/^\/+/, ""));
-    return before === store && escaped === name ? null : before.get(escaped);
-  });
-}
 
 function webPlace(place: string): ClientStorage {
   const [, base = "", query = ""] = /^([^?]*?)\/*(\?.*)?$/s.exec(place) ?? [];

@@ -26,8 +26,7 @@ FILE may be a URL instead: s3://bucket/path/name, r2://bucket/path/name,
 https://host/path/name, or a presigned URL as it is. Keys come from the
 environment: AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_SESSION_TOKEN,
 AWS_REGION, AWS_ENDPOINT_URL; CLOUDFLARE_ACCOUNT_ID, R2_ACCESS_KEY_ID,
-R2_SECRET_ACCESS_KEY, R2_SESSION_TOKEN. redis://host:6379/0/path/name needs
-the packages "unstorage" and "ioredis".
+R2_SECRET_ACCESS_KEY, R2_SESSION_TOKEN. redis://host:6379/0/path/name works too.
 
 With -format=consul, the file is one that "consul snapshot restore" accepts.
 Pass a snapshot of that Consul as -base, so that the file suits its version
