@@ -3,7 +3,7 @@
 //   node scripts/debian.ts        writes build/proconsul_<version>_<architecture>.deb
 import { execFileSync } from "node:child_process";
 import { createHash } from "node:crypto";
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { globSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { gzipSync } from "node:zlib";
@@ -51,7 +51,9 @@ function contents({ executable, licences }: Binary): Files {
     run(executable, ["--help"]).matchAll(/^ +(\S+) +(.+)$/gm),
     ([, name, about]) => `.TP\n.B ${name}\n${about}.`,
   );
+  const monitoring = globSync("monitoring/**/*.{json,yml}", { cwd: join(import.meta.dirname, "..") });
   return {
+    ...Object.fromEntries(monitoring.map((path) => [`usr/share/proconsul/${path}`, read(path)])),
     "etc/proconsul.d/proconsul.hcl": read("packaging/debian/proconsul.hcl"),
     // The absolute path keeps an older npm install in /usr/local from being started instead.
     "lib/systemd/system/proconsul.service": read("systemd/proconsul.service")

@@ -1,7 +1,7 @@
 // The single executable, alone in a folder and without any JavaScript runtime on the PATH. Also covers what is made
-// from it: the Debian package and shell completion. Needs dpkg-dev, zsh, fish and script.
+// from it: the Debian package and shell completion. Needs dpkg-dev, redis-server, zsh, fish and script.
 import assert from "node:assert/strict";
-import { execFileSync, spawnSync } from "node:child_process";
+import { execFileSync, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { existsSync, linkSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
@@ -10,7 +10,7 @@ import { join } from "node:path";
 import { after, before, test, type TestContext } from "node:test";
 import { type Binary, buildBinary } from "../../scripts/binary.ts";
 import { buildDebian } from "../../scripts/debian.ts";
-import { type AgentProcessOptions, startAgentProcess } from "../conformance/agent-process.ts";
+import { type AgentProcessOptions, freePorts, startAgentProcess } from "../conformance/agent-process.ts";
 import { checkTour } from "../package/console-examples.ts";
 import { eventually, temporaryDir } from "../support/process.ts";
 
@@ -90,6 +90,31 @@ clusters: [{name: c, cluster: {server: "http://127.0.0.1:${(api.address() as Add
   const args = [`-retry-join=provider=k8s kubeconfig="${cwd}/kube"`];
   await start(t, { role: "client", node: "joined", args, config: { tls: { defaults } } });
   assert.match(run(["members", `-http-addr=${server.base}`]), /joined .* alive/);
+});
+
+test("the executable starts itself again to prove a backup", async (t) => {
+  const to = `file://${folder("archive")}`;
+  const { base } = await start(t, { config: { backup: { to } } });
+  const status = async () => (await fetch(`${base}/v1/operator/backup`)).text();
+  await eventually("the proof has run", async () => /"ProvenAgeMs": ?\d/.test(await status()), 60_000);
+  assert.match(run(["backup", "list", to]), /snapshot proven/);
+});
+
+test("the executable keeps snapshots in Redis, in the format of 0.1.0", needs("redis-server"), async (t) => {
+  const port = String((await freePorts(1))[0]);
+  const server = spawn("redis-server", ["--bind", "127.0.0.1", "--port", port, "--save", ""], {
+    cwd: folder("redis"),
+    stdio: "ignore",
+  });
+  t.after(() => server.kill());
+  const redis = (...words: string[]) => spawnSync("redis-cli", ["-p", port, ...words]).stdout.toString();
+  await eventually("Redis answers", () => redis("ping") === "PONG\n");
+  const { base } = await start(t);
+  const url = `redis://127.0.0.1:${port}/0/a/b_c`;
+  run(["snapshot", "save", `-http-addr=${base}`, url]);
+  assert.match(redis("get", "a:b_c"), /^base64:/);
+  assert.equal(redis("rename", "a:b_c", "a:b_5fc"), "OK\n");
+  assert.match(run(["snapshot", "restore", `-http-addr=${base}`, url]), /Restored/);
 });
 
 test("a slow reader gets all of a long output", () => {
