@@ -87,6 +87,8 @@ export interface Platform {
   webSocket?(url: string, headers: Readonly<Record<string, string>>, listener: SocketListener): Socket;
   /** The WebSockets of leaves, which stay open while this agent sleeps. Absent if the agent uses gossip. */
   readonly anchor?: Anchor;
+  /** Compresses the journal's files. If absent, they are stored as they are. */
+  readonly compression?: Compression;
   /** Encrypts traffic between agents (`encrypt`). Absent if the runtime has no AES. */
   readonly cipher?: Cipher;
   /**
@@ -287,6 +289,12 @@ export interface HttpProbeAnswer {
   status: number;
   reason: string;
   body: ReadableStream<Uint8Array> | null;
+}
+
+/** Brotli (RFC 7932). */
+export interface Compression {
+  compress(bytes: Uint8Array): Promise<Uint8Array>;
+  decompress(bytes: Uint8Array): Promise<Uint8Array>;
 }
 
 /** AES-256-GCM (NIST SP 800-38D) with 12-byte nonces. A 16-byte tag follows the ciphertext. */

@@ -9,6 +9,7 @@ import type {
   AgentTls,
   Blobs,
   Cipher,
+  Compression,
   DnsClient,
   Exec,
   HostFacts,
@@ -28,6 +29,7 @@ import { checkLookup } from "./checks/check-lookup.ts";
 import { checkTlsOptions } from "./checks/check-tls.ts";
 import { cipher } from "./cipher.ts";
 import { cloudLookup } from "./cloud-lookup.ts";
+import { compression } from "./compression.ts";
 import { dialError, dialTimeout } from "./dial-error.ts";
 import { withGossip } from "./gossip-peers.ts";
 import { http2ProbeBy } from "./checks/http2-probe.ts";
@@ -90,6 +92,7 @@ export class NodePlatform implements Platform {
   readonly discover: NonNullable<Platform["discover"]> = cloudLookup;
   readonly sendStatsd: NonNullable<Platform["sendStatsd"]> = async (...args) =>
     (await import("./statsd-sender.ts")).sendStatsd(...args);
+  readonly compression: Compression = compression;
   readonly cipher: Cipher = cipher;
   readonly webSocket: NonNullable<Platform["webSocket"]> = openWebSocket;
   readonly openArchive: NonNullable<Platform["openArchive"]>;

@@ -11,6 +11,7 @@ import type { ServiceSummary } from "../../src/endpoint/ui-summary.ts";
 import type { CatalogOverview, ListedService } from "../../src/endpoint/ui.ts";
 import type { CaConfiguration, CaRoots, LeafCertificate } from "../../src/types/ca.ts";
 import type { Intention } from "../../src/types/intention.ts";
+import type { History } from "../../src/types/journal.ts";
 import type { LeftOut } from "../../src/types/left-out.ts";
 import type { MigrationOutcome, MigrationStatus } from "../../src/types/migration.ts";
 import type { PreparedQuery, UserMap } from "../../src/types/records.ts";
@@ -216,6 +217,15 @@ export interface Replies {
   "GET /v1/watch/internal/ui/services": Events;
   "GET /v1/watch/internal/ui/nodes": Events;
   "GET /v1/watch/internal/ui/locks": Events;
+  "GET /v1/history": History;
+  "GET /v1/history/kv/{key}": History;
+  "GET /v1/history/health/service/{service}": History;
+  "GET /v1/history/catalog/node/{node}": History;
+  "GET /v1/history/config/{entry}": History;
+  "GET /v1/history/session/{session}": History;
+  "DELETE /v1/history/kv/{key}": true;
+  "PUT /v1/history/undo/kv/{key}": boolean;
+  "PUT /v1/history/undo/restore": boolean;
   "GET /v1/watch/changes": Events;
 
   "GET /v1/internal/ui/self": shown.PageSettings;

@@ -1,5 +1,5 @@
 // The HTTP reference, from the route table and the permissions observed in permissions.ts.
-import { READ_PARAMS, type RouteRow } from "../../src/http/route-table.ts";
+import { PRESENT_PARAMS, type RouteRow } from "../../src/http/route-table.ts";
 import { routes } from "../../src/http/routes.ts";
 import { code, codeList, page, plain, table } from "./markdown.ts";
 import { observePermissions } from "./permissions.ts";
@@ -7,7 +7,7 @@ import { isServed } from "./served-routes.ts";
 
 const INTRODUCTION = `Request and reply bodies follow [Consul's API](https://developer.hashicorp.com/consul/api-docs), apart from
 [these differences](../differences.md). Routes also accept \`dc\`, \`token\` and \`pretty\`. "Read options" means
-${codeList(READ_PARAMS)}.
+${codeList(PRESENT_PARAMS)}.
 
 Every agent serves an OpenAPI 3.1 document at \`/v1/openapi.json\`, with all parameters and the schemas of requests and
 replies. The package exports it as \`proconsul/openapi.json\`.
@@ -53,6 +53,6 @@ const areaOf = ({ path }: RouteRow): string => path.split("/")[2] ?? path;
 const pathOf = ({ path, tail }: RouteRow): string => path.replace("*", `:${tail}`);
 
 function parameters({ params }: RouteRow): string {
-  if (!READ_PARAMS.every((name) => params.includes(name))) return codeList(params);
-  return [...params.filter((name) => !READ_PARAMS.includes(name)).map(code), "read options"].join(", ");
+  if (!PRESENT_PARAMS.every((name) => params.includes(name))) return codeList(params);
+  return [...params.filter((name) => !PRESENT_PARAMS.includes(name)).map(code), "read options"].join(", ");
 }

@@ -153,6 +153,8 @@ const VARIANTS: Record<string, Variant[]> = {
   ],
   "PUT /v1/connect/ca/configuration": [{ body: { Provider: "consul", Config: {} } }],
   "/v1/connect/intentions": [{ body: { ...INTENTION, SourceName: "new" } }],
+  "/v1/history/undo/kv/*": [{ tail: "missing", suffix: "?to=0s&cas=1" }],
+  "/v1/history/undo/restore": [{ suffix: "?of=1&cas=1" }],
   "/v1/connect/intentions/*": [{ body: INTENTION }],
   "/v1/connect/intentions/match": [{ suffix: "?by=destination&name=web" }],
   "/v1/connect/intentions/check": [{ suffix: "?source=api&destination=web" }],

@@ -13,6 +13,7 @@ import { debug } from "./commands/debug/index.ts";
 import { event } from "./commands/event.ts";
 import { exec } from "./commands/exec.ts";
 import { forceLeave } from "./commands/force-leave.ts";
+import { historyCommands } from "./commands/history/index.ts";
 import { info } from "./commands/info.ts";
 import { intentions } from "./commands/intention.ts";
 import { join } from "./commands/join.ts";
@@ -74,6 +75,7 @@ export const commandTable: readonly Command[] = [
   event,
   exec,
   forceLeave,
+  ...historyCommands,
   info,
   ...intentions,
   join,

@@ -4,9 +4,11 @@ import type { Client } from "../client/client.ts";
 import type { ReadOptions } from "../client/transport.ts";
 import type { FlagSpec, FlagValues } from "../config/flags.ts";
 import { utf8 } from "../util/bytes.ts";
+import { formatMoment, parseAgeMs } from "../util/moment.ts";
 import { CliError, UsageError } from "./cli-error.ts";
 import { connect } from "./connection.ts";
 import type { CliIo } from "./io.ts";
+import { parseLocalMoment } from "./moment.ts";
 
 export { CliError, UsageError } from "./cli-error.ts";
 
@@ -26,6 +28,10 @@ export interface Command {
   readonly flags?: readonly FlagSpec[];
   /** The command talks to an agent, so it also takes the connection flags. */
   readonly http?: boolean;
+  /** It only reads data that the journal keeps, so it also takes `-at`. */
+  readonly past?: boolean;
+  /** Flags may also follow the operands. */
+  readonly flagsAnywhere?: boolean;
   /** Arguments after the first operand belong to another program, so `-h` there does not print help. */
   readonly passthrough?: boolean;
   /** Skips flag parsing and passes every argument in `args`. */
@@ -40,9 +46,11 @@ export interface Command {
 export class Invocation {
   readonly io: CliIo;
   readonly flags: FlagValues;
+  readonly #readsPast: boolean;
   #client: Promise<Client> | null = null;
 
-  constructor(io: CliIo, flags: FlagValues) {
+  constructor(io: CliIo, flags: FlagValues, readsPast: boolean = false) {
+    this.#readsPast = readsPast;
     this.io = io;
     this.flags = flags;
   }
@@ -93,9 +101,18 @@ export class Invocation {
     return operand.startsWith("@") ? this.readFile(operand.slice(1)) : utf8(operand);
   }
 
-  /** The read options implied by `-stale`. */
+  /** The read options implied by `-stale` and `-at`. */
   get reads(): ReadOptions {
-    return this.flags.bool("stale") ? { consistency: "stale" } : {};
+    const at = this.#readsPast ? this.moment("at") : undefined;
+    return { ...(this.flags.bool("stale") && { consistency: "stale" }), ...(at !== undefined && { at }) };
+  }
+
+  /** A flag's moment as the API takes it, or undefined without the flag. @throws OperationalError if it is invalid. */
+  moment(flag: string): string | undefined {
+    if (!this.flags.has(flag)) return undefined;
+    const given = this.flags.string(flag);
+    // An age is left to the server, in case this machine's clock is off.
+    return parseAgeMs(given) === null ? formatMoment(parseLocalMoment(given, this.io.wall())) : given;
   }
 
   /** Runs `act` with a signal that aborts when the user interrupts the command. */

@@ -1,13 +1,12 @@
 // Generates the `-help` output from the command table.
-import type { FlagSpec } from "../config/flags.ts";
-import { usageText } from "../config/flags.ts";
-import type { Command } from "./command.ts";
-import { program } from "./command.ts";
+import { type FlagSpec, usageText } from "../config/flags.ts";
+import { type Command, program } from "./command.ts";
 import { connectionFlags } from "./connection.ts";
+import { atFlag } from "./moment.ts";
 
 /** All flags a command takes. */
 export function flagsOf(command: Command): readonly FlagSpec[] {
-  const own = command.flags ?? [];
+  const own = [...(command.flags ?? []), ...(command.past ? [atFlag] : [])];
   return command.http ? [...own, ...connectionFlags] : own;
 }
 

@@ -1,5 +1,6 @@
 // Moments on the command line, where times are local.
-import { parseMoment, type Moment } from "../util/moment.ts";
+import type { FlagSpec } from "../config/flags.ts";
+import { type Moment, parseMoment } from "../util/moment.ts";
 
 const localZone = (atMs: number): number => -new Date(atMs).getTimezoneOffset() * 60_000;
 
@@ -12,3 +13,11 @@ export function parseLocalMoment(text: string, nowMs: number): Moment {
 export function localTime(atMs: number): string {
   return new Date(atMs + localZone(atMs)).toISOString().slice(0, 19).replace("T", " ");
 }
+
+/** The flag of the commands that can read the past. */
+export const atFlag: FlagSpec = {
+  name: "at",
+  type: "string",
+  placeholder: "moment",
+  usage: 'Read an earlier state: at an index, an age (10m) or a time (03:14, "2026-12-24 03:14").',
+};

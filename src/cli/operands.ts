@@ -1,8 +1,7 @@
 // Checks the operand count against the command's usage line, where "..." means any number. This stops a command from
 // silently ignoring an undocumented operand.
-import type { FlagSpec } from "../config/flags.ts";
-import type { Command } from "./command.ts";
-import { program } from "./command.ts";
+import { type FlagSpec, parseFlags } from "../config/flags.ts";
+import { type Command, program } from "./command.ts";
 
 /** Returns an error message if there are too many operands or a flag follows them, otherwise null. */
 export function operandsFault(command: Command, flags: readonly FlagSpec[], words: readonly string[]): string | null {
@@ -21,4 +20,20 @@ export function operandsFault(command: Command, flags: readonly FlagSpec[], word
   const fault = `Too many arguments (expected ${expected}, got ${words.length})`;
   if (flag !== undefined) return `${fault}\n${first}`;
   return /DATA|PAYLOAD/.test(operands) ? `${fault}. Text with spaces needs quotes.` : fault;
+}
+
+/** Moves the flags in front of the operands. If a flag is invalid, so is the result. */
+export function flagsFirst(specs: readonly FlagSpec[], words: readonly string[]): readonly string[] {
+  const flags: string[] = [];
+  const operands: string[] = [];
+  for (let rest = words; rest.length > 0;) {
+    const parsed = parseFlags(specs, rest);
+    if ("error" in parsed) return rest;
+    const { args } = parsed.flags;
+    flags.push(...rest.slice(0, rest.length - args.length));
+    if (flags.at(-1) === "--") return [...flags, ...operands, ...args];
+    operands.push(...args.slice(0, 1));
+    rest = args.slice(1);
+  }
+  return [...flags, ...operands];
 }

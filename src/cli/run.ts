@@ -3,14 +3,13 @@
 import { ClientError } from "../client/transport.ts";
 import { FlagValues, parseFlags } from "../config/flags.ts";
 import { OperationalError } from "../types/error.ts";
-import type { Command } from "./command.ts";
-import { CliError, Invocation, UsageError } from "./command.ts";
 import { commandTable } from "./command-table.ts";
+import { CliError, type Command, Invocation, UsageError } from "./command.ts";
 import { versionText } from "./commands/version.ts";
 import { errorText } from "./error-text.ts";
 import { commandHelp, flagsOf, helpHint, programHelp } from "./help.ts";
 import type { CliIo } from "./io.ts";
-import { operandsFault } from "./operands.ts";
+import { flagsFirst, operandsFault } from "./operands.ts";
 import { findCommand, misplacedFlag, unknownCommand } from "./suggest.ts";
 
 const NO_SUCH_COMMAND = 127;
@@ -57,7 +56,9 @@ async function runCommand(
     io.stdout(help());
     return 0;
   }
-  const parsed = command.raw ? { flags: new FlagValues(new Map(), words) } : parseFlags(flagsOf(command), words);
+  const parsed = command.raw
+    ? { flags: new FlagValues(new Map(), words) }
+    : parseFlags(flagsOf(command), command.flagsAnywhere ? flagsFirst(flagsOf(command), words) : words);
   const wanted = "error" in parsed ? parsed.help : !command.passthrough && !command.raw && asksHelp(parsed.flags.args);
   if (wanted) {
     io.stdout(help());
@@ -69,7 +70,7 @@ async function runCommand(
     return 1;
   }
   try {
-    return await command.run(new Invocation(io, parsed.flags));
+    return await command.run(new Invocation(io, parsed.flags, command.past));
   } catch (error) {
     if (error instanceof UsageError) io.stderr(`${error.message}\n${helpHint(command)}\n`);
     else if (error instanceof CliError || error instanceof OperationalError) io.stderr(`${error.message}\n`);

@@ -13,6 +13,7 @@ export type { CoordinateArea } from "./coordinate.ts";
 export type { EventArea, EventFilters } from "./event.ts";
 export type { IntentionArea, IntentionInput, IntentionPair } from "./intention.ts";
 export type { Intention } from "../types/intention.ts";
+export type { HistoryArea, HistoryOptions } from "./history.ts";
 export type { KeyringOptions, OperatorArea } from "./operator.ts";
 export type { QueryAdminArea, QueryDefinition } from "./query-admin.ts";
 export type { PreparedQuery } from "../types/records.ts";

@@ -9,6 +9,7 @@ import { coordinateArea, type CoordinateArea } from "./coordinate.ts";
 import { type Client as EdgeClient, type ClientOptions, createClient as createEdgeClient } from "./edge.ts";
 import { eventArea, type EventArea } from "./event.ts";
 import { intentionArea, type IntentionArea } from "./intention.ts";
+import { historyArea, type HistoryArea } from "./history.ts";
 import { operatorArea, type OperatorArea } from "./operator.ts";
 import { queryAdminArea, type QueryAdminArea } from "./query-admin.ts";
 import type { QueryArea } from "./query.ts";
@@ -21,6 +22,7 @@ export interface Client extends EdgeClient {
   readonly acl: AclArea;
   readonly ca: CaArea;
   readonly changes: ChangesArea;
+  readonly history: HistoryArea;
   readonly event: EventArea;
   readonly config: ConfigArea;
   readonly intention: IntentionArea;
@@ -40,6 +42,7 @@ export function createClient(options: ClientOptions = {}): Client {
     acl: aclArea(transport),
     ca: caArea(transport),
     changes: changesArea(transport),
+    history: historyArea(transport),
     event: eventArea(transport),
     config: configArea(transport),
     intention: intentionArea(transport),

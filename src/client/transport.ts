@@ -1,5 +1,6 @@
 // The HTTP layer under all client methods: the common parameters, response headers and errors of Consul's API
 // (https://developer.hashicorp.com/consul/api-docs/features/blocking).
+import type { ErrorOptions } from "../types/error.ts";
 import type { Uint64 } from "../types/records.ts";
 import { parseJson, stringifyJson } from "./json.ts";
 
@@ -39,6 +40,8 @@ export interface ReadOptions extends RequestOptions {
   index?: Uint64;
   /** How long to block, such as "30s". Consul's default is "5m". */
   wait?: string;
+  /** Reads an earlier state: at an index, an RFC 3339 time, or an age such as "10m". Consul does not support it. */
+  at?: string | number;
   /** A filter expression that entries must match. */
   filter?: string;
   /** Sorts by distance from this node. "_agent" means the agent's node. */
@@ -142,8 +145,12 @@ export class Transport {
         cause: error,
       });
     }
-    if (response.ok || request.outcomes?.includes(response.status)) return response;
-    throw new ClientError(response.status, (await response.text()).trim());
+    if (!response.ok && !request.outcomes?.includes(response.status))
+      throw new ClientError(response.status, (await response.text()).trim());
+    // Consul and version 0.1.0 ignore `at`, and answer for the present.
+    if (options.at === undefined || response.headers.has("X-Proconsul-At")) return response;
+    await response.text();
+    throw new ClientError(501, "the agent cannot read the past");
   }
 
   /** Sends a GET and parses the JSON. If `missing` is given, it is the value for a 404. */
@@ -177,6 +184,7 @@ function queryString(query: Query = {}, options: ReadOptions): string {
     cached,
     index,
     wait,
+    at: options.at,
     filter,
     near,
     "node-meta": Object.entries(nodeMeta).map(([name, value]) => `${name}:${value}`),

@@ -26,6 +26,7 @@ import {
 import { connectConfig } from "./connect.ts";
 import { definitionsOf } from "./definitions/definitions.ts";
 import { enrolmentConfig } from "./enrolment.ts";
+import { journalConfig } from "./journal.ts";
 import { kvReplicationOf } from "./kv-replication.ts";
 import { parseLogLevel } from "./log-level.ts";
 import { type ConfigSource, type EnterpriseKeys, mergeSources } from "./merge.ts";
@@ -213,6 +214,7 @@ function assemble({ reader, hostname, dev, ports, addresses: resolved, resolver,
     disableRemoteExec: reader.bool("disable_remote_exec"),
 
     acl: aclConfig(reader),
+    journal: journalConfig(reader, dev),
     auditSinks: auditSinksOf(reader),
     tls: tlsConfig(reader),
     serverName: reader.string("server_name"),

@@ -8,6 +8,7 @@ import type { ConnectConfig } from "./connect.ts";
 import type { CheckDefinition, ServiceDefinition } from "./definitions/service-definition.ts";
 import type { WatchDefinition } from "./definitions/watch-definition.ts";
 import type { EnrolmentConfig } from "./enrolment.ts";
+import type { JournalConfig } from "./journal.ts";
 import type { LogLevel } from "./log-level.ts";
 import type { MigrationConfig } from "./migration.ts";
 import type { Settings } from "./settings.ts";
@@ -396,6 +397,7 @@ export interface AgentConfig {
 
   // Security
   acl: AclConfig;
+  journal: JournalConfig;
   /** Empty while the audit log is off. */
   auditSinks: RotatedFileOptions[];
   tls: {

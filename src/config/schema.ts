@@ -1,51 +1,9 @@
 // Every agent configuration key: its type, default, `-dev` value, whether it is reloadable, and whether this build
 // supports it. When you implement a key, change its row to `supported`.
 // https://developer.hashicorp.com/consul/docs/reference/agent/configuration-file
+import type { KeySpec, KeyType, Support } from "./key-spec.ts";
 
-/**
- * `duration` is a string such as "1m30s", never a number. `strings` is a list of strings. `string-map` and `any-map`
- * are objects with user-defined keys; `any-maps` is a list of objects. `service` and `check` are definitions (see
- * service-definition.ts), and their plurals are lists.
- */
-export type KeyType =
-  | "bool"
-  | "int"
-  | "float"
-  | "string"
-  | "duration"
-  | "strings"
-  | "string-map"
-  | "any-map"
-  | "any-maps"
-  | "service"
-  | "services"
-  | "check"
-  | "checks";
-
-/**
- * - `supported`: works as Consul documents it.
- * - `accepted`: validated, then ignored with a warning.
- * - `fixed`: parsed, then overridden by a built-in value, as in Consul.
- * - `enterprise`: belongs to Consul Enterprise.
- */
-export type Support = "supported" | "accepted" | "fixed" | "enterprise";
-
-export interface KeySpec {
-  /** Dotted, as in messages: `dns_config.max_stale`. */
-  path: string;
-  type: KeyType;
-  support: Support;
-  /** True when `reload` and SIGHUP apply a change. */
-  reloadable: boolean;
-  /** The default, as it would be written in a file. Undefined if leaving the key unset has its own meaning. */
-  default?: boolean | number | string;
-  /** The value under `-dev`, where it differs. */
-  dev?: boolean | number | string;
-  /** The replacement for a deprecated key. Setting the deprecated key produces a warning. */
-  replacedBy?: string;
-  /** The values of this `string-map` are durations. */
-  durations?: true;
-}
+export type * from "./key-spec.ts";
 
 interface RowOptions {
   default?: boolean | number | string;
@@ -345,6 +303,8 @@ add(acl, "acl.tokens.", "string", {
   initial_management: {},
   ...names("default agent agent_recovery replication config_file_service_registration dns", { reload }),
 });
+add("supported", "journal.", "string", { keep: { default: "90d" }, max_size: {} });
+add("supported", "journal.", "strings", { exclude: {} });
 add("supported", "audit.", "bool", { enabled: {} });
 add("supported", "audit.", "any-maps", { sink: {} });
 add("accepted", "audit.", "bool", { rpc_enabled: {} });

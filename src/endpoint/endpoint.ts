@@ -2,6 +2,7 @@
 // action works on an agent. Each has a name, so that it can be forwarded, and declares the permissions that it needs.
 import type { Asker, Need, Rights } from "../acl/rights.ts";
 import type { Author, Command, CommandResult, WriteName } from "../state/command.ts";
+import type { JournalView } from "../state/journal.ts";
 import type { Read } from "../state/read.ts";
 import type { StateStore } from "../state/store.ts";
 import type { Session } from "../types/records.ts";
@@ -51,7 +52,22 @@ export interface QueryEndpoint<A, R> extends Guarded<A, R, StateStore> {
   run(state: StateStore, args: A): Read<R>;
   /** The cache key: requests with equal keys share one answer. Null if the answer should not be cached. */
   key(args: A): string | null;
+  /** Reads the journal, in place of `run`. See `onlySearches`. */
+  readonly search?: {
+    /** For a short read, which need not queue: the index above which it needs rows. */
+    after?(args: A): number;
+    /** @param rights only for deciding where a page ends. `visible` still filters the result. */
+    run(journal: JournalView, args: A, state: StateStore, rights: Rights): Promise<R>;
+  };
 }
+
+/** The `run` and `key` of a query that has a `search`. */
+export const onlySearches: { run(): never; key(): null } = {
+  run() {
+    throw new Error("this query reads the journal, not the store");
+  },
+  key: () => null,
+};
 
 /** Changes the replicated store through the log. Runs on the leader. */
 export interface CommandEndpoint<A, R> extends Guarded<A, R, StateStore> {

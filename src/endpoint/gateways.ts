@@ -118,7 +118,7 @@ export const healthIngress: QueryEndpoint<HealthServiceArgs, readonly InstanceHe
     const reads = [...gateways].map((service) => healthService.run(state, { ...args, service, near: "" }));
     const instances = reads.flatMap(({ value }) => value);
     return joined(
-      byDistance(state, instances, args.near, (each) => each.Node.Node),
+      args.near === "" ? instances : byDistance(state, instances, args.near, (each) => each.Node.Node),
       links,
       ...reads,
     );

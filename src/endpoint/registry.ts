@@ -14,6 +14,7 @@ import * as coordinate from "./coordinate.ts";
 import * as federation from "./federation.ts";
 import * as gateways from "./gateways.ts";
 import * as health from "./health.ts";
+import * as history from "./history.ts";
 import * as intention from "./intention.ts";
 import * as intentionWrite from "./intention-write.ts";
 import * as journal from "./journal.ts";
@@ -56,6 +57,7 @@ const areas: readonly object[] = [
   federation,
   gateways,
   health,
+  history,
   intention,
   intentionWrite,
   journal,

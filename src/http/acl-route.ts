@@ -7,7 +7,7 @@ import type { Context } from "./context.ts";
 import { HttpError } from "./errors.ts";
 import type { Encoding } from "./json-encoding.ts";
 import { jsonReply, type Reply, textReply } from "./reply.ts";
-import { type Method, READ_PARAMS, type RouteRow } from "./route-table.ts";
+import { type Method, PRESENT_PARAMS, READ_PARAMS, type RouteRow } from "./route-table.ts";
 
 /** Builds a row from a line such as `GET policy/:policy`. The path is relative to /v1/acl. */
 export function aclRoute(
@@ -47,7 +47,9 @@ export function aclReadRoute(
         : error;
     }
   };
-  return aclRoute(`GET ${path}`, summary, read, [...params, ...READ_PARAMS]);
+  // Tokens and auth methods hold secrets, so the journal cannot rebuild them.
+  const hasPast = !/token|auth-method/.test(path);
+  return aclRoute(`GET ${path}`, summary, read, [...params, ...(hasPast ? READ_PARAMS : PRESENT_PARAMS)]);
 }
 
 /** Encodes one record, or Consul's reply for a missing one. */

@@ -13,8 +13,9 @@ import { Guard } from "./guard.ts";
 import { acceptsGzip, gzipped, isLarge } from "./gzip.ts";
 import { frontReply } from "./migration.ts";
 import { isPagePath, pageReply } from "./page.ts";
+import { handleAt } from "./past.ts";
 import { QueryString } from "./query-string.ts";
-import { type KeptReply, HttpReplyCache } from "./reply-cache.ts";
+import { HttpReplyCache, type KeptReply } from "./reply-cache.ts";
 import {
   agedReply,
   AgedReply,
@@ -204,14 +205,16 @@ export class HttpApp {
         );
         refuseEnterprise(context);
         if (resolver !== null && question >= 0 && context.query.has("token")) resolver.warnings.tokenInQuery();
-        if (isRelayed && migration.isInFront) return this.#fromConsul(context, found, startedMs);
-        if (isRelayed) relayable = context;
-        const answer = row.handle(context);
+        // Consul would ignore `?at=` and answer for the present, so such a request is never relayed.
+        const isPast = question >= 0 && context.query.has("at");
+        if (isRelayed && !isPast && migration.isInFront) return this.#fromConsul(context, found, startedMs);
+        if (isRelayed && !isPast) relayable = context;
+        const answer = isPast ? handleAt(row, context) : row.handle(context);
         if (answer instanceof Promise)
           return answer.then(
             (late) => this.#answered(context, late, metrics, startedMs),
             (error) =>
-              isRelayed && isMigrating(error)
+              relayable !== null && isMigrating(error)
                 ? this.#fromConsul(context, found, startedMs)
                 : this.#failed(request, error, metrics, startedMs),
           );

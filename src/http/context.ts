@@ -5,6 +5,7 @@ import { isSameSecret } from "../agent/acl/secret-cache.ts";
 import type { Agent } from "../agent/agent.ts";
 import { enterpriseSuffix } from "../config/definitions/definition-decoder.ts";
 import type { CommandEndpoint, QueryEndpoint } from "../endpoint/endpoint.ts";
+import { noPast } from "../endpoint/past.ts";
 import type { Platform } from "../platform.ts";
 import type { ActionEndpoint } from "../rpc/action.ts";
 import {
@@ -25,6 +26,7 @@ import { parseJsonBody, stringifyJson } from "../util/json.ts";
 import { cachedReply, cacheUse } from "./cache-control.ts";
 import { HttpError } from "./errors.ts";
 import { asIs, type Encoding } from "./json-encoding.ts";
+import type { PastRequest } from "./past.ts";
 import type { QueryString } from "./query-string.ts";
 import { readOptionsOf } from "./read-options.ts";
 import { agedReply, emptyReply, jsonReply, LAST_CONTACT, prepared, type Reply, SharedReply } from "./reply.ts";
@@ -53,6 +55,8 @@ export class Context implements Origin {
   readonly tail: string;
   /** Set by a read whose reply the app may cache by target. Each reuse must satisfy `consistency`. */
   kept: { readonly shared: SharedRead<unknown>; readonly consistency: Consistency } | null = null;
+  /** Set if the request has `?at=`. */
+  past: PastRequest | null = null;
   readonly #tokens: Agent["tokens"];
   /** Kept because a migration can make a request run twice. */
   #body: Promise<Uint8Array> | null = null;
@@ -178,7 +182,8 @@ export class Context implements Origin {
     args: A,
     read: QueryOptions = this.queryOptions(),
   ): Answer<R> | Promise<Answer<R>> {
-    return this.agent.route.query(newRequest(endpoint, args, this, read));
+    const request = newRequest(endpoint, args, this, read);
+    return this.past === null ? this.agent.route.query(request) : this.past.query(this.agent.route, request);
   }
 
   /** Runs an action. */
@@ -204,6 +209,7 @@ export class Context implements Origin {
 
   /** Runs a command. */
   command<A, R>(endpoint: CommandEndpoint<A, R>, args: A, read?: QueryOptions): R | Promise<R> {
+    if (this.past !== null) throw noPast();
     return this.agent.route.command(newRequest(endpoint, args, this, read));
   }
 

@@ -9,7 +9,7 @@ import type { Context } from "./context.ts";
 import { knownDatacenters } from "./datacenters.ts";
 import { jsonEncoding } from "./json-encoding.ts";
 import { emptyReply, type Reply } from "./reply.ts";
-import { READ_PARAMS, type RouteRow } from "./route-table.ts";
+import { PRESENT_PARAMS, type RouteRow } from "./route-table.ts";
 
 export const coordinateRoutes: readonly RouteRow[] = [
   {
@@ -22,7 +22,7 @@ export const coordinateRoutes: readonly RouteRow[] = [
   {
     method: "GET",
     path: "/v1/coordinate/nodes",
-    params: ["segment", ...READ_PARAMS],
+    params: ["segment", ...PRESENT_PARAMS],
     summary: "Lists the coordinates of all nodes",
     handle: ifEnabled((c) => c.readJson(coordinateNodes, c.query.get("segment") ?? "")),
   },
@@ -30,7 +30,7 @@ export const coordinateRoutes: readonly RouteRow[] = [
     method: "GET",
     path: "/v1/coordinate/node/*",
     tail: "node",
-    params: ["segment", ...READ_PARAMS],
+    params: ["segment", ...PRESENT_PARAMS],
     summary: "Reads the coordinates of a node",
     handle: ifEnabled(readNode),
   },

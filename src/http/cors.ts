@@ -14,6 +14,7 @@ const EXPOSED = [
   "X-Consul-LastContact",
   "X-Consul-Reason",
   "X-Consul-Results-Filtered-By-ACLs",
+  "X-Proconsul-At",
 ].join(", ");
 /** How long a browser may cache a preflight reply. */
 const REMEMBERED_SECONDS = "600";

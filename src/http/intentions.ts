@@ -55,7 +55,7 @@ export const intentionRoutes: readonly RouteRow[] = [
   {
     method: "GET",
     path: `${PATH}/check`,
-    params: [...PAIR, "source-type"],
+    params: [...PAIR, "source-type", "at"],
     summary: "Tells whether a source may connect to a destination",
     handle: withMesh(check),
   },

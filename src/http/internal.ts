@@ -28,7 +28,7 @@ import type { Context } from "./context.ts";
 import { type Encoding, jsonEncoding } from "./json-encoding.ts";
 import { meshSettingsOf } from "./mesh-settings.ts";
 import { jsonReply, type Reply } from "./reply.ts";
-import { READ_PARAMS, type RouteRow } from "./route-table.ts";
+import { PRESENT_PARAMS, READ_PARAMS, type RouteRow } from "./route-table.ts";
 
 export const internalRoutes: readonly RouteRow[] = [
   {
@@ -104,14 +104,14 @@ export const internalRoutes: readonly RouteRow[] = [
   {
     method: "GET",
     path: "/v1/internal/federation-states",
-    params: READ_PARAMS,
+    params: PRESENT_PARAMS,
     summary: "Lists mesh gateway federation states (always empty: the mesh is not supported)",
     handle: (c) => forOperators(c, []),
   },
   {
     method: "GET",
     path: "/v1/internal/federation-states/mesh-gateways",
-    params: READ_PARAMS,
+    params: PRESENT_PARAMS,
     summary: "Lists the mesh gateways of each datacenter (always empty: the mesh is not supported)",
     handle: (c) => forOperators(c, {}),
   },
@@ -119,7 +119,7 @@ export const internalRoutes: readonly RouteRow[] = [
     method: "GET",
     path: "/v1/internal/federation-state/*",
     tail: "datacenter",
-    params: READ_PARAMS,
+    params: PRESENT_PARAMS,
     summary: "Reads a datacenter's federation state (always 404: the mesh is not supported)",
     handle: async (c) => {
       await c.act(authorize, [toRead("operator")]);

@@ -72,7 +72,7 @@ export const operatorRoutes: readonly RouteRow[] = [
   {
     method: "GET",
     path: "/v1/operator/autopilot/configuration",
-    params: ["stale"],
+    params: ["stale", "at"],
     summary: "Reads the autopilot configuration",
     handle: getAutopilot,
   },
@@ -258,6 +258,8 @@ function getUsage(c: Context): Reply | Promise<Reply> {
   const datacenter = c.datacenter === "" ? c.agent.datacenter : c.datacenter;
   const effective = { effectiveConsistency: true };
   if (!c.query.has("global")) return c.read(operatorUsage, null, usage([[datacenter]], c.pretty), effective);
+  if (c.past !== null)
+    throw new OperationalError("invalid-request", "Cannot specify ?at with ?global: ask each datacenter");
   const counts: Counts[] = [[datacenter]];
   return c.readFrom(
     async (options) => {

@@ -1,7 +1,10 @@
 // /v1/query: https://developer.hashicorp.com/consul/api-docs/query.
 import { executeQuery } from "../agent/serving/prepared-queries.ts";
 import { healthShape } from "../endpoint/health.ts";
+import { noPast } from "../endpoint/past.ts";
+import { hasFailover } from "../endpoint/query-failover.ts";
 import {
+  type ExecuteArgs,
   queryCreate,
   queryDelete,
   type QueryDraft,
@@ -12,7 +15,9 @@ import {
   queryList,
   queryUpdate,
 } from "../endpoint/query.ts";
+import type { Answer, QueryOptions } from "../rpc/answer.ts";
 import { newRequest } from "../rpc/request.ts";
+import { notKept } from "../state/journal.ts";
 import { OperationalError } from "../types/error.ts";
 import type { PreparedQuery } from "../types/records.ts";
 import { bool, type Decoder, int, list, map, nullable, string } from "../util/decode.ts";
@@ -148,7 +153,10 @@ function execute(c: Context, idOrName: string): Reply | Promise<Reply> {
   const args = { idOrName, near: c.query.get("near") ?? "", agent: c.agent.config.nodeName, connect };
   // Each reply is shuffled, so only the instances are cached, not the reply.
   return c.readFrom(
-    (options) => executeQuery(c.agent.route, newRequest(queryExecute, args, c, options), clientAddress(c)),
+    (options) =>
+      c.past !== null
+        ? executeAt(c, args, options)
+        : executeQuery(c.agent.route, newRequest(queryExecute, args, c, options), clientAddress(c)),
     withWanAddresses<QueryExecution>(
       c,
       {
@@ -164,6 +172,17 @@ function execute(c: Context, idOrName: string): Reply | Promise<Reply> {
       (execution, datacenter) => ({ ...execution, nodes: instancesSeenFrom(execution.nodes, datacenter) }),
     ),
     { ...CATALOG, shared: false, cacheControl: true },
+  );
+}
+
+/** Failover and distances are not in the journal, so a query that needs them is refused. */
+async function executeAt(c: Context, args: ExecuteArgs, options: QueryOptions): Promise<Answer<QueryExecution>> {
+  const answer = await c.ask(queryExecute, args, options);
+  const { query, nodes } = answer.shared.read.value;
+  if ((args.near || query.Service.Near) === "_ip") throw noPast();
+  if (nodes.length > 0 || !hasFailover(query.Service.Failover)) return answer;
+  throw notKept(
+    "The query had no instances in this datacenter then, and the journal does not know where it failed over",
   );
 }
 

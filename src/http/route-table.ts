@@ -17,7 +17,17 @@ export interface RouteRow {
   handle(context: Context): Reply | Promise<Reply>;
 }
 
-/** The parameters that every read of replicated state takes. */
-export const READ_PARAMS: readonly string[] = ["index", "wait", "stale", "consistent", "leader", "cached", "max_stale"];
+/** The parameters of a read of replicated state that has no past. */
+export const PRESENT_PARAMS: readonly string[] = [
+  "index",
+  "wait",
+  "stale",
+  "consistent",
+  "leader",
+  "cached",
+  "max_stale",
+];
+/** The parameters that other reads of replicated state take. */
+export const READ_PARAMS: readonly string[] = [...PRESENT_PARAMS, "at"];
 /** The parameters that catalog and health lists take. */
 export const LIST_PARAMS: readonly string[] = ["near", "node-meta", "filter", ...READ_PARAMS];

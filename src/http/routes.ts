@@ -12,6 +12,7 @@ import { diagnosticRoutes } from "./diagnostics.ts";
 import { eventRoutes } from "./event.ts";
 import { federationRoutes } from "./federation.ts";
 import { healthRoutes } from "./health.ts";
+import { historyRoutes } from "./history.ts";
 import { intentionRoutes } from "./intentions.ts";
 import { internalRoutes } from "./internal.ts";
 import { kvRoutes } from "./kv.ts";
@@ -42,6 +43,7 @@ export const routes: readonly RouteRow[] = [
   ...sessionRoutes,
   ...txnRoutes,
   ...watchRoutes,
+  ...historyRoutes,
   ...eventRoutes,
   ...coordinateRoutes,
   ...queryRoutes,

@@ -25,7 +25,7 @@ export const txnRoutes: readonly RouteRow[] = [
   {
     method: "PUT",
     path: "/v1/txn",
-    params: ["stale", "consistent"],
+    params: ["stale", "consistent", "at"],
     summary: "Runs up to 128 operations atomically",
     handle: run,
   },

@@ -1,30 +1,19 @@
 // /v1/watch/changes: the journal as a stream. Its state is the most recent rows, and each change adds more.
-import { journalPage, type JournalPage, type PlacedRow, timeOf } from "../endpoint/journal.ts";
+import { timeOf } from "../endpoint/journal-rows.ts";
+import { journalPage, type JournalPage, type PlacedRow } from "../endpoint/journal.ts";
 import type { Answer } from "../rpc/answer.ts";
 import { OperationalError } from "../types/error.ts";
-import type { JournalKind, JournalRow } from "../types/journal.ts";
-import { encodeBase64 } from "../util/base64.ts";
+import type { JournalRow } from "../types/journal.ts";
 import { stringifyJson } from "../util/json.ts";
 import { type FeedStep, type Followed, type Place, putRow } from "./change-feed.ts";
 import type { Context } from "./context.ts";
+import { isUnblocked, kindsOf, limitOf } from "./journal-selection.ts";
 import { continues, ensureHistoryId, Querier } from "./watch-querier.ts";
 
 const LIMIT_DEFAULT = 1000;
-const LIMIT_MAX = 10_000;
+/** A stream reads back at most this many pages: about 10,000 small rows. */
+const PAGES_MAX = 17;
 const NEWEST = Number.MAX_SAFE_INTEGER;
-
-/** Where the API shows each kind, for `block_endpoints`. */
-const AREAS: Readonly<Record<JournalKind, string>> = {
-  kv: "/v1/kv/",
-  node: "/v1/catalog/node",
-  service: "/v1/catalog/service",
-  check: "/v1/health/",
-  session: "/v1/session/",
-  config: "/v1/config/",
-  token: "/v1/acl/token",
-  policy: "/v1/acl/polic",
-  role: "/v1/acl/role",
-};
 
 /** The journal, as one request follows it. */
 export class FollowedJournal implements Followed {
@@ -38,7 +27,7 @@ export class FollowedJournal implements Followed {
     this.#context = c;
     this.#querier = new Querier(c);
     this.#isWanted = selectionOf(c);
-    this.#limit = limitOf(c);
+    this.#limit = limitOf(c, LIMIT_DEFAULT);
   }
 
   get lastContactMs(): number {
@@ -49,9 +38,9 @@ export class FollowedJournal implements Followed {
     let answer = await this.#page(0, NEWEST, 0, signal);
     if (answer.shared.read.value.identity === "" && (await ensureHistoryId(this.#context)))
       answer = await this.#page(0, NEWEST, 0, signal);
-    const { rows, from, start, place, isFiltered } = await this.#readBack(answer, 0, this.#limit, signal);
+    const { rows, from, fromMs, place, isFiltered } = await this.#readBack(answer, 0, this.#limit, signal);
     const cut = rows.splice(0, Math.max(0, rows.length - this.#limit)).at(-1);
-    const begins = { Index: cut?.Index ?? from, Time: cut?.Time ?? timeOf(start.atMs) };
+    const begins = { Index: cut?.Index ?? from, Time: cut?.Time ?? timeOf(fromMs) };
     const filtered = this.#context.filterHeaders({ isFiltered }).length > 0 ? `,"Filtered":true` : "";
     return { place, rows: rows.map(rowText), fields: `,"Begins":${stringifyJson(begins, false)}${filtered}` };
   }
@@ -80,7 +69,11 @@ export class FollowedJournal implements Followed {
     let rows = page.rows.filter(this.#isWanted);
     let isFiltered = newest.shared.isFiltered === true;
     let { from } = page;
-    while (from > Math.max(after, page.start.index) && rows.length <= limit) {
+    for (
+      let pages = 1;
+      pages < PAGES_MAX && from > Math.max(after, page.start.index) && rows.length <= limit;
+      pages++
+    ) {
       const answer = await this.#page(after, from, 0, signal);
       page = answer.shared.read.value;
       // Another server may have answered, and it may be behind.
@@ -90,7 +83,7 @@ export class FollowedJournal implements Followed {
       isFiltered ||= answer.shared.isFiltered === true;
       from = Math.min(from, page.from);
     }
-    return { rows, from, start: page.start, place, isFiltered };
+    return { rows, from, fromMs: page.fromMs, place, isFiltered };
   }
 
   #page(after: number, until: number, waitIndex: number, signal: AbortSignal): Promise<Answer<JournalPage>> {
@@ -98,7 +91,7 @@ export class FollowedJournal implements Followed {
   }
 }
 
-interface Collected extends Pick<JournalPage, "from" | "start"> {
+interface Collected extends Pick<JournalPage, "from" | "fromMs"> {
   readonly rows: PlacedRow[];
   readonly place: Place;
   readonly isFiltered: boolean;
@@ -107,38 +100,13 @@ interface Collected extends Pick<JournalPage, "from" | "start"> {
 const isSameHistory = (answer: Answer<JournalPage>, place: Place): boolean =>
   answer.shared.read.value.identity === place.identity && continues(answer, place);
 
-function limitOf({ query }: Context): number {
-  const limit = query.get("limit") ?? String(LIMIT_DEFAULT);
-  if (/^\d+$/.test(limit) && Number(limit) <= LIMIT_MAX) return Number(limit);
-  throw new OperationalError("invalid-request", `Invalid limit: use a number from 0 to ${LIMIT_MAX}`);
-}
-
-function selectionOf({ query, agent }: Context): (row: JournalRow) => boolean {
-  const known = Object.keys(AREAS);
-  const kinds = query.has("kind") ? query.all("kind") : known;
-  if (!kinds.every((kind) => known.includes(kind)))
-    throw new OperationalError("invalid-request", `Invalid kind: use one of ${known.join(", ")}`);
-  const prefix = query.get("prefix") ?? "";
-  const blocked = agent.config.httpConfig.blockEndpoints.map((path) => path.replace(/^\/v1\/watch\//, "/v1/"));
-  return (row) => kinds.includes(row.Kind) && row.Key.startsWith(prefix) && !blocked.some((path) => hides(path, row));
-}
-
-/**
- * Whether a blocked path hides a row. Keys and configuration entries are matched by their own API paths. A row of any
- * other kind is hidden if any part of that kind's API is blocked.
- */
-function hides(blocked: string, { Kind, Key }: JournalRow): boolean {
-  const area = AREAS[Kind];
-  if (Kind === "kv" || Kind === "config") return (area + Key).startsWith(blocked);
-  return area.startsWith(blocked) || blocked.startsWith(area);
+function selectionOf(c: Context): (row: JournalRow) => boolean {
+  const kinds = kindsOf(c);
+  const prefix = c.query.get("prefix") ?? "";
+  const isShown = isUnblocked(c);
+  return (row) => (kinds.length === 0 || kinds.includes(row.Kind)) && row.Key.startsWith(prefix) && isShown(row);
 }
 
 function rowText({ Position, ...row }: PlacedRow): string {
-  const shown = row.Kind === "kv" ? { ...row, Before: entryShape(row.Before), After: entryShape(row.After) } : row;
-  return putRow(`${row.Index}.${Position}`, row.Index, stringifyJson(shown, false));
-}
-
-function entryShape(entry: JournalRow["After"]): JournalRow["After"] {
-  const value = entry?.["Value"];
-  return value instanceof Uint8Array ? { ...entry, Value: value.length === 0 ? null : encodeBase64(value) } : entry;
+  return putRow(`${row.Index}.${Position}`, row.Index, stringifyJson(row, false));
 }

@@ -20,6 +20,8 @@ export interface QueryOptions {
   readonly onGone?: (gone: () => void) => () => void;
   /** Set if a cached answer, which may be out of date, is acceptable. */
   readonly cache?: CacheUse;
+  /** Answer for this earlier moment (util/moment.ts). The answer's index is then that of the moment. */
+  readonly at?: string;
   /** How long to look for a server that answers. The default is `rpc_hold_timeout`. */
   readonly holdMs?: number;
 }

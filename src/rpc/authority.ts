@@ -36,8 +36,6 @@ export interface Authority {
   readonly leading: boolean;
   /** This server is the only one in its group. */
   readonly alone: boolean;
-  /** True if the group's log entries record who requested them. */
-  readonly logsAuthors: boolean;
   readonly reads: {
     /** Milliseconds since this server heard from the leader, or 0 if it leads. */
     readonly lastContactMs: number;

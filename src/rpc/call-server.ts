@@ -10,16 +10,17 @@ import { fromNewerVersion, LEVELS } from "../version.ts";
 import type { ActionEndpoint } from "./action.ts";
 import type { Answer } from "./answer.ts";
 import type { Authority } from "./authority.ts";
+import type { CallDrain } from "./call-drain.ts";
 import {
   BATCH,
   type BatchOutcome,
   FORWARD_PATH,
+  PAST_SUFFIX,
   PING_PATH,
   unknownEndpoint,
   type WireReply,
   type WireRequest,
 } from "./call.ts";
-import type { CallDrain } from "./call-drain.ts";
 import { notLeader } from "./errors.ts";
 import type { Gate } from "./gate.ts";
 import { LEGACY_CALLS, LEGACY_LEADER_PATH, malformedCall } from "./legacy-calls.ts";
@@ -153,7 +154,7 @@ async function answerCall(
     const value = await (isRequestId(id) ? outcomes.once(id, () => drain.run(act), callerOf(host, request)) : act());
     return write({ value: endpoint.wire === undefined ? (value ?? null) : endpoint.wire.pack(value, host.agent) });
   }
-  const { pack } = valueForm(name);
+  const { pack } = valueForm(endpoint.name);
   if (endpoint.kind === "command") {
     const run = (): unknown => drain.run(() => answerer.command(admitted() as CommandRequest<unknown, unknown>));
     if (call.local === true) return write({ value: pack(await run()) });
@@ -173,7 +174,8 @@ async function answerCall(
 /** @throws OperationalError if the call is incomplete, or its endpoint is not available to the caller. */
 function requestOf({ endpoints, admits }: CallServer, call: WireRequest): AnyRequest {
   const { name, args, token = "", datacenter = "", hops = 0, write = null, options, level = 1 } = call;
-  const endpoint = endpoints.get(name);
+  const at = typeof options?.at === "string" && name.endsWith(PAST_SUFFIX) ? options.at : undefined;
+  const endpoint = endpoints.get(at === undefined ? name : name.slice(0, -PAST_SUFFIX.length));
   if (endpoint === undefined)
     throw level > LEVELS.max ? fromNewerVersion(`the request ${name}`) : unknownEndpoint(name);
   if (write !== null && !isWriteName(write))
@@ -183,6 +185,7 @@ function requestOf({ endpoints, admits }: CallServer, call: WireRequest): AnyReq
     if (options === undefined) throw new OperationalError("invalid-request", `${name} was called without options`);
     read = { consistency: options.consistency, index: options.index, waitMs: options.waitMs };
     if (typeof options.fingerprint === "string") read = { ...read, fingerprint: options.fingerprint };
+    if (at !== undefined) read = { ...read, at };
   }
   const source = { remoteAddress: shortText(call.address), agentName: shortText(call.agent) };
   const request = { endpoint, args, isReceived: true, asker: token, datacenter, source, hops, read, write };

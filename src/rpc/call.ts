@@ -20,6 +20,10 @@ export const PING_PATH = "/rpc/1/ping";
 
 /** How long a query may take, in addition to its wait and to the time that a server may hold it. */
 const QUERY_TIMEOUT_MS = 10_000;
+/** A query about the past may have to read the whole journal. */
+const SEARCH_TIMEOUT_MS = 60_000;
+/** Added to the name of a query with `at`. An older server then refuses it, instead of answering for the present. */
+export const PAST_SUFFIX = "@past";
 /** A leader that cannot commit returns an error well before this timeout. */
 const COMMAND_TIMEOUT_MS = 15_000;
 /** A blocking query waits up to a sixteenth longer than requested. */
@@ -55,7 +59,7 @@ export interface WireRequest {
   address?: unknown;
   agent?: unknown;
   /** The read options of a query. */
-  options?: Pick<QueryOptions, "consistency" | "index" | "waitMs" | "fingerprint">;
+  options?: Pick<QueryOptions, "consistency" | "index" | "waitMs" | "fingerprint" | "at">;
 }
 
 /** A reply on the wire. Only queries have more than a value. */
@@ -71,16 +75,26 @@ export interface WireReply {
 
 /** Has another server answer a query. @throws as `PeerClient.call`. */
 export async function callQuery<A, R>(target: CallTarget, request: QueryRequest<A, R>): Promise<Answer<R>> {
-  const { consistency, index, waitMs, fingerprint } = request.read;
+  const { consistency, index, waitMs, fingerprint, at } = request.read;
   const call = onWire(target, request);
   call.options =
     fingerprint === undefined ? { consistency, index, waitMs } : { consistency, index, waitMs, fingerprint };
   const blockedMs = index === 0 ? 0 : waitMs * (1 + JITTER_SHARE);
-  const bytes = await send(target, call, timeoutOf(target, QUERY_TIMEOUT_MS) + blockedMs);
+  if (at !== undefined) {
+    call.name += PAST_SUFFIX;
+    call.options = { ...call.options, at };
+  }
+  const { name, search } = request.endpoint;
+  const isSearch = at !== undefined || (search !== undefined && search.after === undefined);
+  const bytes = await send(
+    target,
+    call,
+    timeoutOf(target, isSearch ? SEARCH_TIMEOUT_MS : QUERY_TIMEOUT_MS) + blockedMs,
+  );
   return readable(() => {
     const reply = decode(bytes) as WireReply;
     assert(Number.isSafeInteger(reply.index), "the answer to a query has an index");
-    const read = { value: valueForm(call.name).unpack(reply.value) as R, index: reply.index as number, topics: [] };
+    const read = { value: valueForm(name).unpack(reply.value) as R, index: reply.index as number, topics: [] };
     let shared = unshared(read, reply.filtered === true);
     if (typeof reply.fingerprint === "string") shared = { ...shared, fingerprint: reply.fingerprint };
     return {

@@ -266,7 +266,7 @@ export class Route {
         isWrite: true,
         here: (leader) => leader.command(write === request.write ? request : { ...request, write }),
         call: (target, sent) => {
-          const named = { ...sent, source: this.#sourceFor(target, sent), write: (write ??= requestIds.nameWrite()) };
+          const named = { ...sent, source: this.#sourceOf(sent), write: (write ??= requestIds.nameWrite()) };
           return target.leaderOnly ? this.#batcher.send(target, named) : callCommand(target, named);
         },
       });
@@ -275,9 +275,7 @@ export class Route {
     }
   }
 
-  /** A follower omits the request's source if the leader would not log it. */
-  #sourceFor({ leaderOnly }: CallTarget, { source }: Origin): Source | undefined {
-    if (leaderOnly && this.#server?.logsAuthors === false) return undefined;
+  #sourceOf({ source }: Origin): Source {
     return { remoteAddress: source?.remoteAddress ?? "", agentName: source?.agentName ?? this.#options.nodeName };
   }
 

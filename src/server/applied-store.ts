@@ -8,6 +8,7 @@ import type { Command, CommandResult } from "../state/command.ts";
 import { StateStore } from "../state/store.ts";
 import type { PendingWrite } from "./consensus/pending-write.ts";
 import { refused } from "./consensus/proposal-errors.ts";
+import type { Journal } from "./journal/journal.ts";
 import type { ServerInstruments } from "./server-metrics.ts";
 import { type LoggedCommand, type RestorePart, RestoreReader } from "./snapshots/restore-through-log.ts";
 import { startingState, StoredState } from "./stored-state.ts";
@@ -17,6 +18,8 @@ import { startingState, StoredState } from "./stored-state.ts";
  * that an election does not cost the server its journal.
  */
 const AWAY_MS = 15_000;
+/** On table storage, the journal reaches past a restore only if the old store fits in this much memory. */
+const COPIED_BYTES_MAX = 4 * 1024 * 1024;
 
 /** A write of this server that waits for its entry to be applied. */
 export type OwnWrite = PendingWrite<LoggedCommand, CommandResult>;
@@ -25,6 +28,7 @@ export type OwnWrite = PendingWrite<LoggedCommand, CommandResult>;
 export interface AppliedStoreHost {
   readonly platform: Platform;
   readonly instruments: ServerInstruments;
+  readonly journal: Journal;
   pointAt(logIndex: number): SnapshotPoint;
   /** A command has changed rows. `index` is the store's index. */
   changed(changes: readonly Change[], topics: readonly string[], index: number): void;
@@ -83,13 +87,13 @@ export class AppliedStore {
     damaged: Parameters<typeof startingState>[2],
   ): Promise<{ loaded: LoadedLog; snapshot: SnapshotPoint | null }> {
     const { log, blobs } = this.#host.platform;
-    const { point, store } = await startingState(this.#stored, blobs, damaged);
+    const { point, store, journal } = await startingState(this.#stored, blobs, damaged);
     const stored = await log.load();
     const { base, entries, reset } = reconcileLog(stored, point);
     if (reset) await log.reset(base.index, base.term);
     if (point === null) this.#state = store;
     else this.#replace(store, point.index);
-    store.journal.restart(store.lastIndex, this.#host.platform.wall());
+    this.#host.journal.start(journal);
     this.#lateUntil = base.index + entries.length;
     return { loaded: { hardState: stored.hardState, base, entries: [...entries] }, snapshot: point };
   }
@@ -109,13 +113,22 @@ export class AppliedStore {
 
   /** Replaces the store with a snapshot from the leader. */
   install(store: StateStore, point: SnapshotPoint): void {
-    this.#atomically(() => this.#replace(this.#stored?.fill(store) ?? store, point.index), point);
+    this.#atomically(() => {
+      this.#replace(this.#stored?.fill(store) ?? store, point.index);
+      this.#host.journal.restart();
+    }, point);
   }
 
   /** @param point the log position after the change. The default is the last applied entry. */
   #atomically(change: () => void, point?: SnapshotPoint): void {
+    const { journal } = this.#host;
     if (this.#stored === null) change();
-    else this.#stored.apply(change, () => ({ store: this.#state, point: point ?? this.#host.pointAt(this.#applied) }));
+    else
+      this.#stored.apply(change, () => ({
+        store: this.#state,
+        point: point ?? this.#host.pointAt(this.#applied),
+        journal: journal.isOn ? journal.mark : undefined,
+      }));
   }
 
   #applyEntry(entry: Entry, pending: OwnWrite | null): void {
@@ -136,7 +149,7 @@ export class AppliedStore {
       instruments.commitTime.add(committedMs - pending.startedMs);
       pending.sample?.add(appliedMs - pending.startedMs);
     }
-    if (changes.length > 0) this.#record(index, command, changes);
+    if (changes.length > 0 || command.forget !== undefined) this.#record(index, command, changes);
     host.applied(entry.index);
     if (topics.length > 0) host.changed(changes, topics, index);
     if (result.ok || (result.error.code !== "outcome-unknown" && result.error.code !== "migrating"))
@@ -145,11 +158,13 @@ export class AppliedStore {
     host.commandDone(entry.data.length);
   }
 
-  /** At level 1 an entry has no timestamp. This server's clock is used instead, unless the entry is applied late. */
-  #record(index: number, { atMs, by }: Command, changes: readonly Change[]): void {
-    const { journal } = this.#state;
-    if (atMs === undefined && this.#applied <= this.#lateUntil) journal.restart(index, this.#host.platform.wall());
-    else journal.append(index, atMs ?? this.#host.platform.wall(), by, changes);
+  /** An entry from version 0.1.0 has no time. This server's clock is used instead, unless it is applied late. */
+  #record(index: number, command: Command, changes: readonly Change[]): void {
+    const { journal, platform } = this.#host;
+    if (command.atMs === undefined && this.#applied <= this.#lateUntil) return journal.restart();
+    const atMs = command.atMs ?? platform.wall();
+    this.#state.statusTimes.note(changes, atMs);
+    journal.record(index, atMs, command, changes);
   }
 
   /** Applies a part of a restore, or one of Raft's own entries. */
@@ -159,21 +174,29 @@ export class AppliedStore {
     if (typeof taken === "boolean") {
       this.#state.skip(index);
       this.#host.applied(entry.index);
-    } else {
-      const lasting = this.#state.lasting();
-      const store = this.#stored?.fill(taken) ?? taken;
-      // The index never goes back. The restored store gets this entry's index, or keeps its own if that is higher.
-      store.restored(index, lasting);
-      this.#replace(store, entry.index);
-      this.#host.restored();
-    }
+    } else this.#restore(taken, entry.index, part as RestorePart);
     pending?.settle({ ok: true, value: taken !== false });
     this.#host.otherDone();
   }
 
+  #restore(taken: StateStore, logIndex: number, { atMs, by }: RestorePart): void {
+    const { journal, platform } = this.#host;
+    const lasting = this.#state.lasting();
+    journal.cut();
+    let replaced = journal.isOn && (atMs !== undefined || logIndex > this.#lateUntil) ? this.#state : null;
+    // Table storage is about to be overwritten.
+    if (replaced !== null && this.#stored !== null) replaced = this.#stored.copy(replaced, COPIED_BYTES_MAX);
+    const store = this.#stored?.fill(taken) ?? taken;
+    // The index never goes back. The restored store gets this entry's index, or keeps its own if that is higher.
+    store.restored(logIndex + this.#indexOffset, lasting);
+    this.#replace(store, logIndex);
+    if (replaced === null) journal.restart();
+    else journal.restored(replaced, this.#host.pointAt(logIndex), atMs ?? platform.wall(), by);
+    this.#host.restored();
+  }
+
   #replace(store: StateStore, logIndex: number): void {
     this.#state = store;
-    store.journal.restart(store.lastIndex, this.#host.platform.wall());
     this.#restoring.forget();
     this.#applied = logIndex;
     this.#indexOffset = store.lastIndex - logIndex;

@@ -1,6 +1,7 @@
 // The options of a server.
 import type { Asker } from "../acl/rights.ts";
 import type { AclConfig } from "../config/config-types.ts";
+import type { JournalConfig } from "../config/journal.ts";
 import type { Timers } from "../host/timers.ts";
 import type { Platform } from "../platform.ts";
 import type { Configuration, RaftTimings } from "../raft/types.ts";
@@ -36,6 +37,7 @@ export interface ServerOptions {
   timings: RaftTimings;
   sessionTtlMinMs: number;
   acl: AclConfig;
+  journal: JournalConfig;
   /** Authorizes requests. */
   gate: Gate;
   /** The token with which this server reads from other datacenters. */

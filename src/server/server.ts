@@ -11,7 +11,7 @@ import type { Gate } from "../rpc/gate.ts";
 import type { Peer, PeerDoor } from "../rpc/peer-door.ts";
 import type { CommandRequest, QueryRequest } from "../rpc/request.ts";
 import type { CommandValue } from "../state/command.ts";
-import { AUTHOR_LEVEL, JOURNAL_TOPICS } from "../state/journal.ts";
+import { JOURNAL_TOPICS } from "../state/journal.ts";
 import { isFrozen } from "../state/migration.ts";
 import type { StateStore } from "../state/store.ts";
 import type { RowChange } from "../state/table-descriptor.ts";
@@ -30,6 +30,8 @@ import { RaftTransport } from "./consensus/raft-transport.ts";
 import { Federation } from "./federation/federation.ts";
 import { careSettings, healthThresholds } from "./group/autopilot-settings.ts";
 import { RaftMembers } from "./group/raft-members.ts";
+import type { Journal } from "./journal/journal.ts";
+import { ServerHistory } from "./journal/server-history.ts";
 import { LeaderDuties } from "./leader/leader-duties.ts";
 import { ServerLeadership } from "./leadership.ts";
 import { checkFence } from "./migration-fence.ts";
@@ -56,6 +58,7 @@ export class Server implements Authority, BlockingHost {
   readonly group: RaftMembers;
   readonly federation: Federation;
   readonly aclDuties: AclDuties;
+  readonly journal: Journal;
   readonly reads: Reads;
   readonly writes: Writes;
   readonly restores: RestoreWriter = new RestoreWriter(this);
@@ -72,6 +75,7 @@ export class Server implements Authority, BlockingHost {
   readonly #duties: LeaderDuties;
   readonly #transport: RaftTransport;
   readonly #snapshots: SnapshotTaker;
+  readonly #history: ServerHistory;
   #consensus: Consensus | null = null;
   #isStopping = false;
 
@@ -87,6 +91,8 @@ export class Server implements Authority, BlockingHost {
     this.#instruments = new ServerInstruments(options.meter, now);
     this.#raftMetrics = new RaftMetrics(options.meter, now, () => this.#consensus?.raft ?? null);
     this.#queryMetrics = new QueryMetrics(options.meter, now);
+    this.#history = new ServerHistory(options, this);
+    this.journal = this.#history.journal;
     this.#store = this.#makeStore();
     this.#leadership = this.#makeLeadership();
     this.group = this.#makeGroup();
@@ -149,10 +155,6 @@ export class Server implements Authority, BlockingHost {
     return this.#consensus !== null && this.#running.raft.configuration.servers.length === 1;
   }
 
-  get logsAuthors(): boolean {
-    return this.state.level >= AUTHOR_LEVEL;
-  }
-
   /** True if a request that runs here now is linearizable. */
   get sure(): boolean {
     return this.leading && (this.alone || this.readable);
@@ -195,6 +197,8 @@ export class Server implements Authority, BlockingHost {
     if (ofPrimary !== null) return ofPrimary;
     this.#instruments.requests.add(1);
     this.#instruments.queries.add(1);
+    if (request.read.at !== undefined || request.endpoint.search !== undefined)
+      return this.#history.reads.query(request);
     const loading = this.gate.load(this.gate.effective(request, this.state));
     return loading?.then(() => this.#query(request)) ?? this.#query(request);
   }
@@ -249,6 +253,7 @@ export class Server implements Authority, BlockingHost {
     this.group.recovery.serve(door);
     this.group.stateCheck.serve(door);
     this.reads.serve(door);
+    this.#history.serve(door);
   }
 
   // ------------------------------------------------------------------------------------------------ start and stop
@@ -312,6 +317,7 @@ export class Server implements Authority, BlockingHost {
 
   #end(): void {
     this.#snapshots.stop();
+    this.#history.stop();
     this.group.stop();
     this.reads.stop();
     this.#blocking.release();
@@ -362,6 +368,7 @@ export class Server implements Authority, BlockingHost {
     return new AppliedStore({
       platform: this.#options.platform,
       instruments: this.#instruments,
+      journal: this.journal,
       pointAt: (logIndex) => this.#running.pointAt(logIndex),
       changed: (changes, topics, index) => {
         if (changes[0]?.table === "migration") this.#migrationChanged(changes[0]);
@@ -369,7 +376,7 @@ export class Server implements Authority, BlockingHost {
         this.aclDuties.changed(changes);
         this.federation.changed(changes);
         this.watches.notify(topics, index);
-        if (this.state.journal.lastIndex === index) this.watches.notify(JOURNAL_TOPICS, index);
+        if (this.journal.mark.lastIndex === index) this.watches.notify(JOURNAL_TOPICS, index);
       },
       applied: (logIndex) => {
         this.group.stateCheck.note(logIndex, this.state.hash());
@@ -466,6 +473,7 @@ export class Server implements Authority, BlockingHost {
       state: () => this.state,
       isStored: this.#store.isStored,
       isRestoring: () => this.#store.isRestoring,
+      flushJournal: () => this.journal.flush(),
       taken: (point) => this.#transport.snapshotTaken(point),
     });
   }

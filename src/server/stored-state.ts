@@ -6,7 +6,8 @@ import type { SnapshotPoint } from "../raft/types.ts";
 import type { StateMark } from "../state/store-metadata.ts";
 import { StateRestorer, StateStore } from "../state/store.ts";
 import { STATE_TABLES, type StateStorage, type StoredTable, type TableStorage } from "../state/stored-tables.ts";
-import { type LoadedSnapshot, loadSnapshot } from "./snapshots/snapshot-store.ts";
+import type { TailMark } from "./journal/tail.ts";
+import { loadSnapshot, sizeOf } from "./snapshots/snapshot-store.ts";
 
 /** The key of the single row that records the state's log position. */
 const MARK = "mark";
@@ -14,6 +15,13 @@ const MARK = "mark";
 interface Mark {
   point: SnapshotPoint;
   state: StateMark;
+  /** Absent if the last entry was applied without a journal, which then has a gap. */
+  journal?: TailMark | undefined;
+}
+
+interface StartingState extends Pick<Mark, "journal"> {
+  point: SnapshotPoint | null;
+  store: StateStore;
 }
 
 /** The store of a server whose platform has tables. */
@@ -34,11 +42,11 @@ export class StoredState {
   }
 
   /** Returns the stored state and its log position, or null if nothing was ever written. */
-  load(): LoadedSnapshot | null {
+  load(): StartingState | null {
     const bytes = this.#marks.get(MARK);
     if (bytes === undefined) return null;
-    const { point, state } = decode(bytes) as Mark;
-    return { point, store: new StateStore(this.#storage, state) };
+    const { point, state, journal } = decode(bytes) as Mark;
+    return { point, journal, store: new StateStore(this.#storage, state) };
   }
 
   /** An empty store. */
@@ -47,12 +55,23 @@ export class StoredState {
   }
 
   /** Applies a change atomically. `after` returns the resulting store and log position. */
-  apply(change: () => void, after: () => { store: StateStore; point: SnapshotPoint }): void {
+  apply(change: () => void, after: () => { store: StateStore } & Omit<Mark, "state">): void {
     this.#tables.transaction(() => {
       change();
-      const { store, point } = after();
-      this.#marks.set(MARK, encode({ point, state: store.mark() } satisfies Mark), 0);
+      const { store, point, journal } = after();
+      this.#marks.set(MARK, encode({ point, state: store.mark(), journal } satisfies Mark), 0);
     });
+  }
+
+  /** Copies a stored state to memory. Returns null if it is larger than about `bytesMax`. */
+  copy(from: StateStore, bytesMax: number): StateStore | null {
+    const restorer = new StateRestorer();
+    let bytes = 0;
+    for (const record of from.snapshot().records()) {
+      if ((bytes += sizeOf(record)) > bytesMax) return null;
+      restorer.add(record);
+    }
+    return restorer.finish();
   }
 
   /** Replaces all stored records with those of another store. */
@@ -69,7 +88,7 @@ export async function startingState(
   stored: StoredState | null,
   blobs: Blobs,
   damaged: (name: string, error: unknown) => void,
-): Promise<{ point: SnapshotPoint | null; store: StateStore }> {
+): Promise<StartingState> {
   if (stored !== null) return stored.load() ?? { point: null, store: stored.create() };
   return (await loadSnapshot(blobs, damaged)) ?? { point: null, store: new StateStore() };
 }

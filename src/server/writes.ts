@@ -7,8 +7,7 @@ import type { ConfigurationChange } from "../raft/types.ts";
 import { notLeader } from "../rpc/errors.ts";
 import type { CommandRequest } from "../rpc/request.ts";
 import { checkCommand } from "../state/command-form.ts";
-import type { Author, Command, CommandResult } from "../state/command.ts";
-import { AUTHOR_LEVEL } from "../state/journal.ts";
+import type { Author, CommandResult } from "../state/command.ts";
 import { isFrozen, MIGRATING } from "../state/migration.ts";
 import { OperationalError } from "../types/error.ts";
 import { andThen } from "../util/and-then.ts";
@@ -59,14 +58,11 @@ export class Writes {
     accessor = "",
   ): R | Promise<R> {
     const { endpoint, args, asker, write, source } = request;
-    const { platform, instruments, federation, store, nodeName } = this.#host;
+    const { platform, instruments, federation, nodeName } = this.#host;
     const sample = instruments.commands.get(endpoint.name) ?? null;
     const startedMs = platform.now();
     if (endpoint.isForPrimary === true) federation.admit(args as ForPrimary);
-    const by: Author | undefined =
-      store.state.level < AUTHOR_LEVEL
-        ? undefined
-        : [accessor, source?.remoteAddress ?? "", source?.agentName ?? nodeName];
+    const by: Author = [accessor, source?.remoteAddress ?? "", source?.agentName ?? nodeName];
     const prepared = endpoint.prepare(this.#context, args, { asker, write, by });
     if ("answer" in prepared) {
       sample?.add(platform.now() - startedMs);
@@ -99,21 +95,17 @@ export class Writes {
     // Parts of the command may have come from another agent or datacenter.
     if (command.type !== "server.restore") checkCommand(command, state.level);
     else if (isFrozen(state.migration) && command.data.length > 0) throw refused(MIGRATING);
-    const logged = command.type === "server.restore" ? command : this.#stamped(command, by);
+    const logged = this.#stamped(command, by);
     const pending: OwnWrite = new PendingWrite(encode(logged), logged, startedMs, sample);
     instruments.proposals.add(1);
     consensus().propose(pending);
     return pending.outcome();
   }
 
-  #stamped(command: Command, by: Author | undefined): Command {
-    const {
-      store: { state },
-      platform,
-    } = this.#host;
-    if (state.level >= AUTHOR_LEVEL) return Object.assign({}, command, { atMs: platform.wall(), by });
-    // If several datacenters write the same keys, the timestamp resolves conflicts.
-    return state.stamping ? { ...command, atMs: platform.wall() } : command;
+  /** Version 0.1.0 ignores these fields, except that it also uses `atMs` to resolve conflicts between datacenters. */
+  #stamped(command: LoggedCommand, by: Author | undefined): LoggedCommand {
+    const atMs = this.#host.platform.wall();
+    return Object.assign({}, command, by === undefined ? { atMs } : { atMs, by });
   }
 
   /** Proposes a change to the servers of the group. */

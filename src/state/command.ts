@@ -291,12 +291,20 @@ export type Command = Action & CommandMetadata;
 /** Who requested a write (unknown fields are ""), or the reason for an automatic write by the leader. */
 export type Author = readonly [accessor: string, address: string, agent: string] | string;
 
+/** One key, or with `recurse` all keys that start with it. */
+export interface KeyRange {
+  readonly key: string;
+  readonly recurse: boolean;
+}
+
 /** The metadata that the leader adds to a command. */
 interface CommandMetadata {
-  /** The leader's clock at proposal, in epoch milliseconds. At level 1 only if keys are stamped. */
+  /** The leader's clock at proposal, in epoch milliseconds. Version 0.1.0 sets it only if keys are stamped. */
   atMs?: number;
-  /** For the journal. Level 2. */
+  /** For the journal. The store ignores it, as does version 0.1.0. */
   by?: Author;
+  /** The keys whose old values the journal must forget. Ignored like `by`. */
+  forget?: KeyRange;
   /** The write name of a forwarded write. Each name is applied at most once. */
   once?: WriteName;
 }

@@ -1,140 +1,71 @@
-// The journal: a ring buffer of the most recent changes, with their times and authors. Each server fills its own
-// journal as it applies the log. The journal is not part of snapshots or the state hash, so it may reach further back
-// on some servers than on others.
-import type { HealthCheck } from "../types/records.ts";
-import type { Change } from "./change.ts";
-import type { Author } from "./command.ts";
-import { keptChange, type KeptChange } from "./journal-records.ts";
+// The journal's rows, and the interface through which endpoints read them. Each server keeps its own journal
+// (server/journal/DESIGN.md). It is not part of snapshots or the state hash.
+import { OperationalError } from "../types/error.ts";
+import type { Author, KeyRange } from "./command.ts";
 
 /** The topics of a read of the journal. */
 export const JOURNAL_TOPICS: readonly string[] = ["journal"];
 
-/** From this level on, log entries have a time and an author. */
-export const AUTHOR_LEVEL = 2;
-
-const ROWS_MAX = 10_000;
-const BYTES_MAX = 16 * 1024 * 1024;
-/** Limits for one write, so that deleting a large folder does not push out everything else. */
-const WRITE_ROWS_MAX = 1000;
-const WRITE_BYTES_MAX = 2 * 1024 * 1024;
-/** A page ends with the write that reaches this size. */
-const PAGE_BYTES = 512 * 1024;
-
 /** A point in the history of a store. */
-export interface Moment {
+export interface JournalPoint {
   readonly index: number;
   readonly atMs: number;
 }
 
+/** A change to one record. A key whose value is forgotten has a null `Value`. */
+export interface KeptChange {
+  /** A table of the store, or one of the events "forget" and "restore". */
+  readonly table: string;
+  readonly key: string;
+  readonly before: object | null;
+  readonly after: object | null;
+}
+
+/** The part of a row that can be read without decoding its records. */
+export interface JournalHead extends JournalPoint, Pick<KeptChange, "table" | "key"> {}
+
 /** One row of the journal. */
-export interface JournalEntry extends Moment {
-  /** Orders the rows that come from the same write. */
-  readonly position: number;
+export interface JournalEntry extends JournalHead, KeptChange {
   readonly by: Author | undefined;
-  readonly change: KeptChange;
-  isIncomplete: boolean;
 }
 
-/** The recent changes of one store. */
-export class Journal {
-  #ring: (JournalEntry | undefined)[] = [];
-  /** Rows are numbered as they arrive. These are the numbers of the oldest row and of the next one. */
-  #first = 0;
-  #next = 0;
-  #bytes = 0;
-  #startIndex = 0;
-  #startMs = 0;
-  #lastIndex = 0;
-  #lastMs = 0;
-  /** Keyed by the store's check rows, so a time is kept as long as its check, even after the ring drops the change. */
-  readonly #statusTimes = new WeakMap<HealthCheck, number>();
+/** A walk over the rows with an index above `after` and up to `until`, newest first. */
+export interface JournalScan {
+  readonly after: number;
+  readonly until: number;
+  wants(head: JournalHead): boolean;
+  /** Gets each wanted row with its encoded size. Returns false to stop. */
+  take(entry: JournalEntry, bytes: number): boolean;
+  /** Keys under this prefix changed after `after`, but have no rows. */
+  skipped?(prefix: string): void;
+}
 
-  /** The journal has every write after this moment. */
-  get start(): Moment {
-    return { index: this.#startIndex, atMs: this.#startMs };
-  }
-
-  /** The index of the newest row, or of the start if there is none. */
-  get lastIndex(): number {
-    return this.#lastIndex;
-  }
-
-  /** Drops all rows and starts again after `index`. */
-  restart(index: number, atMs: number): void {
-    this.#ring = [];
-    this.#first = this.#next = this.#bytes = this.#lastMs = 0;
-    this.#startIndex = this.#lastIndex = index;
-    this.#startMs = atMs;
-  }
-
-  /** Records the changes of one write. The time is clamped so that it never goes backwards. */
-  append(index: number, wallMs: number, by: Author | undefined, changes: readonly Change[]): void {
-    const atMs = (this.#lastMs = Math.max(this.#lastMs, wallMs));
-    // Entries that are replayed after a restart predate the server's start, so move the journal's start back.
-    if (atMs < this.#startMs) this.#startMs = atMs;
-    let position = 0;
-    let bytes = 0;
-    let isIncomplete = false;
-    for (const each of changes) {
-      if (each.table === "checks") this.#noteStatus(each.before, each.after, atMs);
-      const change = isIncomplete ? null : keptChange(each);
-      if (change === null) continue;
-      if (position === WRITE_ROWS_MAX || bytes > WRITE_BYTES_MAX) isIncomplete = true;
-      else this.#push({ index, atMs, position: position++, by, change, isIncomplete: false });
-      bytes += change.bytes;
-    }
-    if (isIncomplete)
-      for (let at = Math.max(this.#first, this.#next - position); at < this.#next; at++)
-        this.#at(at).isIncomplete = true;
-  }
-
+/** The journal as it was at one index. */
+export interface JournalView {
+  /** The view has every write after this point. */
+  readonly start: JournalPoint;
+  /** The store's index. */
+  readonly index: number;
+  /** @throws OperationalError if a file cannot be read. */
+  scan(scan: JournalScan): Promise<void>;
   /**
-   * The newest rows with an index above `after` and up to `until`, oldest first.
-   * @returns `from`, above which the page is complete. Pass it as `until` to get the previous page.
+   * The index of a moment (util/moment.ts). For a time before `start`, it is some index below that of `start`.
+   * @throws OperationalError if the moment is invalid or in the future.
    */
-  page(after: number, until: number): { entries: JournalEntry[]; from: number } {
-    const entries: JournalEntry[] = [];
-    let from = Math.max(after, this.#startIndex);
-    let bytes = 0;
-    for (let at = this.#next - 1; at >= this.#first; at--) {
-      const entry = this.#at(at);
-      if (entry.index <= from) break;
-      if (entry.index > until) continue;
-      entries.push(entry);
-      bytes += entry.change.bytes;
-      if (bytes >= PAGE_BYTES) from = entry.index - 1;
-    }
-    return { entries: entries.reverse(), from };
-  }
-
-  /** The time at which a failing check got its current status, if this journal recorded that change. */
-  statusTime(check: HealthCheck): number | undefined {
-    return this.#statusTimes.get(check);
-  }
-
-  #noteStatus(before: HealthCheck | null, after: HealthCheck | null, atMs: number): void {
-    if (after === null || after.Status === "passing") return;
-    const sinceMs = before?.Status === after.Status ? this.#statusTimes.get(before) : atMs;
-    if (sinceMs !== undefined) this.#statusTimes.set(after, sinceMs);
-  }
-
-  #push(entry: JournalEntry): void {
-    if (this.#next - this.#first === ROWS_MAX) this.#drop();
-    this.#ring[this.#next++ % ROWS_MAX] = entry;
-    this.#bytes += entry.change.bytes;
-    this.#lastIndex = entry.index;
-    while (this.#bytes > BYTES_MAX) this.#drop();
-  }
-
-  #drop(): void {
-    const { index, atMs, change } = this.#at(this.#first);
-    this.#ring[this.#first++ % ROWS_MAX] = undefined;
-    this.#bytes -= change.bytes;
-    this.#startIndex = index;
-    this.#startMs = atMs;
-  }
-
-  #at(number: number): JournalEntry {
-    return this.#ring[number % ROWS_MAX] as JournalEntry;
-  }
+  indexOf(moment: string): Promise<number>;
 }
+
+/** True if the range contains the key. */
+export const inRange = ({ key, recurse }: KeyRange, other: string): boolean =>
+  recurse ? other.startsWith(key) : other === key;
+
+/** The error for something that the journal does not have. */
+export const notKept = (message: string): OperationalError =>
+  new OperationalError("conflict", message, { status: 410 });
+
+/** The error for a moment before the journal's start. */
+export const beforeJournal = ({ index, atMs }: JournalPoint): OperationalError =>
+  notKept(`The journal begins at index ${index}, ${new Date(atMs).toISOString()}. ${ARCHIVE_HINT}`);
+
+/** Tells the user where else to look. */
+export const ARCHIVE_HINT = 'An archive may reach further: see "history -archive" and "backup open".';

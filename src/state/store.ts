@@ -3,7 +3,14 @@
 
 import type { CaRecord } from "../types/ca.ts";
 import type { Migration } from "../types/migration.ts";
-import type { AutopilotConfig, ConfigEntry, NodeCoordinate, PreparedQuery, Session } from "../types/records.ts";
+import type {
+  AutopilotConfig,
+  ConfigEntry,
+  KVEntry,
+  NodeCoordinate,
+  PreparedQuery,
+  Session,
+} from "../types/records.ts";
 import { assert } from "../util/assert.ts";
 import { readableLevel } from "../version.ts";
 import { AppliedWrites } from "./applied-writes.ts";
@@ -11,12 +18,13 @@ import { applyCommand } from "./apply.ts";
 import type { Change } from "./change.ts";
 import type { Command, CommandResult, CommandValues, TxnOperation, TxnOutcome, WriteName } from "./command.ts";
 import { federationRestored } from "./federation.ts";
-import { Journal } from "./journal.ts";
 import { fold } from "./key.ts";
+import type { OrderedMapSnapshot } from "./ordered-map.ts";
 import type { Read, ResolvedQuery, Usage } from "./read.ts";
 import { AclReads } from "./reads/acl.ts";
-import { topicsOf } from "./schema.ts";
+import { TABLE_BY_NAME, type TableName, topicsOf } from "./schema.ts";
 import { SnapshotLoader, type SnapshotRecord, type StateSnapshot, takeSnapshot } from "./snapshot.ts";
+import { StatusTimes } from "./status-times.ts";
 import type { Lasting, StateMark } from "./store-metadata.ts";
 import type { StateStorage } from "./stored-tables.ts";
 import type { Tables } from "./tables.ts";
@@ -50,7 +58,7 @@ export interface Applied<V = CommandValues[Command["type"]]> {
 /** The store of one datacenter. */
 export class StateStore extends AclReads {
   /** Not replicated. The server fills it, because it needs a clock. */
-  readonly journal: Journal = new Journal();
+  readonly statusTimes: StatusTimes = new StatusTimes();
   readonly #writes = new AppliedWrites();
 
   /**
@@ -272,6 +280,16 @@ export class StateStore extends AclReads {
   /** Takes a consistent snapshot in constant time. Later writes do not affect it. */
   snapshot(): StateSnapshot {
     return takeSnapshot(this.tables, this.topics, this.#writes.records(), this.appliedIndex);
+  }
+
+  /** The rows of a table as they are now, in key order. */
+  rowsOf(name: TableName): Iterable<readonly [key: string, row: object]> {
+    return this.tables.open(TABLE_BY_NAME.get(name)!).snapshot().scan();
+  }
+
+  /** The keys as they are now. */
+  kvSnapshot(): OrderedMapSnapshot<KVEntry> {
+    return this.tables.kv.entries.snapshot();
   }
 
   /** Rebuilds a store from a snapshot's records. @throws OperationalError if the snapshot is damaged. */

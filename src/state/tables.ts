@@ -23,6 +23,8 @@ export class Tables {
   /** The group's level: see `LEVELS` in version.ts. */
   level = 1;
   readonly hash: StateHash = new StateHash();
+  /** Set in a partial store: makes the error for a table that is not open yet, instead of treating it as empty. */
+  refuseOthers: ((name: TableName) => Error) | null = null;
   readonly #storage: StateStorage | null;
   /** The tables that have been used so far, by position. */
   readonly #open: (Table<object> | undefined)[] = [];
@@ -50,6 +52,7 @@ export class Tables {
   }
 
   #load(table: ListedTable): Table<object> {
+    if (this.refuseOthers !== null) throw this.refuseOthers(table.name);
     const rows = table.create(this.floor, this.#storage);
     if (this.#storage !== null && table.ownStorage === undefined && table.level <= this.level) {
       const cache = this.#caches[table.position] ?? new RowCache(this.#storage, table.name);

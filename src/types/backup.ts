@@ -11,6 +11,8 @@ export interface BackupStatus {
   Timeline: string;
   /** The key that encrypts, or "" if there is none. */
   KeyID: string;
+  /** How long a deleted value can stay in the archive, as long as proofs pass. */
+  RetentionMs: number;
   /** The newest index that can be restored. 0 if this leader does not know it yet. */
   StoredIndex: number;
   /** The age of the oldest write that a restore would lack. 0 if there is none, and null if it is unknown. */

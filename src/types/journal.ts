@@ -1,8 +1,19 @@
-// The journal of changes as the API shows it. See docs/watching.md.
+// The journal of changes as the API shows it. See docs/history.md.
 import type { HealthCheck } from "./records.ts";
 
-/** The kinds of record that the journal covers. */
-export type JournalKind = "kv" | "node" | "service" | "check" | "session" | "config" | "token" | "policy" | "role";
+/** The kinds of record that the journal covers, and two events. */
+export type JournalKind =
+  | "kv"
+  | "node"
+  | "service"
+  | "check"
+  | "session"
+  | "config"
+  | "token"
+  | "policy"
+  | "role"
+  | "forget"
+  | "restore";
 
 /** Who made a change. Fields that are unknown, or hidden from the asker, are absent. */
 export interface JournalAuthor {
@@ -30,7 +41,7 @@ export interface JournalRow {
   Before: Record<string, unknown> | null;
   /** Null if the record was deleted. */
   After: Record<string, unknown> | null;
-  /** The write changed more records than the journal keeps per write. */
+  /** The write changed more records than a reply shows per write. */
   Incomplete?: true;
 }
 
@@ -38,4 +49,17 @@ export interface JournalRow {
 export interface FailingCheck extends Pick<HealthCheck, "Node" | "CheckID" | "ServiceID" | "ServiceName" | "Status"> {
   /** When it got this status, in RFC 3339. Null if the server did not see that happen. */
   Since: string | null;
+}
+
+/** What a history can be about: its path below /v1/history. */
+export type HistorySubject = "" | "kv" | "health/service" | "catalog/node" | "config" | "session";
+
+/** One page of a history. */
+export interface History {
+  /** Newest first. */
+  Rows: JournalRow[];
+  /** The journal has every write after this point. */
+  Begins: { Index: number; Time: string };
+  /** The `until` of the next page, or null if this is the last. */
+  Next: number | null;
 }

@@ -12,7 +12,7 @@ const rowsAt = (node: Node, datacenter = ""): Promise<JournalRow[]> =>
   node.cluster.run(clientOf(node).changes.recent({ kinds: ["kv"], consistency: "stale", datacenter }));
 
 for (const enabled of [false, true])
-  test(`a server that was away ${enabled ? "rebuilds the same rows at level 2" : "invents no times at level 1"}`, async () => {
+  test(`a server that was away rebuilds the same rows at level ${enabled ? 2 : 1}`, async () => {
     const cluster = await Cluster.start(3, { config: { acl: aclOn({ enabled }) } });
     const leader = await cluster.untilLeader();
     const follower = cluster.nodes.find((node) => node !== leader) as Node;
@@ -24,14 +24,12 @@ for (const enabled of [false, true])
     await manage(api(follower), "PUT", "kv/d", "1");
     await cluster.untilEqual();
     const rows = await rowsAt(follower);
-    assert.equal(rows.map(({ Key }) => Key).join(""), enabled ? "abcd" : "d");
-    if (enabled) {
-      assert.deepEqual(rows, await rowsAt(leader));
-      assert.deepEqual(
-        rows.map(({ By }) => By?.Agent),
-        [follower, follower, leader, follower].map(({ name }) => name),
-      );
-    }
+    assert.equal(rows.map(({ Key }) => Key).join(""), "abcd");
+    assert.deepEqual(rows, await rowsAt(leader));
+    assert.deepEqual(
+      rows.map(({ By }) => By?.Agent),
+      [follower, follower, leader, follower].map(({ name }) => name),
+    );
     await cluster.stop();
   });
 
@@ -66,10 +64,12 @@ test("a client agent reads the journal of another datacenter, and sets maintenan
   await target.crash();
   await assert.rejects(set(ROOT, target.name, false), { status: 502 });
   await cluster.until(
-    () => state.journal.page(0, Infinity).entries.some(({ by }) => by === "node failed"),
+    () => state.check(target.name, "serfHealth").value?.Status === "critical",
     "the failure is recorded",
     120_000,
   );
+  const { value } = await cluster.run(clientOf(asked).history.node(target.name, { datacenter: "dc1" }));
+  assert.deepEqual(value.Rows[0]?.By, { Reason: "node failed" });
   await cluster.stop();
 });
 

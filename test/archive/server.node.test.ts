@@ -44,7 +44,7 @@ async function serve(
       return index;
     },
     async cli(line: string, keys = storage.keys) {
-      const io = Object.assign(new FakeIo(["backup", ...line.split(" ")]), {
+      const io = Object.assign(new FakeIo((line.startsWith("history") ? line : `backup ${line}`).split(" ")), {
         archive: async () => storage.access(keys),
         wall,
       });
@@ -320,4 +320,23 @@ test("backup: after a quorum recovery the archive follows the survivor, and keep
   await cluster.advance(500);
   assert.equal(keysOf(await replay(storage.archive())), "new=1");
   assert.equal(keysOf(await replay(storage.archive(), { at: { atMs } })), "lost=1");
+});
+
+test("history -archive prints the journal's rows, and keeps forgotten values hidden", async (t) => {
+  const server = await serve(t, new MemoryObjects());
+  const first = await server.put("a/1", "hunter2");
+  for (const value of "1234") await server.put("a/2", value);
+  await server.put("a/1", "new");
+  await server.fetch("PUT", "/v1/catalog/register", { Node: "m", Address: "127.0.0.1", Service: { Service: "web" } });
+  assert.match(await server.cli("history forget -yes kv a/1"), /^0: .*leave the archive by 2030-/s);
+  await server.advance(300);
+  const page = async (words: string) => ({
+    ...JSON.parse((await server.cli(`history -format=json ${words}`)).slice(3)),
+    Begins: null,
+  });
+  for (const words of ["kv a/", "kv a/ -limit=2", `kv a/1 -until=${first}`, "health web", `-since=${first}`]) {
+    const wanted = await page(words);
+    assert.ok(wanted.Rows.length > 0);
+    assert.deepEqual(await page(`${words} -archive=${BACKUP.to}`), wanted, words);
+  }
 });

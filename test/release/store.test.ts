@@ -20,12 +20,16 @@ test("release: random commands come to the same results, state and snapshot in v
     let theirs = new released.StateStore();
     const generator = new Generator((n) => random.below(n), own);
     for (let index = 2; index < COMMANDS; index += 1) {
-      const command = { ...generator.command(), once: [`sender ${random.below(3)}`, index, 0] } as Command;
+      // Version 0.1.0 must ignore the fields for the journal.
+      const stamp = { atMs: index, by: ["accessor", "address", "agent"] as const };
+      const action =
+        index % 50 === 0 ? { type: "txn", operations: [], forget: { key: "", recurse: true } } : generator.command();
+      const command = { ...action, ...stamp, once: [`sender ${random.below(3)}`, index, 0] } as Command;
       checkCommand(command, own.level);
       const bytes = encode(command);
       const where = `seed ${seed}, entry ${index}, ${command.type}`;
       assert.deepEqual(bytes, released.encode(command), where);
-      const { result } = own.apply(index, decode(bytes) as Command);
+      const { result } = own.apply(index, { ...(decode(bytes) as Command), atMs: undefined, by: undefined });
       const other = theirs.apply(index, released.decode(bytes) as Command);
       assert.deepEqual(encode(result), released.encode(other.result), where);
       assert.equal(own.hash(), theirs.hash(), where);

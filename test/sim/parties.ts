@@ -7,16 +7,25 @@ import type { Parties } from "./simulate.ts";
 import { createSuite } from "./suite.ts";
 import type { World } from "./world.ts";
 import { Access } from "./check/access.ts";
+import { Past } from "./workload/past.ts";
 import { Tokens } from "./workload/tokens.ts";
 
 /** Makes them anew for a run. */
-export function parties({ opsPerSecond, workloads, acl, backup }: Scenario, worlds: readonly World[]): Parties {
+export function parties(
+  { opsPerSecond, workloads, faults, upgradeTo, acl, backup }: Scenario,
+  worlds: readonly World[],
+): Parties {
   const options = { opsPerSecond, ...(workloads === undefined ? {} : { workloads }) };
   if (worlds.length > 1) return createFederationSuite(worlds, options);
   const suite = createSuite(options);
   if (backup !== undefined) {
     const { difference, rebuild } = new Disasters(worlds[0] as World, suite.reference);
     return { ...suite, difference, epilogue: rebuild };
+  }
+  if (workloads === undefined) {
+    const past = new Past(suite.reference, upgradeTo !== undefined || faults.some(({ kind }) => kind === "disk-full"));
+    suite.workloads.push(past);
+    suite.checkers.push(past);
   }
   if (acl === undefined) return suite;
   const access = new Access(worlds[0] as World, suite.reference, acl);

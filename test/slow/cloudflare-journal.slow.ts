@@ -7,10 +7,12 @@ import { bundle, HARNESS, LocalWorker } from "../runtimes/cloudflare/local-worke
 
 const ASLEEP_MS = 14_000;
 
-test("Worker: the journal follows writes across a sleep, and forgets the earlier ones", async (t) => {
+test("Worker: the journal follows writes across a sleep, and keeps the earlier ones", async (t) => {
   const worker = await LocalWorker.start({ code: await bundle(HARNESS) });
   t.after(() => worker.stop());
-  const { changes } = createClient({ fetch: (url) => worker.fetch(url.slice(url.indexOf("/v1/"))) });
+  const { changes, history, kv, snapshot } = createClient({
+    fetch: (url, init) => worker.fetch(url.slice(url.indexOf("/v1/")), init),
+  });
   const stream = changes.watch(["changes?kind=kv", "kv/"]);
   for (let round = 0; ; round++) {
     const key = `k${round}`;
@@ -19,9 +21,25 @@ test("Worker: the journal follows writes across a sleep, and forgets the earlier
       const { value } = await stream.next();
       if (value?.Changes?.some(({ Value }) => (Value as JournalRow).Key === key)) heard.add(value.Of);
     }
-    if (round > 0 && (await changes.recent({ kinds: ["kv"] })).length === 1) break;
+    assert.equal((await changes.recent({ kinds: ["kv"] })).length, round + 1);
+    if ((await worker.json<number>("/test/instances")) > 1) break;
     assert.ok(round < 4, "the datacenter never slept");
     await sleep(ASLEEP_MS);
   }
   await stream.return();
+
+  const backup = new Uint8Array(await new Response((await snapshot.save()).value).arrayBuffer());
+  // These fill several segments.
+  for (const digit of "1234") await kv.put("large", digit.repeat(400_000));
+  await snapshot.restore(backup);
+  await worker.evict();
+  const { value, index: cas } = await history.kv("large");
+  const [restore, , at] = value.Rows.map(({ Index }) => Index);
+  assert.deepEqual([value.Rows.length, value.Begins.Index], [5, 0]);
+  assert.equal(await worker.text(`/v1/kv/large?raw&at=${at}`), "3".repeat(400_000));
+  assert.ok(await history.undoRestore(restore!, { cas }));
+  assert.equal(await worker.text("/v1/kv/large?raw"), "4".repeat(400_000));
+  await history.forget("large");
+  await worker.evict();
+  await assert.rejects(kv.get("large", { at }), { status: 410 });
 });

@@ -79,6 +79,10 @@ for (const [title, own, other] of [
     assert.match(`${maintenance.status} ${maintenance.text}`, /^501 .*(before 0.2.0|upgrade the servers)/);
     const journal = await current.send("GET", `/v1/watch/changes?dc=${old === leader ? "dc1" : "dc2"}`);
     assert.match(`${journal.status} ${journal.text}`, /^501 .*upgrade the servers/);
+    for (const path of ["kv/a?at=1s&", "history?"]) {
+      const past = await current.send("GET", `/v1/${path}dc=${old === leader ? "dc1" : "dc2"}`);
+      assert.match(`${past.status} ${past.text}`, /^501 .*upgrade the servers/);
+    }
     const installed = await client.send("POST", "/v1/operator/keyring", JSON.stringify({ Key: keyOf(2) }));
     assert.deepEqual(installed, { status: 200, text: "" });
     const pools = JSON.parse((await far.send("GET", "/v1/operator/keyring")).text) as {

@@ -45,6 +45,8 @@ export interface TestAgentOptions {
       | "systemCheck"
       | "sendStatsd"
       | "rotatedFile"
+      | "compression"
+      | "tables"
       | "tls"
       | "wall"
     >

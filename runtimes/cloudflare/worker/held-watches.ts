@@ -31,6 +31,7 @@ type Reach = () => ObjectStub;
 export function held(request: Request, inner: Request, object: Reach): Promise<Response> | null {
   if (request.method !== "GET" || request.headers.has("upgrade")) return null;
   const { pathname, search, searchParams } = new URL(inner.url);
+  if (searchParams.has("at")) return null;
   if (pathname.startsWith(WATCH_PATH)) return eventsOf(request, inner, object);
   const index = searchParams.get("index") ?? "";
   if (!BLOCKING.test(pathname) || !/[1-9]/.test(index) || search.length > POLL_TARGET_CHARS_MAX) return null;

@@ -5,7 +5,7 @@ import { WAIT_MAX_MS } from "../settings.ts";
 
 const READS = /^\/v1\/(?:kv|catalog|health|session|coordinate|config)\//;
 /** Parameters that the agent must handle, or that rule out a stale answer. */
-const OTHERS: readonly string[] = ["consistent", "cached", "datacenter"];
+const OTHERS: readonly string[] = ["at", "consistent", "cached", "datacenter"];
 /** Longer queries go straight to the datacenter. */
 const TARGET_CHARS_MAX = 2000;
 const NANOSECONDS_PER_MS = 1e6;

@@ -5,6 +5,7 @@ import { backupStatus } from "./backup.ts";
 import { caConfigGet, caConfigSet, caEnsure, caIntroduce, caSign } from "./ca.ts";
 import { datacenterList } from "./datacenters.ts";
 import { eventFire } from "./events.ts";
+import { restoreUndo } from "./history.ts";
 import { keyringInAllPools, keyringInLanPool } from "./keyring.ts";
 import { nodeMaintenance } from "./maintenance.ts";
 import { meshSettings } from "./mesh-settings.ts";
@@ -34,6 +35,7 @@ const FORWARDED_ACTIONS: readonly AnyEndpoint[] = [
   migrationWrite,
   nodeMaintenance,
   queryFailover,
+  restoreUndo,
   rightsCheck,
   rightsExplain,
   sessionExpiry,

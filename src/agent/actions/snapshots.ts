@@ -7,7 +7,8 @@ import { isConsulState } from "../../util/snapshot-archive.ts";
 import { BACKUP_TIMEOUT_MS, type BackupOffer, type OpenBackup, pulledBackup } from "../serving/backups.ts";
 import type { AgentAction } from "./action.ts";
 
-const RESTORE_TIMEOUT_MS = 10 * 60_000;
+/** How long a forwarded restore may take. */
+export const RESTORE_TIMEOUT_MS: number = 10 * 60_000;
 
 /** Stages a backup on a server. With `stale`, that server's store need not be current. */
 export const snapshotSave: AgentAction<{ stale: boolean }, OpenBackup> = {
@@ -32,12 +33,12 @@ export const snapshotRestore: AgentAction<Uint8Array, { LeftOut: LeftOut[] } | v
   name: "snapshot.restore",
   needs: () => [toWrite("acl")],
   timeoutMs: RESTORE_TIMEOUT_MS,
-  async run({ serverRole, log }, snapshot) {
+  async run({ serverRole, log }, snapshot, origin) {
     if (!(snapshot instanceof Uint8Array)) throw malformedCall();
-    if (!isConsulState(snapshot)) return serverRole.restore(snapshot);
+    if (!isConsulState(snapshot)) return serverRole.restore(snapshot, origin);
     const { convertConsulState } = await import("../../server/snapshots/consul-archive.ts");
     const converted = await convertConsulState(serverRole.server.timers, snapshot);
-    await serverRole.restore(converted.snapshot);
+    await serverRole.restore(converted.snapshot, origin);
     // Consul's own command line ignores the reply.
     for (const { What, Count } of converted.leftOut)
       log.warn("left out of the restored Consul snapshot", { what: What, count: Count });

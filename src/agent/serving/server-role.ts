@@ -9,6 +9,7 @@ import type { Upstream } from "../../rpc/authority.ts";
 import type { DatacenterRouter } from "../../rpc/datacenter-router.ts";
 import type { Gate } from "../../rpc/gate.ts";
 import type { Peer, PeerClient, PeerDoor } from "../../rpc/peer-door.ts";
+import type { Origin } from "../../rpc/request.ts";
 import type { Route } from "../../rpc/route.ts";
 import type { ContinuousBackup } from "../../server/backup/continuous-backup.ts";
 import { loadContinuousBackup } from "../../server/backup/load.ts";
@@ -154,6 +155,7 @@ export class ServerRole {
       timings: raftTimings(config.raft),
       sessionTtlMinMs: config.sessionTtlMinMs,
       acl: config.acl,
+      journal: config.journal,
       gate: options.gate,
       replicationToken: () => options.tokens.replication,
       snapshotThreshold: config.raft.snapshotThreshold,
@@ -332,8 +334,14 @@ export class ServerRole {
   }
 
   /** Replaces the store with a snapshot, on the leader. @throws OperationalError if the snapshot is damaged. */
-  async restore(snapshot: Uint8Array): Promise<void> {
-    await this.server.restores.write(snapshot, (level) => this.reachLevel(level, "restoring this snapshot"));
+  async restore(snapshot: Uint8Array, { asker, source }: Origin): Promise<void> {
+    const { gate, config } = this.#options;
+    const by = [
+      gate.peek(asker)?.accessorId ?? "",
+      source?.remoteAddress ?? "",
+      source?.agentName ?? config.nodeName,
+    ] as const;
+    await this.server.restores.write(snapshot, (level) => this.reachLevel(level, "restoring this snapshot"), by);
     // The snapshot may come from another cluster, so this cluster registers its members again.
     this.#reconciler.reconcileAll();
     writeFirstAutopilot(this.server, this.#options.config, this.#logger);

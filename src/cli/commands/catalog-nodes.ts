@@ -1,13 +1,13 @@
 // `catalog nodes`: the nodes of a datacenter, or those of one service.
 import type { Client } from "../../client/client.ts";
 import type { Node } from "../../client/types.ts";
-import type { Command, Invocation } from "../command.ts";
-import { CliError } from "../command.ts";
+import { CliError, type Command, type Invocation } from "../command.ts";
 import { errorText } from "../error-text.ts";
 import { columns } from "../table.ts";
 
 export const catalogNodes: Command = {
   name: "catalog nodes",
+  past: true,
   synopsis: "Lists the nodes of a datacenter",
   help: `Lists nodes, optionally filtered.
 

@@ -1,12 +1,12 @@
 // `catalog services`: the names of services, in the datacenter or on one node.
 import type { Client } from "../../client/client.ts";
-import type { Command, Invocation } from "../command.ts";
-import { CliError } from "../command.ts";
+import { CliError, type Command, type Invocation } from "../command.ts";
 import { errorText } from "../error-text.ts";
 import { wideColumns } from "../table.ts";
 
 export const catalogServices: Command = {
   name: "catalog services",
+  past: true,
   synopsis: "Lists the services of a datacenter",
   help: `Lists the names of services, optionally filtered.
 

@@ -1,11 +1,9 @@
 // `config`: configuration entries, read from HCL or JSON.
-import { parseHcl } from "../../config/syntax/hcl.ts";
-import type { RawObject } from "../../config/syntax/raw-value.ts";
-import { plainObject } from "../../config/syntax/raw-value.ts";
 import type { FlagSpec } from "../../config/flags.ts";
+import { parseHcl } from "../../config/syntax/hcl.ts";
+import { plainObject, type RawObject } from "../../config/syntax/raw-value.ts";
 import { stringifyJson } from "../../util/json.ts";
-import type { Command, Invocation } from "../command.ts";
-import { CliError, UsageError } from "../command.ts";
+import { CliError, type Command, type Invocation, UsageError } from "../command.ts";
 import { readText } from "../config-files.ts";
 import { errorText } from "../error-text.ts";
 
@@ -43,6 +41,7 @@ const write: Command = {
 
 const read: Command = {
   name: "config read",
+  past: true,
   synopsis: "Prints a configuration entry as JSON",
   flags: [kindFlag, nameFlag],
   http: true,
@@ -63,6 +62,7 @@ const read: Command = {
 
 const list: Command = {
   name: "config list",
+  past: true,
   synopsis: "Lists the configuration entries of a kind",
   flags: [
     kindFlag,

@@ -90,6 +90,7 @@ const bareName = (name: string): string => name.replace(/^(?:default\/){1,2}/, "
 
 const get: Command = {
   name: "intention get",
+  past: true,
   synopsis: "Shows an intention",
   operands: "[options] SRC|ID [DST]",
   http: true,
@@ -128,6 +129,7 @@ const remove: Command = {
 
 const list: Command = {
   name: "intention list",
+  past: true,
   synopsis: "Lists intentions",
   help: "Lists intentions, highest precedence first. Exits with 2 if there are none.",
   http: true,
@@ -152,6 +154,7 @@ const list: Command = {
 
 const match: Command = {
   name: "intention match",
+  past: true,
   synopsis: "Lists the intentions that apply to a service",
   operands: "[options] SERVICE",
   flags: [
@@ -173,6 +176,7 @@ const match: Command = {
 
 const check: Command = {
   name: "intention check",
+  past: true,
   synopsis: "Tells whether a connection is allowed",
   operands: "[options] SRC DST",
   help: "Exits with 0 if SRC may connect to DST, with 1 if it may not, and with 2 if the check fails.",

@@ -5,6 +5,7 @@ import { withoutSlash } from "./kv-get.ts";
 
 export const kvExport: Command = {
   name: "kv export",
+  past: true,
   synopsis: "Writes a tree of the store as JSON",
   operands: "[options] [PREFIX]",
   help: `Prints every key that begins with PREFIX, with flags and value (base64),

@@ -2,12 +2,12 @@
 import type { KeyValue } from "../../client/types.ts";
 import { encodeBase64 } from "../../util/base64.ts";
 import { text } from "../../util/bytes.ts";
-import type { Command, Invocation } from "../command.ts";
-import { CliError } from "../command.ts";
+import { CliError, type Command, type Invocation } from "../command.ts";
 import { wideColumns } from "../table.ts";
 
 export const kvGet: Command = {
   name: "kv get",
+  past: true,
   synopsis: "Reads a value, or the values below a prefix",
   operands: "[options] [KEY_OR_PREFIX]",
   help: `Prints the value of a key. The value is printed as it is stored, with a

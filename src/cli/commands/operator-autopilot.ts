@@ -3,12 +3,12 @@ import type { OperatorArea } from "../../client/operator.ts";
 import type { AutopilotConfiguration, AutopilotServer, AutopilotState } from "../../client/types.ts";
 import { formatDuration } from "../../util/duration.ts";
 import { stringifyJson } from "../../util/json.ts";
-import type { Command } from "../command.ts";
-import { CliError } from "../command.ts";
+import { CliError, type Command } from "../command.ts";
 import { errorText } from "../error-text.ts";
 
 const getConfig: Command = {
   name: "operator autopilot get-config",
+  past: true,
   synopsis: "Prints the autopilot configuration",
   http: true,
   async run(call) {

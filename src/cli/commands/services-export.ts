@@ -58,6 +58,7 @@ function withExport(exports: Export[], Name: string, peers: string[]): Export[] 
 
 const listExported: Command = {
   name: "services exported-services",
+  past: true,
   synopsis: "Lists the exported services",
   flags: [
     { name: "filter", type: "string", placeholder: "expression", usage: "Only services that match this expression." },

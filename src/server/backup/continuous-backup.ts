@@ -133,6 +133,7 @@ export class ContinuousBackup {
       Datacenter: datacenter,
       Timeline: server.state.timeline?.ID ?? "",
       KeyID: this.#keys[0]?.id ?? "",
+      RetentionMs: config.keepMs + config.snapshotEveryMs + config.graceMs,
       StoredIndex: shipping?.storedIndex ?? 0,
       LagMs: lagMs === Infinity ? null : Math.ceil(lagMs),
       ProvenAgeMs: this.#provenAgeMs(tenure),

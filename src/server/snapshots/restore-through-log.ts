@@ -3,13 +3,13 @@
 // for only one part at a time, and heartbeats pass in between. The last part replaces the store.
 import type { Timers } from "../../host/timers.ts";
 import type { Entry } from "../../raft/types.ts";
-import type { Command } from "../../state/command.ts";
+import type { Author, Command } from "../../state/command.ts";
 import type { StateStore } from "../../state/store.ts";
 import { OperationalError } from "../../types/error.ts";
 import { decodeInSlices, SnapshotDecoder } from "./snapshot-store.ts";
 
 /** One entry of a restore: the snapshot's bytes from `offset` on. An empty part cancels the restore. */
-export interface RestorePart {
+export interface RestorePart extends Pick<Command, "atMs" | "by"> {
   type: "server.restore";
   offset: number;
   isLast: boolean;
@@ -92,7 +92,7 @@ export class RestoreWriter {
    * @param reachLevel raises the group's level if the snapshot needs that.
    * @throws OperationalError if the file is damaged (nothing is written then) or the restore does not complete.
    */
-  async write(snapshot: Uint8Array, reachLevel?: (level: number) => Promise<void>): Promise<void> {
+  async write(snapshot: Uint8Array, reachLevel?: (level: number) => Promise<void>, by?: Author): Promise<void> {
     if (this.#isBusy) throw new OperationalError("refused", "another snapshot is being restored: wait for it");
     this.#isBusy = true;
     try {
@@ -104,20 +104,20 @@ export class RestoreWriter {
           `the snapshot is at level ${store.level} and this datacenter's servers are at level ${this.#host.state.level}: ` +
             "upgrade all of them first",
         );
-      await this.#writeParts(snapshot);
+      await this.#writeParts(snapshot, by);
     } finally {
       this.#isBusy = false;
     }
   }
 
-  async #writeParts(snapshot: Uint8Array): Promise<void> {
+  async #writeParts(snapshot: Uint8Array, by: Author | undefined): Promise<void> {
     const restore = Symbol();
     this.#open = restore;
     try {
       for (let offset = 0; offset < snapshot.length; offset += PART_BYTES) {
         const data = snapshot.subarray(offset, offset + PART_BYTES);
         const isLast = offset + data.length === snapshot.length;
-        const isTaken = await this.#host.write({ type: "server.restore", offset, isLast, data });
+        const isTaken = await this.#host.write({ type: "server.restore", offset, isLast, data, ...(by && { by }) });
         if (isTaken !== true) throw new OperationalError("refused", "the restore was interrupted: try again");
       }
       this.#open = null;

@@ -206,7 +206,7 @@ export async function loadPoint(blobs: Blobs): Promise<SnapshotPoint | null> {
   return decoder.finish().point;
 }
 
-/** A size estimate for splitting records into frames. */
-function sizeOf(record: SnapshotRecord): number {
+/** An estimate of a record's encoded size. */
+export function sizeOf(record: SnapshotRecord): number {
   return record.table === "kv" ? 64 + record.record.Key.length + record.record.Value.length : 512;
 }

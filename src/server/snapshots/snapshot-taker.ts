@@ -31,6 +31,8 @@ export interface SnapshotTakerHost {
   readonly isStored: boolean;
   /** True during a restore. A snapshot taken now would lack the parts applied so far, which the rest depend on. */
   isRestoring(): boolean;
+  /** Saves the journal up to the store's current index. After the snapshot, the log can no longer rebuild it. */
+  flushJournal?(): Promise<void>;
   /** Called once a snapshot is durable. */
   taken(point: SnapshotPoint): void;
 }
@@ -94,6 +96,7 @@ export class SnapshotTaker {
       const startedMs = platform.now();
       const view = this.#host.state().snapshot();
       const createdMs = platform.now();
+      await this.#host.flushJournal?.();
       this.#snapshotBytes = await saveSnapshot(platform.blobs, timers, point, view);
       const endedMs = platform.now();
       this.#logBytes -= logBytes;

@@ -4,6 +4,7 @@ import { AGENT_BUGS } from "./agent-bugs.ts";
 import { BACKUP_BUGS } from "./backup-bugs.ts";
 import type { Bug } from "./bug.ts";
 import { FEDERATION_BUGS } from "./federation-bugs.ts";
+import { JOURNAL_BUGS } from "./journal-bugs.ts";
 import { RAFT_BUGS } from "./raft-bugs.ts";
 import { SERVER_BUGS } from "./server-bugs.ts";
 
@@ -14,6 +15,7 @@ export const BUGS: readonly Bug[] = [
   ...FEDERATION_BUGS,
   ...ACL_BUGS,
   ...BACKUP_BUGS,
+  ...JOURNAL_BUGS,
 ];
 
 export function bugNamed(name: string): Bug | undefined {

@@ -2,8 +2,7 @@
 import type { AclBindingRule, AclBindingRuleInput, AclBindType } from "../../../client/acl-types.ts";
 import type { FlagSpec } from "../../../config/flags.ts";
 import type { Command, Invocation } from "../../command.ts";
-import type { View } from "./action.ts";
-import { action, descriptionFlag, formatted, kept, metaFlag, noMergeFlag, required } from "./action.ts";
+import { action, descriptionFlag, formatted, kept, metaFlag, noMergeFlag, required, type View } from "./action.ts";
 import { variablesOf } from "./grants.ts";
 import { fieldLines, listView, metaFields, pick, section } from "./layout.ts";
 import { found, fullId, idFlag } from "./lookup.ts";
@@ -42,6 +41,7 @@ export const bindingRuleCommands: readonly Command[] = [
   }),
   formatted({
     name: "acl binding-rule read",
+    past: true,
     synopsis: "Shows a binding rule",
     goal: "read binding rule",
     flags: [idFlag, metaFlag],
@@ -52,6 +52,7 @@ export const bindingRuleCommands: readonly Command[] = [
   }),
   formatted({
     name: "acl binding-rule list",
+    past: true,
     synopsis: "Lists all binding rules, or those of one auth method",
     goal: "retrieve the binding rule list",
     flags: [methodFlag, metaFlag],

@@ -2,8 +2,17 @@
 import type { AclPolicy, AclPolicyInput } from "../../../client/acl-types.ts";
 import type { FlagSpec } from "../../../config/flags.ts";
 import type { Command, Invocation } from "../../command.ts";
-import type { View } from "./action.ts";
-import { action, dataFlag, descriptionFlag, formatted, kept, metaFlag, noMergeFlag, required } from "./action.ts";
+import {
+  action,
+  dataFlag,
+  descriptionFlag,
+  formatted,
+  kept,
+  metaFlag,
+  noMergeFlag,
+  required,
+  type View,
+} from "./action.ts";
 import { byName, fieldLines, listView, metaFields, pick, section } from "./layout.ts";
 import { found, idFlag, selectedId } from "./lookup.ts";
 
@@ -30,6 +39,7 @@ export const policyCommands: readonly Command[] = [
   }),
   formatted({
     name: "acl policy read",
+    past: true,
     synopsis: "Shows a policy with its rules",
     goal: "read policy",
     flags: [idFlag, nameFlag, metaFlag],
@@ -40,6 +50,7 @@ export const policyCommands: readonly Command[] = [
   }),
   formatted({
     name: "acl policy list",
+    past: true,
     synopsis: "Lists the policies",
     goal: "retrieve the policy list",
     flags: [metaFlag],

@@ -2,8 +2,7 @@
 import type { AclRole } from "../../../client/acl-types.ts";
 import type { FlagSpec } from "../../../config/flags.ts";
 import type { Command } from "../../command.ts";
-import type { View } from "./action.ts";
-import { action, descriptionFlag, formatted, kept, metaFlag, noMergeFlag, required } from "./action.ts";
+import { action, descriptionFlag, formatted, kept, metaFlag, noMergeFlag, required, type View } from "./action.ts";
 import { grantFlags, readNewGrants, templateFlags, templateUpdateFlags, updatedGrants } from "./grants.ts";
 import { byName, fieldLines, grantJson, grantLines, listView, metaFields, pick, section } from "./layout.ts";
 import { found, fullId, idFlag, selectedId } from "./lookup.ts";
@@ -28,6 +27,7 @@ export const roleCommands: readonly Command[] = [
   }),
   formatted({
     name: "acl role read",
+    past: true,
     synopsis: "Shows a role",
     goal: "read role",
     flags: [idFlag, nameFlag, metaFlag],
@@ -38,6 +38,7 @@ export const roleCommands: readonly Command[] = [
   }),
   formatted({
     name: "acl role list",
+    past: true,
     synopsis: "Lists the roles",
     goal: "retrieve the role list",
     flags: [metaFlag],

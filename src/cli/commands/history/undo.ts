@@ -1,0 +1,101 @@
+// `undo`: shows how it would bring back an earlier state, and then writes by compare-and-set against what it showed.
+import type { Client } from "../../../client/client.ts";
+import { CliError, type Invocation, UsageError } from "../../command.ts";
+import { confirm } from "../../confirm.ts";
+import { localTime } from "../../moment.ts";
+import { differences, entryItems, readKeys } from "./diff.ts";
+import { rowsTable } from "./rows.ts";
+import { entryName, historyOf, type Subject, subjectOf } from "./subject.ts";
+
+const LOST_ROWS_SHOWN = 20;
+
+interface Plan {
+  readonly title: string;
+  /** Empty if there is nothing to write. */
+  readonly changes: readonly string[];
+  /** Returns false if the data is no longer what the plan was made from. */
+  write(): Promise<boolean>;
+}
+
+/** Runs the command. */
+export async function undoChange(call: Invocation): Promise<number> {
+  const subject = subjectOf(call, Object.keys(PLANNERS));
+  const plan = await PLANNERS[subject.area]!(call, await call.client(), subject);
+  if (plan.changes.length === 0) {
+    call.print("Nothing to undo: it is the same now as it was then. Choose another moment with -at.");
+    return 0;
+  }
+  call.print([plan.title, ...plan.changes].join("\n"));
+  await confirm(call, "Write it?");
+  if (!(await plan.write()))
+    throw new CliError(
+      "Nothing was written, because the data has changed in the meantime. Check the history, and try again.",
+    );
+  call.print("Written.");
+  return 0;
+}
+
+/** The moment to go back to, and a title that names it. */
+async function targetOf(call: Invocation, client: Client, subject: Subject): Promise<{ at: string; title: string }> {
+  const name = subject.name || "/";
+  const at = call.moment("at");
+  if (at !== undefined) return { at, title: `${name} will be as it was at -at=${call.flags.string("at")}:` };
+  const { Rows, Begins } = (await historyOf(client, subject, { limit: 1 })).value;
+  const [last] = Rows;
+  if (last === undefined)
+    throw new CliError(`The journal has no change to ${name}. It begins at ${localTime(Date.parse(Begins.Time))}.`);
+  // People who go back to "the previous version" do not expect a deletion.
+  if (!subject.recurse && Rows.at(-1)?.Before === null)
+    throw new CliError(
+      `The last change created ${name}, so an undo would delete it. If you want that, add -at=${last.Index - 1}.`,
+    );
+  return { at: String(last.Index - 1), title: `${name} will be as it was until ${localTime(Date.parse(last.Time))}:` };
+}
+
+async function planKeys(call: Invocation, client: Client, subject: Subject): Promise<Plan> {
+  const { name, recurse } = subject;
+  if (!call.args[1]) throw new UsageError('Missing KEY argument. For all keys, use "/".');
+  const now = await readKeys(client, subject, {});
+  const { at, title } = await targetOf(call, client, subject);
+  const then = await readKeys(client, subject, { at });
+  return {
+    title,
+    changes: differences(now.value, then.value),
+    write: () => client.history.undo(name, { recurse, to: String(then.index), cas: now.index }),
+  };
+}
+
+async function planEntry(call: Invocation, client: Client, subject: Subject): Promise<Plan> {
+  const { config } = client;
+  const [kind, name] = entryName(subject);
+  if (name === "") throw new UsageError("Missing KIND/NAME argument, such as service-defaults/web");
+  const now = (await config.get(kind, name)).value;
+  const { at, title } = await targetOf(call, client, subject);
+  const then = (await config.get(kind, name, { at })).value;
+  const cas = now?.ModifyIndex ?? 0;
+  return {
+    title,
+    changes: differences(entryItems(now), entryItems(then)),
+    write: () => (then === null ? config.delete(kind, name, { cas }) : config.set(then, { cas })),
+  };
+}
+
+async function planRestore(call: Invocation, { history }: Client, { name }: Subject): Promise<Plan> {
+  if (name !== "" || call.flags.has("at"))
+    throw new UsageError("Only the last restore can be undone, so give neither a name nor -at");
+  const [restore] = (await history.all({ kinds: ["restore"], limit: 1 })).value.Rows;
+  if (restore === undefined) throw new CliError("The journal has no restore that your token may see.");
+  const { value: lost, index: cas } = await history.all({ since: restore.Index, limit: LOST_ROWS_SHOWN });
+  const more =
+    lost.Next === null ? [] : [`For the rest, run: proconsul history -since=${restore.Index} -until=${lost.Next}`];
+  return {
+    title: `The whole datacenter, including its tokens, will be as it was until the restore at ${localTime(Date.parse(restore.Time))}.`,
+    changes:
+      lost.Rows.length === 0
+        ? ["The journal shows no change since then."]
+        : ["These later changes will be lost:", rowsTable(lost.Rows, call.io.wall(), true), ...more],
+    write: () => history.undoRestore(restore.Index, { cas }),
+  };
+}
+
+const PLANNERS: Readonly<Record<string, typeof planKeys>> = { kv: planKeys, config: planEntry, restore: planRestore };

@@ -1,0 +1,157 @@
+// /v1/history: searches the journal, undoes changes and forgets values (docs/history.md). Consul has no such routes.
+import { restoreUndo } from "../agent/actions/history.ts";
+import { historyForget, historyRead, historyUndo, type KeyWrite } from "../endpoint/history.ts";
+import { timeOf } from "../endpoint/journal-rows.ts";
+import { kvGet, kvList } from "../endpoint/kv.ts";
+import type { QueryOptions } from "../rpc/answer.ts";
+import { READ_NOW } from "../rpc/request.ts";
+import type { KeyRange } from "../state/command.ts";
+import { OperationalError } from "../types/error.ts";
+import type { History, HistorySubject } from "../types/journal.ts";
+import type { KVEntry } from "../types/records.ts";
+import { equal } from "../util/bytes.ts";
+import type { Context } from "./context.ts";
+import { explainOldServer } from "./errors.ts";
+import { blockedPaths, isUnblocked, kindsOf, limitOf } from "./journal-selection.ts";
+import { type Reply, TRUE } from "./reply.ts";
+import type { RouteRow } from "./route-table.ts";
+
+const LIMIT_DEFAULT = 100;
+/** An undo is one log entry, which blocks every server while it is applied. */
+const UNDO_KEYS_MAX = 16_384;
+const UNDO_BYTES_MAX = 8 * 1024 * 1024;
+
+const explained =
+  (handle: (c: Context) => Promise<Reply>) =>
+  (c: Context): Promise<Reply> =>
+    handle(c).catch((error: unknown) => {
+      throw explainOldServer(error, "the history");
+    });
+
+const historyRow = (of: HistorySubject, tail: string, what: string): RouteRow => ({
+  method: "GET",
+  ...(of === "" ? { path: "/v1/history" } : { path: `/v1/history/${of}/*`, tail }),
+  params: [...(of === "kv" ? ["recurse"] : []), "since", "until", "limit", "kind", "stale", "consistent"],
+  summary: `Lists the changes to ${what}, newest first`,
+  handle: explained((c) => read(c, of)),
+});
+
+/** The routes of the history. */
+export const historyRoutes: readonly RouteRow[] = [
+  historyRow("", "", "the datacenter"),
+  historyRow("kv", "key", "a key or a folder"),
+  historyRow("health/service", "service", "a service's instances and their health"),
+  historyRow("catalog/node", "node", "a node, its services and its checks"),
+  historyRow("config", "entry", "configuration entries"),
+  historyRow("session", "session", "sessions"),
+  {
+    method: "DELETE",
+    path: "/v1/history/kv/*",
+    tail: "key",
+    params: ["recurse"],
+    summary: "Forgets the old values of a key or a folder",
+    handle: explained(forget),
+  },
+  {
+    method: "PUT",
+    path: "/v1/history/undo/kv/*",
+    tail: "key",
+    params: ["recurse", "to", "cas"],
+    summary: "Puts a key or a folder back as it was at a moment",
+    handle: explained(undoKeys),
+  },
+  {
+    method: "PUT",
+    path: "/v1/history/undo/restore",
+    params: ["of", "cas"],
+    summary: "Brings back the state that the last restore replaced",
+    handle: explained(undoRestore),
+  },
+];
+
+async function read(c: Context, of: HistorySubject): Promise<Reply> {
+  const { query } = c;
+  const recurse = of === "kv" && rangeOf(c).recurse;
+  const name = of.includes("/") ? c.requireTail(`Missing ${of.split("/")[1]} name`) : c.tail;
+  const bounds = { since: query.get("since") ?? "", until: query.get("until") ?? "", limit: limitOf(c, LIMIT_DEFAULT) };
+  return await c.read(
+    historyRead,
+    { of, name, recurse, kinds: kindsOf(c), ...bounds },
+    {
+      form: "",
+      encode({ rows, start, next }, headers) {
+        const Begins = { Index: start.index, Time: timeOf(start.atMs) };
+        return c.reply({ Rows: rows.filter(isUnblocked(c)), Begins, Next: next } satisfies History, 200, headers);
+      },
+    },
+    { shared: false },
+  );
+}
+
+function rangeOf(c: Context): KeyRange {
+  const recurse = c.query.has("recurse");
+  return { key: recurse ? c.tail : c.requireTail("Missing key name"), recurse };
+}
+
+/** These routes must not be a way around `block_endpoints`. */
+function refuseBlocked(c: Context, path: string, isPrefix: boolean): void {
+  if (blockedPaths(c).some((blocked) => path.startsWith(blocked) || (isPrefix && blocked.startsWith(path))))
+    throw new OperationalError("permission-denied", "Endpoint is blocked by agent configuration");
+}
+
+function indexIn({ query }: Context, name: string, meaning: string): number {
+  const value = query.get(name) ?? "";
+  if (/^\d{1,15}$/.test(value)) return Number(value);
+  throw new OperationalError("invalid-request", `Set ?${name}= to ${meaning}`);
+}
+
+async function forget(c: Context): Promise<Reply> {
+  const range = rangeOf(c);
+  refuseBlocked(c, `/v1/kv/${range.key}`, range.recurse);
+  await c.command(historyForget, range);
+  return TRUE;
+}
+
+async function undoKeys(c: Context): Promise<Reply> {
+  const range = rangeOf(c);
+  refuseBlocked(c, `/v1/kv/${range.key}`, range.recurse);
+  const at = c.query.get("to");
+  if (!at) throw new OperationalError("invalid-request", "Set ?to= to the moment to go back to");
+  const cas = indexIn(c, "cas", "the X-Consul-Index of a read of the same key or folder");
+  const then = await entriesOf(c, range, { ...READ_NOW, at });
+  const now = await entriesOf(c, range, READ_NOW);
+  if (now.index !== cas) return c.reply(false);
+  const writes: KeyWrite[] = [];
+  for (const key of now.entries.keys()) if (!then.entries.has(key)) writes.push({ key, value: null, flags: 0 });
+  for (const [key, { Value, Flags }] of then.entries) {
+    const present = now.entries.get(key);
+    if (present?.Flags !== Flags || !equal(present.Value, Value)) writes.push({ key, value: Value, flags: Flags });
+  }
+  const bytes = writes.reduce((sum, { key, value }) => sum + key.length + (value?.length ?? 0), 0);
+  if (writes.length > UNDO_KEYS_MAX || bytes > UNDO_BYTES_MAX)
+    throw new OperationalError(
+      "payload-too-large",
+      `This undo would write ${writes.length} keys and ${bytes} bytes, but the limits are ${UNDO_KEYS_MAX} and ${UNDO_BYTES_MAX}: undo one subfolder at a time`,
+    );
+  return c.reply(await c.command(historyUndo, { ...range, cas, writes }));
+}
+
+async function entriesOf(
+  c: Context,
+  { key, recurse }: KeyRange,
+  options: QueryOptions,
+): Promise<{ index: number; entries: Map<string, KVEntry> }> {
+  const { index, shared } = await (recurse ? c.ask(kvList, key, options) : c.ask(kvGet, key, options));
+  if (shared.isFiltered === true)
+    throw new OperationalError(
+      "permission-denied",
+      "Permission denied: an undo needs write access to the whole folder",
+    );
+  return { index, entries: new Map([shared.read.value ?? []].flat().map((entry) => [entry.Key, entry])) };
+}
+
+async function undoRestore(c: Context): Promise<Reply> {
+  refuseBlocked(c, "/v1/snapshot", false);
+  const of = indexIn(c, "of", "the index of the restore, from /v1/history?kind=restore");
+  return c.reply(await c.act(restoreUndo, { of, cas: indexIn(c, "cas", "the X-Consul-Index of /v1/history") }));
+}

@@ -1,0 +1,57 @@
+// Selects the journal's rows by a request's parameters and by `block_endpoints`.
+import { OperationalError } from "../types/error.ts";
+import type { JournalKind, JournalRow } from "../types/journal.ts";
+import type { Context } from "./context.ts";
+
+const LIMIT_MAX = 10_000;
+
+/** Where the API shows each kind, for `block_endpoints`. */
+const AREAS: Readonly<Record<JournalKind, string>> = {
+  kv: "/v1/kv/",
+  node: "/v1/catalog/node",
+  service: "/v1/catalog/service",
+  check: "/v1/health/",
+  session: "/v1/session/",
+  config: "/v1/config/",
+  token: "/v1/acl/token",
+  policy: "/v1/acl/polic",
+  forget: "/v1/kv/",
+  restore: "/v1/snapshot",
+  role: "/v1/acl/role",
+};
+
+/** Parses `limit`. @throws OperationalError */
+export function limitOf({ query }: Context, fallback: number): number {
+  const limit = query.get("limit") ?? String(fallback);
+  if (/^\d+$/.test(limit) && Number(limit) <= LIMIT_MAX) return Number(limit);
+  throw new OperationalError("invalid-request", `Invalid limit: use a number from 0 to ${LIMIT_MAX}`);
+}
+
+/** Parses `kind`. An empty list means all kinds. @throws OperationalError */
+export function kindsOf({ query }: Context): JournalKind[] {
+  const known = Object.keys(AREAS);
+  const kinds = query.all("kind");
+  if (kinds.every((kind) => known.includes(kind))) return kinds as JournalKind[];
+  throw new OperationalError("invalid-request", `Invalid kind: use one of ${known.join(", ")}`);
+}
+
+/** The blocked paths. Blocking the watch or the history of an area counts as blocking that area. */
+export function blockedPaths({ agent }: Context): string[] {
+  return agent.config.httpConfig.blockEndpoints.map((path) => path.replace(/^\/v1\/(?:watch|history)\/(?=.)/, "/v1/"));
+}
+
+/** Builds a test for the rows that no blocked path hides. */
+export function isUnblocked(c: Context): (row: JournalRow) => boolean {
+  const blocked = blockedPaths(c);
+  return (row) => !blocked.some((path) => hides(path, row));
+}
+
+/**
+ * Whether a blocked path hides a row. Keys and configuration entries are matched by their own API paths. A row of any
+ * other kind is hidden if any part of that kind's API is blocked.
+ */
+function hides(blocked: string, { Kind, Key }: JournalRow): boolean {
+  const area = AREAS[Kind];
+  if (Kind === "kv" || Kind === "forget" || Kind === "config") return (area + Key).startsWith(blocked);
+  return area.startsWith(blocked) || blocked.startsWith(area);
+}

@@ -1,0 +1,21 @@
+// What the parts of the journal need from their server.
+import type { JournalConfig } from "../../config/journal.ts";
+import type { Timers } from "../../host/timers.ts";
+import type { Platform } from "../../platform.ts";
+import type { ServerOptions } from "../server-options.ts";
+
+/** The surroundings of a journal. */
+export interface JournalHost extends Pick<ServerOptions, "log"> {
+  readonly platform: Pick<Platform, "blobs" | "tables" | "compression" | "wall">;
+  readonly timers: Timers;
+  readonly journal: JournalConfig;
+}
+
+/** Lets other work run. A Durable Object does not pause, because it might be evicted before it continues. */
+export function pause({ platform, timers }: JournalHost): Promise<void> {
+  return platform.tables === undefined ? new Promise((resolve) => void timers.after(0, resolve)) : Promise.resolve();
+}
+
+/** How many bytes of records one write or one read may hold in memory. A Durable Object has only 128 MB in all. */
+export const heldBytesMax = ({ platform }: JournalHost): number =>
+  (platform.tables === undefined ? 64 : 8) * 1024 * 1024;

@@ -1,0 +1,158 @@
+// Answers the queries that need the journal: reads at an earlier moment, and reads of its rows. Each first passes
+// through the ordinary read path without doing any work, which gives it its consistency and its wait. The gate decides
+// again after the journal was read, with the rights that the asker has then.
+import { ALL_RIGHTS } from "../../acl/rights.ts";
+import { anyToken, everything, type QueryEndpoint } from "../../endpoint/endpoint.ts";
+import { type PastRead, pastReadOf } from "../../endpoint/past.ts";
+import { seesKey } from "../../endpoint/visible.ts";
+import type { Timer } from "../../host/timers.ts";
+import { type Answer, type SharedRead, unshared } from "../../rpc/answer.ts";
+import type { Gate } from "../../rpc/gate.ts";
+import type { QueryRequest } from "../../rpc/request.ts";
+import { beforeJournal, JOURNAL_TOPICS, notKept } from "../../state/journal.ts";
+import { PastStore } from "../../state/past-store.ts";
+import type { StateStore } from "../../state/store.ts";
+import { OperationalError } from "../../types/error.ts";
+import type { Reads } from "../reads/reads.ts";
+import { heldBytesMax, type JournalHost, pause } from "./host.ts";
+import type { Journal } from "./journal.ts";
+
+/** Searches run one at a time, which bounds their memory. This many may wait. */
+const WAITING_MAX = 64;
+const CACHED_MS = 60_000;
+
+/** What `PastReads` needs from the server. */
+export interface PastServer {
+  readonly state: StateStore;
+  readonly journal: Journal;
+  readonly gate: Gate;
+  readonly reads: Reads;
+}
+
+/** The reads of one server's past. */
+export class PastReads {
+  readonly #host: JournalHost;
+  readonly #server: PastServer;
+  #queue: Promise<unknown> = Promise.resolve();
+  #waiting = 0;
+  /** The last store that was built without keys. Keys are never cached, because their values can be forgotten. */
+  #cached: PastStore | null = null;
+  #timer: Timer | null = null;
+
+  constructor(host: JournalHost, server: PastServer) {
+    this.#host = host;
+    this.#server = server;
+  }
+
+  stop(): void {
+    this.#host.timers.cancel(this.#timer);
+  }
+
+  /** @throws OperationalError as `Authority.query`, or with status 410 if the journal cannot answer. */
+  async query<A, R>(request: QueryRequest<A, R>): Promise<Answer<R>> {
+    if (!this.#server.journal.isOn)
+      throw new OperationalError("unsupported", 'The journal is off, because journal.keep is "0" on this server', {
+        status: 501,
+      });
+    const { at } = request.read;
+    return await (at === undefined ? this.#rows(request) : this.#at(request, at));
+  }
+
+  async #rows<A, R>(request: QueryRequest<A, R>): Promise<Answer<R>> {
+    const server = this.#server;
+    const { endpoint, args } = request;
+    const search = endpoint.search!;
+    const answer = await this.#admit(request, endpoint.needs);
+    const after = search.after?.(args) ?? 0;
+    const run = async (): Promise<R> => {
+      await server.journal.prepare(after);
+      return await search.run(server.journal.view(after), args, server.state, answer.shared.rights ?? ALL_RIGHTS);
+    };
+    const value = await (search.after === undefined ? this.#inTurn(run) : run());
+    await server.gate.load(request);
+    const shared = server.gate.read(request, server.state, {
+      run: <T>() => unshared({ value: value as unknown as T, index: answer.index, topics: [] }),
+    });
+    return { ...answer, shared: { ...detached(shared), replaced: answer.shared.replaced === true } };
+  }
+
+  async #at<A, R>(request: QueryRequest<A, R>, at: string): Promise<Answer<R>> {
+    const { gate } = this.#server;
+    const wanted = pastReadOf(request.endpoint, request.args);
+    // A token that was stored in the past grants nothing now.
+    const { storedToken, ...endpoint } = request.endpoint;
+    // The needs of a read of other tables may depend on their past records.
+    const answer = await this.#admit(request, wanted.hasFixedNeeds ? endpoint.needs : anyToken);
+    const past = await this.#inTurn(() => this.#storeAt(at, wanted));
+    if (storedToken?.(request.args, past))
+      throw notKept("This prepared query had its own token, which the journal does not keep");
+    await gate.load(request);
+    const index = Math.max(1, past.lastIndex);
+    const shared = gate.read({ ...request, endpoint }, past, {
+      run: (state, source, args) => unshared({ value: source.run(state, args).value, index, topics: [] }),
+    });
+    const forgotten = past.forgotten.find((key) => seesKey(shared.rights ?? ALL_RIGHTS, key));
+    if (wanted.hasValues && forgotten !== undefined)
+      throw notKept(
+        `The value that ${JSON.stringify(forgotten)} had at index ${index} is not in the journal: it was forgotten, excluded or part of a very large write`,
+      );
+    return { ...answer, index, shared: detached(shared) };
+  }
+
+  async #storeAt(at: string, scope: PastRead): Promise<PastStore> {
+    const host = this.#host;
+    const server = this.#server;
+    await server.journal.prepare(0);
+    const whole = server.journal.view(0);
+    const index = await whole.indexOf(at);
+    if (index < whole.start.index) throw beforeJournal(whole.start);
+    const isCacheable = scope.keys.length === 0 && scope.tables && host.platform.tables === undefined;
+    if (isCacheable && this.#cached?.lastIndex === index) return this.#cached;
+    // The store may have moved on, or been replaced, while the moment was looked up.
+    const journal = server.journal.view(index);
+    if (index < journal.start.index) throw beforeJournal(journal.start);
+    const past = await PastStore.build(
+      { present: server.state, journal, bytesMax: heldBytesMax(host), pause: () => pause(host) },
+      index,
+      scope,
+    );
+    if (isCacheable) {
+      this.#cached = past;
+      host.timers.cancel(this.#timer);
+      this.#timer = host.timers.after(CACHED_MS, () => void (this.#cached = null));
+    }
+    return past;
+  }
+
+  /** Checks the token, and waits until the store is as current as the request demands. */
+  async #admit<A, R>(request: QueryRequest<A, R>, needs: QueryEndpoint<A, R>["needs"]): Promise<Answer<null>> {
+    const { gate, reads, journal } = this.#server;
+    const endpoint: QueryEndpoint<A, null> = {
+      kind: "query",
+      name: request.endpoint.name,
+      needs,
+      visible: everything,
+      run: () => ({ value: null, index: Math.max(1, journal.mark.lastIndex), topics: JOURNAL_TOPICS }),
+      key: () => null,
+    };
+    const empty = { ...request, endpoint };
+    await gate.load(empty);
+    return await reads.query(empty);
+  }
+
+  async #inTurn<T>(work: () => Promise<T>): Promise<T> {
+    if (this.#waiting >= WAITING_MAX)
+      throw new OperationalError("rate-limited", "Too many reads of the past are waiting at this server: try again");
+    this.#waiting++;
+    const done = this.#queue.then(work);
+    const release = (): void => void this.#waiting--;
+    this.#queue = done.then(release, release);
+    return await done;
+  }
+}
+
+/** A plain copy of an answer, which no cache reuses. */
+const detached = <R>({ read, isFiltered, fingerprint }: SharedRead<R>): SharedRead<R> => ({
+  ...unshared(read, isFiltered),
+  fingerprint,
+});

@@ -1,0 +1,120 @@
+// A read-only store for an earlier index. It is built from the present records, which it shares, and from the journal.
+import { OperationalError } from "../types/error.ts";
+import type { HealthCheck, KVEntry } from "../types/records.ts";
+import type { KeyRange } from "./command.ts";
+import { isForgotten, keptRecord, PAST_TABLES } from "./journal-records.ts";
+import { ARCHIVE_HINT, inRange, type JournalView, notKept } from "./journal.ts";
+import { prefixEnd } from "./key.ts";
+import { TABLE_BY_NAME, type TableName } from "./schema.ts";
+import { StateStore } from "./store.ts";
+
+const CHANGES_MAX = 200_000;
+/** Records to insert between two pauses: a few milliseconds of work. */
+const SLICE_RECORDS = 2000;
+
+/** The part of the store that a read needs. */
+export interface PastScope {
+  readonly keys: readonly KeyRange[];
+  /** It also needs the tables other than `kv`. */
+  readonly tables: boolean;
+}
+
+/** What a store of the past is built from. `present` and `journal` must be at the same index. */
+export interface PastSource {
+  readonly present: StateStore;
+  readonly journal: JournalView;
+  /** The limit for the encoded size of the records that differ from the present. */
+  readonly bytesMax: number;
+  pause(): Promise<void>;
+}
+
+/** For each table and key, the record as it was. */
+type OldRecords = Map<string, Map<string, { record: object | null; bytes: number }>>;
+
+/** Part of the store at an earlier index. Reading a table that it lacks throws an OperationalError. */
+export class PastStore extends StateStore {
+  /** The keys that existed, but whose values are forgotten. */
+  readonly forgotten: string[] = [];
+
+  /** @throws OperationalError with status 410 if the journal cannot tell what the scope held. */
+  static async build(source: PastSource, index: number, scope: PastScope): Promise<PastStore> {
+    const { present } = source;
+    const names = scope.tables ? PAST_TABLES : [];
+    // Take the snapshots before the first await, while the store is still at the journal's index.
+    const keys = present.kvSnapshot();
+    const parts = [
+      ...names.map((name) => [name, present.rowsOf(name)] as const),
+      ...scope.keys.map(({ key, recurse }) => ["kv", keys.scan(key, recurse ? prefixEnd(key) : `${key}\0`)] as const),
+    ];
+    const past = new PastStore();
+    past.appliedIndex = index;
+    past.tables.level = present.level;
+    const old = await oldRecords(source, index, scope);
+    let count = 0;
+    for (const [name, rows] of parts)
+      for (const [key, record] of rows) {
+        if (old.get(name)?.has(key) !== true) past.#add(name, key, keptRecord(name, record));
+        if (++count % SLICE_RECORDS === 0) await source.pause();
+      }
+    for (const [name, rows] of old)
+      for (const [key, { record }] of rows) {
+        if (record !== null) past.#add(name, key, record);
+        if (++count % SLICE_RECORDS === 0) await source.pause();
+      }
+    for (const name of names) past.tables.open(TABLE_BY_NAME.get(name)!).loaded?.();
+    past.tables.refuseOthers = noTable;
+    // The table of keys is always open, and must not pass for an empty one.
+    if (scope.keys.length === 0)
+      Object.defineProperty(past.tables.kv, "entries", {
+        get() {
+          throw noTable("kv");
+        },
+      });
+    return past;
+  }
+
+  #add(name: string, key: string, record: object): void {
+    const ModifyIndex = this.appliedIndex;
+    // The journal leaves out new output of a passing check, so this record has output from a later time.
+    const isLater = name === "checks" && (record as HealthCheck).ModifyIndex > ModifyIndex;
+    if (name === "kv" && isForgotten(record as KVEntry)) this.forgotten.push(key);
+    this.tables
+      .open(TABLE_BY_NAME.get(name)!)
+      .write(key, null, isLater ? { ...record, Output: "<not kept>", ModifyIndex } : record);
+  }
+}
+
+const noTable = (name: string): OperationalError =>
+  new OperationalError("invalid-request", `This read cannot take ?at=, because it needs the table "${name}"`);
+
+/** Takes back the changes after `index`, newest first, so that the oldest `before` of each record remains. */
+async function oldRecords({ journal, bytesMax }: PastSource, index: number, scope: PastScope): Promise<OldRecords> {
+  const old: OldRecords = new Map();
+  let changes = 0;
+  let total = 0;
+  await journal.scan({
+    after: index,
+    until: journal.index,
+    wants: ({ table, key }) =>
+      table === "kv"
+        ? scope.keys.some((range) => inRange(range, key))
+        : scope.tables && PAST_TABLES.includes(table as TableName),
+    take({ table, key, before }, size) {
+      let rows = old.get(table);
+      if (rows === undefined) old.set(table, (rows = new Map()));
+      const bytes = before === null ? 0 : size;
+      total += bytes - (rows.get(key)?.bytes ?? 0);
+      rows.set(key, { record: before, bytes });
+      if (++changes <= CHANGES_MAX && total <= bytesMax) return true;
+      throw notKept(`Too much has changed since index ${index}: ask for less, or for a later moment. ${ARCHIVE_HINT}`);
+    },
+    skipped(prefix) {
+      if (!scope.keys.some((range) => range.key.startsWith(prefix) || inRange(range, prefix))) return;
+      throw notKept(
+        `Some of these keys have changed since index ${index}, and the journal has left that out. ` +
+          "They are in journal.exclude, or one write was too large. Ask for other keys, or for a later moment.",
+      );
+    },
+  });
+  return old;
+}

@@ -1,0 +1,53 @@
+// Bugs of the journal and of reads of the past.
+import type { Bug } from "./bug.ts";
+
+const bug = (name: string, what: string, file: string, find: string, replace: string): Bug => ({
+  name,
+  what,
+  edits: [{ file: `src/${file}`, find, replace }],
+});
+
+export const JOURNAL_BUGS: readonly Bug[] = [
+  bug(
+    "past-takes-back-once",
+    "only the newest change to a record is taken back",
+    "state/past-store.ts",
+    "rows.set(key, { record: before, bytes });",
+    "if (!rows.has(key)) rows.set(key, { record: before, bytes });",
+  ),
+  bug(
+    "journal-drops-author",
+    "rows are stored without their author",
+    "server/journal/block.ts",
+    "bodies.write(by);",
+    "bodies.write(null);",
+  ),
+  bug(
+    "journal-repeats-rows",
+    "a segment's rows also stay in the next one",
+    "server/journal/tail.ts",
+    "    this.#blocks = [];\n",
+    "",
+  ),
+  bug(
+    "log-cut-before-journal",
+    "a snapshot does not save the journal first",
+    "server/snapshots/snapshot-taker.ts",
+    "await this.#host.flushJournal?.();",
+    "",
+  ),
+  bug(
+    "journal-not-fetched",
+    "a server that received a snapshot does not fetch the journal",
+    "server/journal/journal.ts",
+    "this.#filler()?.search();",
+    "",
+  ),
+  bug(
+    "forget-waits-for-files",
+    "forgotten values are shown until their files are rewritten",
+    "server/journal/reader.ts",
+    "isHidden(head, hidden) ? withoutValues(entry) : entry",
+    "entry",
+  ),
+];
