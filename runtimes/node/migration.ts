@@ -10,7 +10,7 @@ import { startMigration } from "../../src/migration/index.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import { concat } from "../../src/util/bytes.ts";
 import { tlsOptions } from "./cli-tls.ts";
-import { withChainCheck } from "./tls/deno-chain.ts";
+import { IS_DENO, withChainCheck } from "./tls/deno-chain.ts";
 
 /** The others describe the connection, or are set by the agent that the client asked. */
 const KEPT_HEADERS =
@@ -40,6 +40,8 @@ export function consulTransport({ address, caFile }: Pick<MigrationConfig, "addr
         ...(body && { "content-length": body.length }),
       };
       const options = { ...(connection ??= connect()), method, path: target, headers, signal };
+      // Deno sends a request again if a reused connection breaks.
+      if (IS_DENO && method !== "GET") options.agent = false;
       const request = (isTls ? httpsRequest : httpRequest)(address, options, (reply) => {
         const chunks: Uint8Array[] = [];
         reply.on("data", (chunk: Uint8Array) => chunks.push(chunk)).on("error", reject);

@@ -11,7 +11,7 @@ import { malformedCall } from "../rpc/legacy-calls.ts";
 import { OperationalError } from "../types/error.ts";
 import type { Migration } from "../types/migration.ts";
 import { wellFormed } from "../util/bytes.ts";
-import { CALL_TIMEOUT_MS, type ConsulLink, indexOf } from "./consul.ts";
+import { CALL_TIMEOUT_MS, type ConsulLink } from "./consul.ts";
 import { Target } from "./target.ts";
 import { recordOf } from "./task.ts";
 
@@ -60,15 +60,20 @@ export class Relay {
     const agent = this.#agent;
     const target = targetOf(call);
     if (call.method !== "GET") throw malformedCall();
-    const isStale = target.has("stale", "cached") && !target.has("consistent");
+    const isStale = target.has("stale", "max_stale", "cached") && !target.has("consistent");
     if (!isStale && recordOf(agent).Phase === "switching") await this.#changes.untilChange(HELD_MS);
     const record = recordOf(agent);
     if (record.Phase !== "front" && !(isStale && record.Phase === "switching")) return null;
     if (target.has("at"))
       throw new OperationalError("invalid-request", "?at is not available while Consul is the source of truth");
     const reply = await this.#get(target, this.#tokenOf(asker), record);
-    if (!isStale && !(await this.#isCurrent(target.has("consistent")))) throw noLeader();
-    return recordOf(agent).Epoch === record.Epoch ? reply : null;
+    if (reply === null) return null;
+    // A server that is cut off may have missed the switch, so its own last contact counts too.
+    const ageMs = Math.round(agent.server.reads.lastContactMs);
+    const mustConfirm = !isStale || ageMs > (target.durationMs("max_stale") || Infinity);
+    if (mustConfirm && !(await this.#isCurrent(target.has("consistent")))) throw noLeader();
+    if (recordOf(agent).Epoch !== record.Epoch) return null;
+    return mustConfirm ? reply : atLeast(reply, "x-consul-lastcontact", ageMs);
   }
 
   /** See `MigrationServer`. */
@@ -134,9 +139,7 @@ export class Relay {
     const reply = await (index > 0 && waitMs !== null
       ? this.#block(target, token, Epoch, Math.min(waitMs || SLICE_MS, SLICE_MS))
       : this.#link.send({ method: "GET", target: target.text }, token));
-    if (reply === null || (isKey && reply.status === 200) || indexOf(reply) === 0 || indexOf(reply) >= floor)
-      return reply;
-    return { ...reply, headers: { ...reply.headers, "x-consul-index": String(floor) } };
+    return reply === null || (isKey && reply.status === 200) ? reply : atLeast(reply, "x-consul-index", floor);
   }
 
   /** Equal queries with the same token share one connection. Returns null if the phase changes. */
@@ -173,6 +176,10 @@ export class Relay {
     });
   }
 }
+
+/** Raises a numeric header, if the reply has it. */
+const atLeast = (reply: ConsulReply, name: string, least: number): ConsulReply =>
+  Number(reply.headers[name]) < least ? { ...reply, headers: { ...reply.headers, [name]: String(least) } } : reply;
 
 /** Checks a call, which any agent may have made. It must not reach the Consul agent's own routes. */
 function targetOf(call: ConsulCall): Target {

@@ -69,7 +69,8 @@ export function infrastructure({ nodes, services, sessions }: Rows): Set<string>
   return nodeNames([...servers, ...links].filter(({ Node }) => !used.has(fold(Node))));
 }
 
-const on = <T extends { Node: string }>(rows: readonly T[], nodes: ReadonlySet<string>, isOn = true): T[] =>
+/** The rows that are on these nodes, or those that are not. */
+export const on = <T extends { Node: string }>(rows: readonly T[], nodes: ReadonlySet<string>, isOn = true): T[] =>
   rows.filter(({ Node }) => nodes.has(fold(Node)) === isOn);
 
 function rebound(session: Session, from: string, to: string): Session {

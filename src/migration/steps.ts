@@ -11,7 +11,18 @@ import { OperationalError } from "../types/error.ts";
 import type { MigrationPhase, MigrationStep } from "../types/migration.ts";
 import { reasonOf } from "../util/reason-of.ts";
 import type { Relay } from "./relay.ts";
-import { difference, exported, liveAgents, lockedKeys, recordsOf, type Rows, rowsOf, SERVER_SERVICE } from "./rows.ts";
+import {
+  difference,
+  exported,
+  liveAgents,
+  lockedKeys,
+  nodeNames,
+  on,
+  recordsOf,
+  type Rows,
+  rowsOf,
+  SERVER_SERVICE,
+} from "./rows.ts";
 import { checkSettings, type CopyPlan, knownIndex, planCopy, refusal, some, type Survey } from "./survey.ts";
 import { NO_MIGRATION, type Task } from "./task.ts";
 
@@ -229,21 +240,15 @@ export class Step {
     }
   }
 
-  /** Keys must be equal, and other rows present. The catalog's agents repair their own rows. */
-  async #readBack(task: Task, { index, rows, isComplete }: Return): Promise<void> {
+  async #readBack(task: Task, sent: Return): Promise<void> {
     // Consul's leader is briefly unavailable after a restore.
     const found = await this.#host.survey(task).catch(async () => {
       await task.sleep(READ_BACK_RETRY_MS);
       return this.#host.survey(task);
     });
-    if (found.index < index) throw refusal("Consul did not restore the snapshot");
-    const changes = await difference(rows, found.rows, task.pause);
-    const present = new Set(changes.flatMap(([table, key, row]) => (row === null ? [] : [`${table} ${key}`])));
-    const wrong = changes.filter(([table, key]) => table === "kv" || (isComplete && !present.has(`${table} ${key}`)));
-    if (wrong.length > 0)
-      throw refusal(
-        `Consul's state differs after the restore: ${some(wrong.map(([table, key]) => `${table} ${key}`))}`,
-      );
+    if (found.index < sent.index) throw refusal("Consul did not restore the snapshot");
+    const wrong = await notRestored(sent, found.rows, task.pause);
+    if (wrong.length > 0) throw refusal(`Consul's state differs after the restore: ${some(wrong)}`);
   }
 
   async #finish(): Promise<void> {
@@ -282,6 +287,28 @@ interface Return {
   readonly rows: Rows;
   readonly file: Uint8Array;
   readonly isComplete: boolean;
+}
+
+/** Keys must be equal, and other rows present. What Consul has done since the restore does not count. */
+async function notRestored({ index, rows, isComplete }: Return, found: Rows, pause: Task["pause"]): Promise<string[]> {
+  const changed = new Set([
+    ...found.kv.flatMap(({ Key, ModifyIndex }) => (ModifyIndex > index ? [Key] : [])),
+    ...found.tombstones.flatMap((deleted) => (deleted.index > index ? [deleted.key] : [])),
+  ]);
+  // Consul's leader removes the nodes of agents that have left, with everything on them.
+  const nodes = nodeNames(found.nodes);
+  const expected = {
+    ...rows,
+    nodes: [],
+    checks: [],
+    services: on(rows.services, nodes),
+    sessions: on(rows.sessions, nodes),
+  };
+  const changes = await difference(expected, found, pause);
+  const present = new Set(changes.flatMap(([table, key, row]) => (row === null ? [] : [`${table} ${key}`])));
+  return changes
+    .filter(([table, key]) => (table === "kv" ? !changed.has(key) : isComplete && !present.has(`${table} ${key}`)))
+    .map(([table, key]) => `${table} ${key}`);
 }
 
 const listed = (what: string, names: readonly string[]): string[] =>

@@ -26,8 +26,13 @@ export class Target {
 
   /** The wait in milliseconds. 0 if it is absent, and null if it is invalid. */
   get waitMs(): number | null {
+    return this.durationMs("wait");
+  }
+
+  /** Like `waitMs`, for any parameter. */
+  durationMs(name: string): number | null {
     try {
-      return Math.max(0, parseDuration(this.get("wait") || "0") / nsPerMs);
+      return Math.max(0, parseDuration(this.get(name) || "0") / nsPerMs);
     } catch {
       return null;
     }

@@ -4,6 +4,7 @@ import { test } from "node:test";
 import { decode, encode } from "dns-packet";
 import { migrationRead, migrationWrite } from "../../src/agent/actions/migration.ts";
 import { askedBy, newRequest } from "../../src/rpc/request.ts";
+import { writeConsulArchive } from "../../src/server/snapshots/consul-archive.ts";
 import { utf8 } from "../../src/util/bytes.ts";
 import type { TestReply } from "../support/agent.ts";
 import { ROOT, World } from "./world.ts";
@@ -117,12 +118,12 @@ test("a deposed leader neither acknowledges a late write nor serves Consul's old
   await cluster.untilLeader(cluster.servers.filter((node) => node !== old));
   await w.step("switch");
   await w.ok(w.leader, "PUT", "/v1/kv/a", "new");
-  const read = w.send(old, "GET", "/v1/kv/a?raw");
+  const reads = ["", "&max_stale=1ms"].map((mode) => w.send(old, "GET", `/v1/kv/a?raw${mode}`));
   stall.release();
   await cluster.advance(100);
   cluster.heal();
   assert.match((await cluster.run(write)).text, /outcome is unknown/);
-  assert.equal((await cluster.run(read)).text, "new");
+  for (const read of reads) assert.equal((await cluster.run(read)).text, "new");
   await w.refused("back", /would be lost: key late/);
 });
 
@@ -150,6 +151,10 @@ test("a restore that is slow or has no effect does not move the source of truth"
   const w = await World.start(t, { steps: ["copy", "front", "switch"] });
   w.override = (line) => (line === "PUT /v1/snapshot" ? { status: 200, headers: {}, body: utf8("") } : null);
   await w.refused("back", /did not restore/);
+  const { file } = await writeConsulArchive({ index: 2_000_000, records: () => [] }, { wallMs: 0 });
+  w.override = (line) =>
+    w.phase === "returning" && line.endsWith("/snapshot") ? { status: 200, headers: {}, body: file } : null;
+  await w.refused("back", /differs after the restore: kv a/);
   w.override = () => null;
   const stall = w.stall("PUT /v1/snapshot", "request");
   const back = w.begin("back?timeout=1s");
@@ -180,6 +185,14 @@ test("after the switch, services still reach Consul and stray writes are reporte
   await w.ok(w.client, "PUT", "/v1/agent/service/deregister/web");
   await w.cluster.until(() => !hasWeb(), "web is gone");
   await w.refused("finish", /deleted key a/);
+  // A client that keeps writing to Consul must not block the way back.
+  const readBack = w.stall("GET /v1/snapshot", "request", "returning");
+  const back = w.begin("back?force");
+  await readBack.reached();
+  await w.ok(w.consul, "PUT", "/v1/kv/b", "stray");
+  readBack.release();
+  assert.equal((await w.cluster.run(back)).status, 200);
+  assert.equal(await w.value(w.consul, "a"), "old");
 });
 
 test("a client has only its own rights in every phase", async (t) => {
