@@ -15,6 +15,7 @@ import { MIGRATION_TOPIC } from "../state/tables/migration.ts";
 import { OperationalError } from "../types/error.ts";
 import { type Migration, MIGRATION_STEPS, type MigrationOutcome, type MigrationStatus } from "../types/migration.ts";
 import { ConsulLink, type ConsulTransport } from "./consul.ts";
+import { handOverIfCutOff } from "./hand-over.ts";
 import { MigrationLeader } from "./leader.ts";
 import { ConsulMembers } from "./members.ts";
 import { Relay } from "./relay.ts";
@@ -27,6 +28,7 @@ import { within } from "./waiting.ts";
 const REFRESH_MS = 5000;
 /** The status reads a new snapshot if the last one is older than this. */
 const STATUS_AGE_MS = 2000;
+const PROBE_REST_MS = 5000;
 const ACL_REST_MS = 1000;
 const STRAY_REST_MS = 30_000;
 const STRAYS_SHOWN = 1000;
@@ -45,6 +47,7 @@ export class ServerMigration implements MigrationServer, StepHost {
   #term = new AbortController();
   #epoch = new AbortController();
   #isStopped = false;
+  #probedAtMs = -Infinity;
 
   constructor(agent: Agent, transport: ConsulTransport | null) {
     const { server } = agent;
@@ -69,6 +72,21 @@ export class ServerMigration implements MigrationServer, StepHost {
   }
 
   async write(call: ConsulCall, asker: string): Promise<ConsulReply | null> {
+    try {
+      return await this.#write(call, asker);
+    } catch (error) {
+      const { timers, log } = this.#agent;
+      if (this.#record.Phase === "front" && timers.now - this.#probedAtMs > PROBE_REST_MS) {
+        this.#probedAtMs = timers.now;
+        handOverIfCutOff(this.#agent, this.#link).catch((cause: unknown) =>
+          log.warn("failed to transfer leadership", { error: cause }),
+        );
+      }
+      throw error;
+    }
+  }
+
+  async #write(call: ConsulCall, asker: string): Promise<ConsulReply | null> {
     const node = call?.node;
     if (typeof node === "string" && this.#record.Phase === "front" && (await this.#members?.untilReady(node)) !== true)
       return null;

@@ -5,6 +5,7 @@ import { decode, encode } from "dns-packet";
 import { migrationRead, migrationWrite } from "../../src/agent/actions/migration.ts";
 import { askedBy, newRequest } from "../../src/rpc/request.ts";
 import { writeConsulArchive } from "../../src/server/snapshots/consul-archive.ts";
+import { OperationalError } from "../../src/types/error.ts";
 import { utf8 } from "../../src/util/bytes.ts";
 import type { TestReply } from "../support/agent.ts";
 import { ROOT, World } from "./world.ts";
@@ -51,6 +52,9 @@ test("services, locks, indexes and blocking queries survive the switch and the w
   await w.ok(client, "PUT", `/v1/kv/lock?acquire=${ID}`);
   const paths = ["kv/a", "kv/lock?recurse", "kv/none", "health/service/web", "catalog/services", "session/list"];
   const seen = new Map<string, number>();
+  // Unlike the fake, Consul derives a prefix's index from its keys, also after a restore.
+  const headers = { "x-consul-index": String(consul.server.state.kvGet("lock").index) };
+  w.override = (line) => (line === "GET /v1/kv/lock?recurse" ? { status: 200, headers, body: utf8("[]") } : null);
   for (const step of ["front", "switch", "back", "switch", "finish"]) {
     const index = indexOf(await w.ok(client, "GET", "/v1/kv/a"));
     const blocked = w.send(client, "GET", `/v1/kv/a?raw&index=${index}`);
@@ -89,6 +93,17 @@ test("equal blocking queries share a request, and a failed machine loses its ses
   await w.ok(w.client, "PUT", "/v1/session/create");
   await w.client.crash();
   await w.cluster.until(() => w.consul.server.state.sessions().value.length === 0, "the session ends");
+});
+
+test("a leader that cannot reach Consul hands over", async (t) => {
+  const w = await World.start(t);
+  const { name } = w.leader;
+  w.override = (_line, server) => {
+    if (server === name) throw new OperationalError("unreachable", "connection refused");
+    return null;
+  };
+  await w.ok(w.client, "PUT", "/v1/kv/a", "new");
+  assert.equal(await w.value(w.client, "a"), "new");
 });
 
 test("the switch waits for writes in flight, and holds later ones", async (t) => {

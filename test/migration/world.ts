@@ -38,7 +38,7 @@ export class World {
   client!: Node;
   readonly calls: { line: string; token: string }[] = [];
   /** Answers in place of the fake, unless it returns null. */
-  override: (line: string) => ConsulReply | null = () => null;
+  override: (line: string, server: string) => ConsulReply | null = () => null;
   readonly #stalls = new Set<(line: string, side: string) => Promise<void> | null>();
 
   static async start(
@@ -64,7 +64,9 @@ export class World {
     const cluster = (world.cluster = await Cluster.start(3, {
       configOf,
       migration: async (agent) =>
-        startMigration(agent, (call, token, signal) => unlessAborted(world.#answer(call, token), signal)),
+        startMigration(agent, (call, token, signal) =>
+          unlessAborted(world.#answer(call, token, agent.config.nodeName), signal),
+        ),
     }));
     const consul = (world.consul = new Node(cluster, 8));
     t.after(() => Promise.all([cluster.stop(), consul.crash()]));
@@ -134,11 +136,11 @@ export class World {
     return { release, reached: () => this.cluster.until(() => !this.#stalls.has(stall), start) };
   }
 
-  async #answer(call: ConsulCall, token: string): Promise<ConsulReply> {
+  async #answer(call: ConsulCall, token: string, server: string): Promise<ConsulReply> {
     const line = `${call.method} ${call.target}`;
     this.calls.push({ line, token });
     await Promise.all(Array.from(this.#stalls, (stall) => stall(line, "request")));
-    const reply = this.override(line) ?? (await this.#serve(call, token));
+    const reply = this.override(line, server) ?? (await this.#serve(call, token));
     await Promise.all(Array.from(this.#stalls, (stall) => stall(line, "reply")));
     return reply;
   }
