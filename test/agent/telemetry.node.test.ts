@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import type { AgentTls } from "../../src/platform.ts";
+import { Cluster, type Node } from "../server/cluster.ts";
 import { startTestAgent, type TestAgentOptions, testConfig } from "../support/agent.ts";
 import { fakeHost } from "../support/host.ts";
 
@@ -158,4 +159,31 @@ test("telemetry.certificate chooses the certificates and the severity", async (t
     const logs = server.platform.logs.filter(({ fields }) => fields?.file === "a.pem");
     assert.deepEqual([...gauges.map(({ value }) => value), ...logs.map(({ level }) => level)], expected);
   }
+});
+
+function total(node: Node, name: string): number {
+  const series = node.running!.agent.metrics.series.filter((each) => each.name === name);
+  return series.reduce((sum, { instrument }) => sum + instrument.totalCount, 0);
+}
+
+test("a forwarded query is counted once on each side, and a member that returns has flapped", async (t) => {
+  const cluster = await Cluster.start(1, { config: { disableCoordinates: true } });
+  t.after(() => cluster.stop());
+  const server = await cluster.untilLeader();
+  const client = await cluster.join("client");
+  await cluster.advance(5000);
+  const counts = () =>
+    ["client.rpc", "health.service.query"].flatMap((name) => [total(client, name), total(server, name)]);
+  const before = counts();
+  await cluster.run(client.fetch("GET", "/v1/health/service/web?consistent"));
+  assert.deepEqual(
+    counts().map((count, at) => count - before[at]!),
+    [1, 0, 0, 1],
+  );
+  assert.equal(total(server, "rpc.consistentRead"), 1);
+  await client.crash();
+  await cluster.until(() => total(server, "memberlist.msg.dead") === 1, "the failure is counted");
+  assert.deepEqual([total(server, "memberlist.msg.suspect"), total(server, "serf.member.flap")], [1, 0]);
+  await client.restart();
+  await cluster.until(() => total(server, "serf.member.flap") === 1, "the flap is counted");
 });

@@ -12,6 +12,7 @@ export class Telemetry {
   readonly #agent: TelemetryAgent;
   readonly #expiry: ExpiryMonitor;
   #sinks: Sinks | null = null;
+  #isRunning = false;
   #unwatchRuntime: (() => void) | undefined;
 
   constructor(agent: TelemetryAgent) {
@@ -30,6 +31,7 @@ export class Telemetry {
 
   start(): void {
     const { metrics, platform } = this.#agent;
+    this.#isRunning = true;
     metrics.start();
     this.#expiry.start();
     if (platform.host?.engine !== undefined) this.#unwatchRuntime = watchRuntime(this.#agent, platform.host.engine);
@@ -42,8 +44,9 @@ export class Telemetry {
 
   /** Stops at once. The result resolves when the last push has ended. */
   stop(): Promise<void> | undefined {
-    const pushed = this.#sinks?.stop();
-    this.#sinks = null;
+    // A server that never started has no gauges to read.
+    const pushed = this.#isRunning ? this.#sinks?.stop() : undefined;
+    this.#isRunning = false;
     this.#agent.metrics.stop();
     this.#expiry.stop();
     this.#unwatchRuntime?.();
