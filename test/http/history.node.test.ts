@@ -250,6 +250,11 @@ test("undo puts back a key, a large folder and an entry, unless they changed aft
     await manage(agent, "DELETE", "config/service-defaults/web");
     assert.match(await cli(agent, "undo -yes config service-defaults/web"), /^0/);
     assert.equal((await get(agent, "config/service-defaults/web")).json().Protocol, "grpc");
+    for (const Action of ["allow", "deny"])
+      await manage(agent, "PUT", "connect/intentions/exact?source=db&destination=web", { Action });
+    assert.match(await cli(agent, "undo -yes config service-intentions/web"), /^0/);
+    assert.match(await cli(agent, "intention check db web"), /Allowed/);
+    assert.match(await cli(agent, `intention check -at=${indexOf(agent) - 1} db web`), /Denied/);
   }));
 
 test("undo restore brings back the replaced keys and tokens", () =>

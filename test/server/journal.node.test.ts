@@ -162,6 +162,9 @@ test("a failing disk stops neither writes nor snapshots, and the journal is writ
     1,
   );
   assert.equal(await valueAt(agent, "a", index), "first");
+  const hidden = await put(agent, "b", "hunter2");
+  for (const path of ["kv/b", "history/kv/b"]) await manage(agent, "DELETE", path);
+  assert.equal(await valueAt(agent, "b", hidden), 410);
   failing.mock.restore();
   for (let count = 0; count < 40; count++) await put(agent, "a", `${count}`);
   await agent.stop();
@@ -209,4 +212,31 @@ test("a server fetches what it missed or lost, and learns of a forget that it mi
   const client = api(await cluster.join("client"));
   assert.deepEqual([await valueAt(client, "a", index), await valueAt(client, "a", later)], [410, "kept"]);
   await cluster.stop();
+});
+
+test("a follower that lags passes reads of the past to the leader", async (t) => {
+  const cluster = await Cluster.start(3);
+  const leader = await cluster.untilLeader();
+  const follower = cluster.nodes.find((node) => node !== leader)!;
+  await cluster.untilEqual();
+  const carry = cluster.carry.bind(cluster);
+  t.mock.method(cluster, "carry", (...call: Parameters<typeof carry>) =>
+    call[1] === follower.address && call[2].startsWith("/raft/") ? new Promise(() => {}) : carry(...call),
+  );
+  const index = await cluster.run(put(leader, "a", "1"));
+  const [value, { Rows }] = await cluster.run(Promise.all([valueAt(follower, "a", index), history(follower, "/kv/a")]));
+  assert.deepEqual([value, Rows.length, follower.server.state.kvGet("a").value], ["1", 1, null]);
+  t.mock.restoreAll();
+  await cluster.stop();
+});
+
+test("a write that is too large keeps its keys but not all values, and ?at= refuses those", async () => {
+  const agent = await startTestAgent({ settings: { journal: { max_size: "1MB" } } });
+  const value = "x".repeat(300_000);
+  await put(agent, "f/1", value);
+  const index = await put(agent, "f/2", value);
+  await manage(agent, "DELETE", "kv/f/?recurse");
+  assert.deepEqual([await valueAt(agent, "f/1", index), await valueAt(agent, "f/2", index)], [value, 410]);
+  assert.deepEqual((await manage(agent, "GET", `kv/f/?keys&at=${index}`)).json(), ["f/1", "f/2"]);
+  await agent.stop();
 });

@@ -20,6 +20,10 @@ import type { Journal } from "./journal.ts";
 /** Searches run one at a time, which bounds their memory. This many may wait. */
 const WAITING_MAX = 64;
 const CACHED_MS = 60_000;
+const ADMITTED = Symbol("admitted");
+
+/** A follower that lags forwards the query by its name, and so gets the leader's complete answer. */
+const isFromLeader = <R>(answer: Answer<unknown>): answer is Answer<R> => answer.shared.read.value !== ADMITTED;
 
 /** What `PastReads` needs from the server. */
 export interface PastServer {
@@ -63,6 +67,7 @@ export class PastReads {
     const { endpoint, args } = request;
     const search = endpoint.search!;
     const answer = await this.#admit(request, endpoint.needs);
+    if (isFromLeader<R>(answer)) return answer;
     const after = search.after?.(args) ?? 0;
     const run = async (): Promise<R> => {
       await server.journal.prepare(after);
@@ -83,6 +88,7 @@ export class PastReads {
     const { storedToken, ...endpoint } = request.endpoint;
     // The needs of a read of other tables may depend on their past records.
     const answer = await this.#admit(request, wanted.hasFixedNeeds ? endpoint.needs : anyToken);
+    if (isFromLeader<R>(answer)) return answer;
     const past = await this.#inTurn(() => this.#storeAt(at, wanted));
     if (storedToken?.(request.args, past))
       throw notKept("This prepared query had its own token, which the journal does not keep");
@@ -125,14 +131,15 @@ export class PastReads {
   }
 
   /** Checks the token, and waits until the store is as current as the request demands. */
-  async #admit<A, R>(request: QueryRequest<A, R>, needs: QueryEndpoint<A, R>["needs"]): Promise<Answer<null>> {
+  async #admit<A, R>(request: QueryRequest<A, R>, needs: QueryEndpoint<A, R>["needs"]): Promise<Answer<unknown>> {
     const { gate, reads, journal } = this.#server;
-    const endpoint: QueryEndpoint<A, null> = {
+    const endpoint: QueryEndpoint<A, unknown> = {
       kind: "query",
       name: request.endpoint.name,
+      ...(request.endpoint.search && { search: request.endpoint.search }),
       needs,
       visible: everything,
-      run: () => ({ value: null, index: Math.max(1, journal.mark.lastIndex), topics: JOURNAL_TOPICS }),
+      run: () => ({ value: ADMITTED, index: Math.max(1, journal.mark.lastIndex), topics: JOURNAL_TOPICS }),
       key: () => null,
     };
     const empty = { ...request, endpoint };

@@ -11,7 +11,7 @@ const recurseFlag: FlagSpec = {
 };
 const momentFlag = (name: string, usage: string): FlagSpec => ({ name, type: "string", placeholder: "moment", usage });
 const MOMENTS =
-  'A moment is an index (41877), an age (10m, 2d), a local time (03:14, "2026-12-24 03:14") or an RFC 3339 time.';
+  'A moment is an index (41877), an age (10m, 2d), a local time\n(03:14, "2026-12-24 03:14") or an RFC 3339 time.';
 const shared = { http: true, flagsAnywhere: true };
 
 /** The rows of the command table. */
@@ -21,7 +21,9 @@ export const historyCommands: readonly Command[] = [
     name: "history",
     synopsis: "Shows what changed, when, and who changed it",
     operands: "[options] [kv|health|catalog|config|session] [NAME]",
-    help: `Lists changes, newest first. ${MOMENTS}
+    help: `Lists changes, newest first. To remove old values, see "history forget".
+
+${MOMENTS}
 
     $ proconsul history kv config/web/
     $ proconsul history health web -since=1h
@@ -53,7 +55,8 @@ export const historyCommands: readonly Command[] = [
     name: "history forget",
     synopsis: "Removes the old values of a key from the history",
     operands: "[options] kv KEY",
-    help: `Forgets the old values of a key or a folder on all servers. The present value stays, so change or delete it first.
+    help: `Forgets the old values of a key or a folder on all servers. The present
+value stays, so change or delete it first.
 
     $ proconsul history forget kv app/password`,
     flags: [recurseFlag, yesFlag],
@@ -64,7 +67,9 @@ export const historyCommands: readonly Command[] = [
     name: "diff",
     synopsis: "Compares an earlier moment with the present",
     operands: "[options] kv|health|catalog|config [NAME]",
-    help: `Shows how the present differs from a moment. ${MOMENTS}
+    help: `Shows how the present differs from a moment.
+
+${MOMENTS}
 
     $ proconsul diff -at=10m kv config/web/
     $ proconsul diff -at=03:14 health web`,
@@ -76,7 +81,10 @@ export const historyCommands: readonly Command[] = [
     name: "undo",
     synopsis: "Puts keys or a configuration entry back, or undoes a restore",
     operands: "[options] kv|config|restore [NAME]",
-    help: `Shows what it will write, and asks. It writes nothing if the data has changed in between. ${MOMENTS}
+    help: `Shows what it will write, and asks. It writes nothing if the data has
+changed in between.
+
+${MOMENTS}
 
     $ proconsul undo kv config/web/db.json
     $ proconsul undo -at=03:14 kv config/web/
