@@ -22,10 +22,10 @@ const MOSTLY_WAITS = /^test\/(?:runtimes\/cloudflare\/.*|package\/readme|wire\/w
 const NEEDS_QUIET = /\/(?:replacement|tls-rollout|auto-certificates)\.slow\.ts$/;
 const LOG_LINES = 60;
 const SLOWEST = 5;
-/** A runtime that ended early has run thousands of tests less. */
+/** Limits the list, because a runtime that exits early misses thousands of tests. */
 const MISSING_SHOWN = 10;
 
-/** Something to run that needs a processor. */
+/** A task that occupies one processor. */
 type Job = () => Promise<void>;
 interface Sums {
   passed: number;
@@ -56,7 +56,7 @@ process.chdir(root);
 const batches = batchesOf(shared, scratch);
 const startMs = performance.now();
 await buildForAll(join(scratch, "built"));
-/** Of each runtime, in the order in which they are shown. A choice of files may leave nothing to those beside Node. */
+/** The reports by runtime, in display order. A file filter may leave Bun and Deno with nothing to run. */
 const reports = new Map<string, FileReport[]>(
   runtimes
     .filter((name) => name === "node" || shared.length > 0 || !runtimes.includes("node"))
@@ -82,9 +82,10 @@ const others: Job[] = (shared.length > 0 ? [...OTHERS.keys()] : [])
     const paths = name === "bun" ? shared : batches.map(({ path }) => path);
     note(name, `${shared.length} files`, await runUnder(name, paths, join(scratch, `${name}.xml`)));
   });
-// On a busy machine workerd leaves one object of some ten in memory for good, though nothing of it is under way. What is ours fails again.
+// These get two attempts. On a busy machine, workerd never evicts about one idle object in ten. A bug in our code fails
+// both attempts.
 const waiting = underNode(files.filter((name) => MOSTLY_WAITS.test(name)).map(alone), 2);
-// Those that start programs take longest: with them at the end one processor would be idle.
+// Files that start programs take longest. They go first, so that no processor sits idle at the end.
 const busy = underNode([
   ...files.filter((name) => ONLY_NODE.test(name) && !MOSTLY_WAITS.test(name) && !NEEDS_QUIET.test(name)).map(alone),
   ...batches,
@@ -102,12 +103,12 @@ rmSync(scratch, { recursive: true, force: true });
 if (runtimes.includes("node")) for (const name of reports.keys()) if (name !== "node") noteMissing(name);
 process.exitCode = summary();
 
-/** Does what is in the queues, one after the other, beside others who do the same. */
+/** Runs the jobs of each queue in order. Several workers can share the queues. */
 async function work(...queues: Job[][]): Promise<void> {
   for (const queue of queues) for (let job = queue.shift(); job !== undefined; job = queue.shift()) await job();
 }
 
-/** Says what came of a run, and all that is needed to see why it failed. */
+/** Records and prints a run's result, with the details of any failure. */
 function note(runtime: string, title: string, { reports: found, output, tookMs }: Run): void {
   reports.get(runtime)?.push(...found);
   times.push({ ms: tookMs, title: `${runtime} ${title}` });
@@ -121,7 +122,10 @@ function note(runtime: string, title: string, { reports: found, output, tookMs }
   if (wrong > 0 && output.trim() !== "") console.log(`the end of its output:\n${indent(lastLines(output))}`);
 }
 
-/** What ran on Node must have run there, as often. By name and not by file: Deno names the file in which a test is written, which may be one that several share. */
+/**
+ * Checks that each portable test ran as often on this runtime as on Node. Tests are matched by name, because Deno
+ * reports the file that defines a test, which may be a shared helper.
+ */
 function noteMissing(runtime: string): void {
   const ran = reports.get(runtime) as FileReport[];
   const times = (of: readonly FileReport[], name: string): number =>
@@ -140,7 +144,7 @@ function noteMissing(runtime: string): void {
   if (lines.length > MISSING_SHOWN) failed.push(`${runtime}: ${lines.length - MISSING_SHOWN} more did not run`);
 }
 
-/** Ends with the sums. @returns the exit code */
+/** Prints the summary, with the totals last. @returns the exit code */
 function summary(): number {
   const slowest = times.toSorted((a, b) => b.ms - a.ms).slice(0, SLOWEST);
   console.log(`\ntook ${seconds(performance.now() - startMs)}; the slowest:`);

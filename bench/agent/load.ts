@@ -1,4 +1,4 @@
-// Load generators, wrk and dnsperf, and what a process uses meanwhile.
+// Runs the load generators wrk and dnsperf, and measures a process's resource use.
 import { spawn } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -44,7 +44,7 @@ export async function wakeParked(
     await fetch(base + PATH, { method: "PUT", body: String(startedMs) });
     return { lastMs: (await done.promise) - startedMs, parkedMiB };
   } finally {
-    // A reset leaves no ports in TIME_WAIT, of which the next rounds would run out.
+    // A reset avoids TIME_WAIT, which would leave later rounds short of ports.
     for (const socket of sockets) socket.resetAndDestroy();
     await untilQuiet(pid);
   }

@@ -49,7 +49,7 @@ function fileOf(fd: number): OpenFile {
   return {
     size: async () => fs.fstatSync(fd).size,
     read: async (into, position) => fs.readSync(fd, into, 0, into.length, position),
-    // Takes nothing, so that every record goes through `write`.
+    // Writes no bytes, so that every record goes through `write`.
     writeNow: () => 0,
     write: (bytes, position) =>
       new Promise((resolve, reject) =>

@@ -20,14 +20,14 @@ import { Random } from "../../src/util/random.ts";
 export interface TestAgentOptions {
   /** The keys of a configuration file, such as `{ http_config: { block_endpoints: ["/v1/agent"] } }`. */
   settings?: Record<string, unknown>;
-  /** Words after `agent`; a development agent without any. */
+  /** The arguments after `agent`. The default is `-dev`. */
   flags?: readonly string[];
-  /** Resolved settings in place of those. */
+  /** Overrides for the resolved configuration. */
   config?: Partial<AgentConfig>;
-  /** Stores of an earlier agent: this one is then its restart. */
+  /** Pass an earlier agent's stores to simulate a restart. */
   log?: LogStore;
   blobs?: Blobs;
-  /** What else the platform has: `fetch`, `tcp`, `exec`, `host`, `peers`. */
+  /** Extra platform features, such as `fetch`, `tcp`, `exec`, `host` and `peers`. */
   platform?: Partial<
     Pick<
       Platform,
@@ -51,14 +51,14 @@ export interface TestAgentOptions {
       | "wall"
     >
   >;
-  /** When virtual time begins, milliseconds since the epoch. */
+  /** The start of virtual time, in milliseconds since the epoch. */
   startMs?: number;
   seed?: number;
-  /** The agent is expected to end by itself. */
+  /** Allows the agent to stop by itself. */
   mayStop?: boolean;
 }
 
-/** What came back, read whole. */
+/** A reply with its complete body. */
 export interface TestReply {
   readonly status: number;
   readonly bytes: Uint8Array;
@@ -76,9 +76,9 @@ export interface TestAgent {
   readonly running: RunningAgent;
   readonly agent: RunningAgent["agent"];
   readonly platform: TestPlatform;
-  /** Sends a request by the door a runtime uses. An object is sent as JSON. */
+  /** Sends a request through the same entry point as a runtime. An object is sent as JSON. */
   fetch(method: string, path: string, body?: TestBody, headers?: Record<string, string>): Promise<TestReply>;
-  /** The same, for a request that may go away before its answer: `gone` says so. */
+  /** Like `fetch`, but calling `gone` simulates a client that disconnects before the reply. */
   send(
     method: string,
     path: string,
@@ -87,21 +87,21 @@ export interface TestAgent {
   ): { reply: Promise<TestReply>; gone(): void };
   /** A request as a runtime would hand it to `running.handle`. */
   request(method: string, path: string, body?: TestBody, headers?: Record<string, string>): HttpRequest;
-  /** The exit code with which the agent ended by itself; null while it has not. With `mayStop` only: else that throws. */
+  /** The exit code if the agent stopped by itself, or null. Without `mayStop`, such a stop throws. */
   readonly stopped: number | null;
-  /** Lets virtual time pass, a timer at a time. */
+  /** Advances virtual time, firing timers one by one. */
   advance(ms: number): Promise<void>;
-  /** Lets what is under way go on until nothing more happens without time passing. */
+  /** Runs pending work until the agent is idle, without advancing time. */
   settle(): Promise<void>;
   stop(): Promise<void>;
 }
 
 const START_MS = Date.UTC(2030, 0, 1);
-/** Turns of the loop that chains of promises and streams get to come to rest. */
+/** How many event loop turns promises and streams get to settle. */
 const SETTLE_TURNS = 5;
 const NODE_ID = "11111111-1111-1111-1111-111111111111";
 
-/** A platform whose clock is turned by hand. */
+/** A platform with a manual clock. */
 export class TestPlatform implements Platform {
   readonly log: LogStore;
   readonly blobs: Blobs;
@@ -111,7 +111,7 @@ export class TestPlatform implements Platform {
   readonly peers: Peers = {
     call: (address) => Promise.reject(new OperationalError("unreachable", `${address}: no peers in this test`)),
   };
-  /** Called when the one timer goes off. */
+  /** Called when the platform's single timer fires. */
   wake: () => void = () => {};
   readonly #random: Random;
   readonly #startMs: number;
@@ -158,7 +158,7 @@ export class TestPlatform implements Platform {
     else this.metrics.push(event);
   }
 
-  /** Moves the clock to `at` and sets off each timer in its turn. */
+  /** Advances the clock to `at`, firing timers in order. */
   async turnTo(at: number): Promise<void> {
     await settle();
     while (this.#wakeAt !== null && this.#wakeAt <= at) {
@@ -180,7 +180,7 @@ async function settle(): Promise<void> {
   for (let turn = 0; turn < SETTLE_TURNS; turn++) await setImmediate();
 }
 
-/** The configuration of a test's agent. @throws Error that says what is wrong with it. */
+/** Builds a test agent's configuration. @throws Error if it is invalid. */
 export function testConfig({ settings = {}, flags = ["-dev"], config = {} }: TestAgentOptions): AgentConfig {
   const parsed = parseAgentFlags(["-node=n1", `-node-id=${NODE_ID}`, "-bind=127.0.0.1", ...flags]);
   if ("error" in parsed) throw new Error(parsed.error);
@@ -194,7 +194,7 @@ export function testConfig({ settings = {}, flags = ["-dev"], config = {} }: Tes
   return { ...result.config, ...config };
 }
 
-/** Starts an agent that leads a datacenter of its own; `stop` it when done. */
+/** Starts an agent as the leader of its own datacenter. Call `stop` when done. */
 export async function startTestAgent(options: TestAgentOptions = {}): Promise<TestAgent> {
   const platform = new TestPlatform(options);
   let stopped: number | null = null;
@@ -229,7 +229,7 @@ export async function startTestAgent(options: TestAgentOptions = {}): Promise<Te
   };
 }
 
-/** A request as a runtime would hand it in, whose sender can go away. */
+/** A request in the form that a runtime passes in. It can simulate a client disconnect. */
 export class TestRequest implements HttpRequest {
   readonly method: string;
   readonly target: string;
@@ -274,7 +274,7 @@ export class TestRequest implements HttpRequest {
   }
 }
 
-/** Has the agent answer, and reads the answer whole. */
+/** Passes a request to the agent and reads the whole reply. */
 export async function readReply(running: RunningAgent, request: TestRequest): Promise<TestReply> {
   const reply = await running.handle(request);
   const bytes = await bodyOf(reply);

@@ -4,7 +4,7 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
-/** A key and a certificate that nobody vouches for, for svc.test. */
+/** Creates a key and a self-signed certificate for svc.test. */
 export function certificate(): { key: string; cert: string } {
   const folder = mkdtempSync(join(tmpdir(), "probe-tls-"));
   const key = join(folder, "key.pem");

@@ -1,5 +1,5 @@
-// The programs that tests start write the same whatever the user's shell has in its environment. In a terminal and with such an
-// environment this file is run by terminal.node.test.ts.
+// The output of programs that tests start must not depend on the user's environment. terminal.node.test.ts runs this
+// file again in a terminal, with disruptive variables set.
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { fileURLToPath } from "node:url";

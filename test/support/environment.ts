@@ -1,14 +1,14 @@
-// Takes out of the environment what a user's shell may have in it that changes what programs do or write. Whoever starts programs in
-// tests imports this file for its effect: a test then sees the same in a terminal, in CI and on anybody's machine.
+// Removes environment variables that change how programs behave or what they print. Tests that start programs import
+// this file for its side effect, so that they behave the same in a terminal, in CI and on any machine.
 
-/** Names that begin like this, in any letter case: Consul's own, proxies, what npm tells its scripts, and what git tells its hooks. */
+/** Case-insensitive prefixes. They cover Consul's variables, proxies, and those set for npm scripts and git hooks. */
 const REMOVED =
   /^(?:CONSUL_|NOMAD_|AWS_|(?:HTTPS?|ALL|NO)_PROXY$|npm_|GIT_(?:DIR|WORK_TREE|INDEX_FILE|PREFIX)$|NOTIFY_SOCKET$|SYSTEMD_|(?:FORCE_|CLI)?COLOR|DEBUG$|NODE_(?:OPTIONS|ENV|PATH|DEBUG|NO_WARNINGS|PENDING_DEPRECATION|USE_ENV_PROXY|TLS_REJECT_UNAUTHORIZED)|(?:BUN|DENO)_OPTIONS$|BASH_ENV$)/i;
-/** By these npm reaches its registry where its files do not say it. */
+/** npm needs these to reach its registry if its config files do not name one. */
 const KEPT = /^npm_config_(?:registry|userconfig|cache|cafile)$/i;
 
 for (const name of Object.keys(process.env)) if (REMOVED.test(name) && !KEPT.test(name)) delete process.env[name];
-// In a terminal Node's test runner asks test files for colours (FORCE_COLOR), unless there is this.
+// Without this, Node's test runner sets FORCE_COLOR for test files when it runs in a terminal.
 process.env.NO_COLOR = "1";
 
 export {};

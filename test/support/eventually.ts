@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 
-/** Waits until `holds` gives something other than false, null and undefined, and gives it. @throws Error after `withinMs`. */
+/** Polls `holds` and returns its first result that is not false, null or undefined. @throws Error after `withinMs`. */
 export async function eventually<T>(
   what: string,
   holds: () => T | Promise<T>,
@@ -19,7 +19,7 @@ export async function eventually<T>(
   }
 }
 
-/** A folder for a test, which removes it. */
+/** Creates a temporary folder. The test must remove it. */
 export function temporaryDir(): { path: string; remove(): void } {
   const path = mkdtempSync(join(tmpdir(), "proconsul-test-"));
   return { path, remove: () => rmSync(path, { recursive: true, force: true }) };

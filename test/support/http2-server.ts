@@ -1,5 +1,5 @@
-// A program: HTTP/2 servers that give back what they are sent, with a trailer. Prints the ports of the plain one and of the one with TLS.
-// It runs on Node whatever is tested: a server of Deno 2.9 ends its process by an assertion of nghttp2, one time in twenty, when a client is gone.
+// A program that runs two HTTP/2 echo servers, plain and TLS, and prints their ports. Replies have a trailer. It always
+// runs on Node: when a client disconnects, a Deno 2.9 server crashes on an nghttp2 assertion one time in twenty.
 import { createSecureServer, createServer, type Http2Server, type ServerHttp2Stream } from "node:http2";
 import type { AddressInfo } from "node:net";
 import { certificate } from "./certificate.ts";
@@ -18,5 +18,5 @@ async function listening(server: Http2Server): Promise<number> {
 }
 
 console.log(JSON.stringify([await listening(createServer()), await listening(createSecureServer(certificate()))]));
-// It ends with the test, however that ends.
+// Exit when the test process does, even if it crashes.
 process.stdin.on("end", () => process.exit()).resume();

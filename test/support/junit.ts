@@ -1,13 +1,13 @@
-// Reads the JUnit reports that Bun and Deno write of a test run.
+// Parses the JUnit reports of Bun and Deno.
 
-/** What became of the tests of one file. */
+/** The test results of one file. */
 export interface FileReport {
-  /** Path as the report has it, without "./". */
+  /** The path from the report, without "./". */
   file: string;
   passed: number;
   skipped: number;
   failures: { name: string; message: string }[];
-  /** How often each name of a test, or of a suite of the file, was reported, whatever its outcome. */
+  /** How often each test or suite name was reported, whatever the outcome. */
   names: Map<string, number>;
 }
 
@@ -21,7 +21,7 @@ interface Case {
   message: string;
 }
 
-/** The files of a report, in its order. */
+/** Returns the results for each file, in report order. */
 export function parseJunit(xml: string): FileReport[] {
   const reports: FileReport[] = [];
   let depth = 0;
@@ -73,7 +73,7 @@ function add(report: FileReport, test: Case, depth: number): void {
   else report[test.outcome] += 1;
 }
 
-/** One more of that name. */
+/** Increments the count for a name. */
 export function count(names: Map<string, number>, name: string): void {
   names.set(name, (names.get(name) ?? 0) + 1);
 }

@@ -19,15 +19,15 @@ export { type RuntimeName, RUNTIMES } from "../conformance/agent-process.ts";
 export interface AgentOptions {
   /** Default `node`. */
   runtime?: RuntimeName;
-  /** A server that keeps its state here; without one, a development agent that keeps nothing. */
+  /** Starts a server that stores its state here. Without it, the agent runs in memory with `-dev`. */
   dataDir?: string;
   /** The keys of a configuration file. */
   config?: Record<string, unknown>;
-  /** More words for the command line. */
+  /** Extra command-line arguments. */
   args?: readonly string[];
-  /** Ports of an earlier agent whose place this one takes. */
+  /** Reuses the ports of an earlier agent. */
   ports?: Ports;
-  /** The file of the command, such as an earlier version's; absent: today's. */
+  /** The tool's entry file, such as an earlier version's. The default is the current version. */
   tool?: string;
 }
 
@@ -39,7 +39,7 @@ export interface Ports {
   readonly serfWan: number;
 }
 
-/** An answer, read whole. */
+/** A reply with its complete body. */
 export interface Answer {
   readonly status: number;
   readonly headers: Headers;
@@ -55,13 +55,13 @@ export interface AgentProcess {
   /** `http://127.0.0.1:<port>` */
   readonly base: string;
   readonly ports: Ports;
-  /** What it has written so far, both streams. */
+  /** Its stdout and stderr so far. */
   log(): string;
   /** Sends a request; an object is sent as JSON. @throws when no answer comes within 30 s. */
   send(method: string, path: string, body?: BodyInit | object, headers?: Record<string, string>): Promise<Answer>;
-  /** Ends it as `kill` does (SIGTERM), and by force after 10 s; gives the exit code, null when it was by force. */
+  /** Sends SIGTERM, then SIGKILL after 10 s. Returns the exit code, or null if it had to be killed. */
   stop(): Promise<number | null>;
-  /** Ends it as `kill -9` does: nothing of its own runs any more. */
+  /** Sends SIGKILL, so the agent cannot clean up. */
   kill9(): Promise<void>;
 }
 
@@ -89,7 +89,7 @@ export async function startAgent(options: AgentOptions = {}): Promise<AgentProce
   return agent;
 }
 
-/** Starts an agent and waits for nothing. */
+/** Starts an agent without waiting for it to be ready. */
 export async function launchAgent(options: AgentOptions = {}): Promise<AgentProcess & { ready(): Promise<void> }> {
   const { runtime = "node", dataDir, config, args = [] } = options;
   const ports = options.ports ?? (await choosePorts());
@@ -137,7 +137,7 @@ class RunningAgent implements AgentProcess {
   readonly #ended: Promise<number | null>;
   #log = "";
 
-  /** @param ownDir a folder that goes with the agent */
+  /** @param ownDir a folder to delete when the agent exits */
   constructor(child: ChildProcess, runtime: RuntimeName, ports: Ports, ownDir: string | null) {
     this.#child = child;
     this.runtime = runtime;
@@ -227,7 +227,7 @@ class RunningAgent implements AgentProcess {
   }
 }
 
-/** What the kernel says of a process, for who must find out why it hangs; "" where it says nothing. */
+/** Returns the kernel's view of a process, to help debug a hang, or "" if it is unavailable. */
 function processState(pid: number): string {
   try {
     const [state, , , , , , , , , , , user, system] =

@@ -1,17 +1,17 @@
-// HTTP/1.1 as bytes, for tests of what a well-behaved client never sends, and of what exactly comes back.
+// Raw HTTP/1.1, for tests that send malformed requests or check the exact bytes of a reply.
 import { connect, type Socket } from "node:net";
 
 /** One answer on a connection. */
 export interface RawAnswer {
   readonly status: number;
-  /** As sent, first to last. */
+  /** In the order in which they were sent. */
   readonly headerLines: readonly string[];
   /** The value of a header, by its name in any case; null when absent. */
   header(name: string): string | null;
   readonly body: Buffer;
 }
 
-/** A connection that writes what it is told and reads answers. */
+/** A connection that writes raw bytes and parses the replies. */
 export class RawConnection {
   readonly socket: Socket;
   readonly #answers: RawAnswer[] = [];
@@ -32,7 +32,7 @@ export class RawConnection {
       this.#closed = true;
       this.#wake();
     });
-    // A reset is an end like another: `closed` tells.
+    // Treat a reset like any other close, which `closed` reports.
     this.socket.on("error", () => {});
   }
 
@@ -40,7 +40,7 @@ export class RawConnection {
     return this.#closed;
   }
 
-  /** True while the connection is open and has no answer that nobody took. */
+  /** True while the connection is open and has no unread reply. */
   get pending(): boolean {
     return !this.#closed && this.#answers.length === 0;
   }
@@ -50,13 +50,13 @@ export class RawConnection {
     if (this.socket.writable) this.socket.write(typeof bytes === "string" ? Buffer.from(bytes, "latin1") : bytes);
   }
 
-  /** The next answer; null when the connection ended, or stayed silent for `withinMs`, before one was whole. */
+  /** Returns the next complete reply, or null if the connection closes or `withinMs` passes first. */
   async next(withinMs = 10_000): Promise<RawAnswer | null> {
     await this.#until(() => this.#answers.length > 0, withinMs);
     return this.#answers.shift() ?? null;
   }
 
-  /** The header lines of the next answer, whose body need not be whole, and may never be. */
+  /** Returns the header lines of the next reply without waiting for its body, which may never end. */
   async headerLines(withinMs = 10_000): Promise<readonly string[]> {
     const end = (): number => this.#unread.indexOf("\r\n\r\n");
     await this.#until(() => this.#answers.length > 0 || end() >= 0, withinMs);
@@ -130,7 +130,7 @@ function bodyAt(
   }
 }
 
-/** Writes `bytes` on a connection of its own and gives its first answer; null when there was none. */
+/** Writes `bytes` on a new connection and returns the first reply, or null if there is none. */
 export async function exchange(port: number, bytes: string | Uint8Array, withinMs?: number): Promise<RawAnswer | null> {
   const connection = new RawConnection(port);
   connection.write(bytes);
@@ -139,7 +139,7 @@ export async function exchange(port: number, bytes: string | Uint8Array, withinM
   return answer;
 }
 
-/** The bytes of a plain request; the target stands in it as it is given. */
+/** Builds a plain request. The target is not escaped. */
 export function requestBytes(method: string, target: string, body = "", headers: readonly string[] = []): string {
   const lines = [`${method} ${target} HTTP/1.1`, "Host: 127.0.0.1", ...headers];
   if (body !== "" || method === "PUT" || method === "POST")

@@ -1,5 +1,5 @@
-// Test files run by a runtime: one under Node, with `node:test`, or many in one process of Bun or Deno, with their own runners.
-// What came of it has the same form for all.
+// Runs test files: one per process on Node, or many per process on Bun and Deno, with their own runners. The results
+// have the same format for all three.
 import { spawn } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join, resolve as resolvePath } from "node:path";
@@ -10,15 +10,15 @@ import "./environment.ts";
 import { type FileReport, count, parseJunit } from "./junit.ts";
 
 export const root: string = fileURLToPath(new URL("../../", import.meta.url));
-/** The longest that one process may take: far more than any does, since the machine may be busy. */
+/** The time limit for one process. It is generous, because the machine may be busy. */
 const PROCESS_LIMIT_MS = 20 * 60_000;
-/** A test's longest time where a runtime has a limit of its own. */
+/** The time limit for one test, on runtimes that enforce one. */
 const TEST_LIMIT_MS = 300_000;
 
-/** What became of some files. */
+/** The result of running some files. */
 export interface Run {
   reports: FileReport[];
-  /** What was written meanwhile, by tests and their runner. */
+  /** The output of the tests and their runner. */
   output: string;
   tookMs: number;
 }
@@ -44,7 +44,7 @@ export async function runUnderNode(file: string, title: string = file): Promise<
     } else if (type === "test:summary" && data.file !== undefined) {
       const { counts } = data;
       hasTests = counts.tests > 0;
-      // A test meant to be done later neither passed nor failed.
+      // A todo test counts as skipped.
       Object.assign(report, { passed: counts.passed, skipped: counts.skipped + counts.todo });
     }
   }

@@ -1,4 +1,4 @@
-// `npm test` as a person runs it: in a terminal, with things in the shell's environment that programs heed.
+// Runs `npm test` as a user would: in a terminal, with environment variables that affect programs.
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { test } from "node:test";
