@@ -3,9 +3,9 @@ import type { StateStore } from "../state/store.ts";
 import { OperationalError } from "../types/error.ts";
 import { formatMoment, type Moment } from "../util/moment.ts";
 import type { Archive } from "./archive.ts";
-import { ArchiveDamaged, asDamage, type Position } from "./format.ts";
+import { ArchiveDamaged, asDamage, type Position, type RunRecord } from "./format.ts";
 import { Playback, type PlayOptions } from "./playback.ts";
-import { chainOf, countPieces, newestOf, type Run, runsOf, survey, type Survey } from "./survey.ts";
+import { chainOf, countPieces, endOf, newestOf, type Run, runsOf, survey, type Survey } from "./survey.ts";
 
 /** What to replay. Without `at`, the replay ends at the newest state. */
 export interface ReplayOptions extends PlayOptions {
@@ -119,8 +119,8 @@ async function chooseTimeline(archive: Archive, found: Survey, at: Moment | unde
   const begun = found.runs.filter((run) => startsBy(run, at)).map(({ record }) => record);
   if (begun.length === 0) throw tooEarly(oldest);
   const all = [...new Set(begun.map(({ timeline }) => timeline))];
-  // A timeline takes over from the one that was restored into it.
-  const current = all.filter((timeline) => !begun.some(({ origin }) => origin === timeline));
+  const current: string[] = [];
+  for (const timeline of all) if (!(await isSuperseded(archive, found, timeline, begun))) current.push(timeline);
   const [first, ...later] = (current.length > 0 ? current : all) as [string, ...string[]];
   const isBlank = async (timeline: string): Promise<boolean> => {
     const records = begun.filter((record) => record.timeline === timeline);
@@ -140,6 +140,20 @@ async function chooseTimeline(archive: Archive, found: Survey, at: Moment | unde
   const earlier = found.problems.find(({ run }) => run > 0 && run < oldest.record.number);
   if (earlier !== undefined && (await isBlank(first))) throw earlier.error;
   return first;
+}
+
+/** True if the timeline was restored into another and had stopped by then. If it went on, the other is only a copy. */
+async function isSuperseded(
+  archive: Archive,
+  found: Survey,
+  timeline: string,
+  begun: readonly RunRecord[],
+): Promise<boolean> {
+  const heir = begun.find(({ origin }) => origin === timeline);
+  if (heir === undefined) return false;
+  const last = runsOf(found, timeline).at(-1) as Run;
+  const end = await endOf(archive, found, last).catch(asDamage);
+  return last.record.number < heir.number && (end instanceof ArchiveDamaged || end.position.atMs <= heir.start.atMs);
 }
 
 /** The runs of a timeline, or of all if it is "". @throws OperationalError if there are none. */

@@ -118,10 +118,6 @@ export class Shipper {
     );
   }
 
-  get isLocated(): boolean {
-    return this.#isLocated;
-  }
-
   /** True while a write or a snapshot is waiting to be stored. */
   get isBehind(): boolean {
     return !this.#isLocated || this.#capture !== null || Math.min(this.#gapSinceMs, this.#pieceAtMs) < Infinity;

@@ -109,6 +109,30 @@ test("backup: a rebuilt datacenter neither overwrites, hides nor expires the old
   assert.equal((await rebuilt.fetch("PUT", `/v1/kv/a?cas=${index}`, "x")).text, "true");
 });
 
+test("backup: a restored copy does not hide a datacenter that keeps running", async (t) => {
+  const storage = new MemoryObjects();
+  const original = await serve(t, storage);
+  await original.put("a", "1", 2000);
+  const copy = await serve(t, storage, {}, { seed: 2, startMs: START_MS + 1000 });
+  assert.match(await copy.cli("restore -yes"), /^0/);
+  await copy.put("a", "copy");
+  await original.put("a", "2");
+  await assert.rejects(replay(storage.archive()), /several timelines/);
+});
+
+test("backup: a snapshot whose manifest arrives damaged is replaced", async (t) => {
+  const storage = new MemoryObjects();
+  storage.before = () => {
+    for (const name of storage.names(/snapshot$/)) {
+      storage.flip(name);
+      storage.before = () => {};
+    }
+  };
+  const server = await serve(t, storage);
+  await server.put("a", "1");
+  assert.equal(keysOf(await replay(storage.archive())), "a=1");
+});
+
 test("backup: what a restore replaces stays in the archive, even if it was not shipped yet", async (t) => {
   const storage = new MemoryObjects();
   const server = await serve(t, storage);

@@ -44,6 +44,11 @@ test("Worker: the log reaches R2 without further requests, and a wake-up continu
   await proveNew(archive, first.survey.runs, Date.now());
   await worker.evict();
   assert.notEqual((await status()).ProvenAgeMs, null);
+  assert.partialDeepStrictEqual(
+    await status(),
+    { LagMs: 0, StoredIndex: first.store.lastIndex },
+    "a wake-up ships nothing",
+  );
 
   // Only the alarm can ship this write.
   await worker.put("/v1/kv/b", "1");

@@ -14,15 +14,22 @@ const exists = async (path: string): Promise<boolean> => (await stat(path).catch
 
 /** The objects under a directory, which is created by the first write. */
 export function fileObjects(root: string): ObjectStorage {
+  // One request at a time. A network mount that hangs would otherwise take all the threads that the Raft log needs.
+  let last: Promise<unknown> = Promise.resolve();
+  const inTurn = <T>(act: () => Promise<T>): Promise<T> => {
+    const result = last.then(act);
+    last = result.catch(() => {});
+    return result;
+  };
   return {
-    get: (name) => readFile(join(root, name)).then((bytes) => new Uint8Array(bytes), nullIfMissing),
-    has: (name) => exists(join(root, name)),
-    set: (name, bytes) => write(join(root, name), bytes, rename),
-    create: (name, bytes) => write(join(root, name), bytes, placeIfFree),
+    get: (name) => inTurn(() => readFile(join(root, name)).then((bytes) => new Uint8Array(bytes), nullIfMissing)),
+    has: (name) => inTurn(() => exists(join(root, name))),
+    set: (name, bytes) => inTurn(() => write(join(root, name), bytes, rename)),
+    create: (name, bytes) => inTurn(() => write(join(root, name), bytes, placeIfFree)),
     async delete(names) {
-      for (const name of names) await rm(join(root, name), { force: true });
+      for (const name of names) await inTurn(() => rm(join(root, name), { force: true }));
       // This fails unless the directory is empty.
-      if (names[0] !== undefined) await rmdir(dirname(join(root, names[0]))).catch(() => {});
+      for (const folder of new Set(names.map(dirname))) await inTurn(() => rmdir(join(root, folder))).catch(() => {});
     },
   };
 }

@@ -83,7 +83,8 @@ export class Shipping {
       failed: (error) => host.log("error", "backups have stopped: this is a bug", { error }),
     });
     server.logObserver = { applied: (logIndex) => this.#applied(logIndex), replaced: () => this.startOver() };
-    this.#dispatch({ type: "timeout" });
+    // This sets no alarm yet. Otherwise each wake-up would cause the next.
+    this.#driver.dispatch({ type: "timeout" });
   }
 
   /** See `Shipper.lagMs`. */
@@ -98,7 +99,7 @@ export class Shipping {
 
   /** Writes the waiting entries now. */
   flush(): void {
-    this.#dispatch({ type: "flush" });
+    this.#driver.dispatch({ type: "flush" });
   }
 
   /** Starts a run that depends on nothing in the archive. */
@@ -115,8 +116,7 @@ export class Shipping {
   #dispatch(input: ShipperInput): void {
     this.#driver.dispatch(input);
     const { platform, timers, config } = this.#host;
-    if (platform.alarmAt === undefined || this.#driver.stopped || (!this.#machine.isLocated && this.error === ""))
-      return;
+    if (platform.alarmAt === undefined || this.#driver.stopped) return;
     // Wakes a sleeping server for writes that are not stored yet, and for the next snapshot.
     const soonMs = platform.now() + config.everyMs;
     const atMs = this.#machine.isBehind ? soonMs : Math.max(soonMs, this.#machine.snapshotAtMs);

@@ -95,14 +95,19 @@ export class Upkeep {
     const found = await survey(archive);
     const snapshots = runsOf(found, timeline).filter(({ manifest }) => manifest !== null);
     const proof = snapshots.at(-1)?.proof ?? null;
+    // A run whose record or manifest is damaged never gets as far as a proof.
+    const isOwn = (run: number): boolean =>
+      found.records.every((each) => each.number !== run || each.timeline === timeline);
+    const unreadable = found.problems.find(({ run }) => run > (snapshots.at(-1)?.record.number ?? 0) && isOwn(run));
+    const damage = unreadable?.error.message ?? proof?.damage;
     this.#lookedMs = platform.now();
     this.provenMs = snapshots.findLast((run) => run.proof?.damage === "")?.record.start.atMs ?? null;
     // A problem lasts until the next proof, if the servers run proofs.
-    if (proof !== null || !this.#prover.isOn) this.problem = proof?.damage ?? "";
+    if (damage !== undefined || !this.#prover.isOn) this.problem = damage ?? "";
     // A storage that damages everything must not get one snapshot after another.
-    if (proof?.damage && platform.now() - this.#replacedMs >= HOUR_MS) {
+    if (damage && platform.now() - this.#replacedMs >= HOUR_MS) {
       this.#replacedMs = platform.now();
-      log("error", "the backup failed its proof; writing a new snapshot", { error: proof.damage });
+      log("error", "the backup failed its proof; writing a new snapshot", { error: damage });
       countFailure();
       this.#replaceSnapshot();
     }

@@ -102,6 +102,8 @@ export class Disasters {
     const { storage, replayed: wanted, committed } = this.#ruins;
     const backup = { ...old.scenario.backup!, snapshotEveryMs: 4000, keepMs: 0, graceMs: 0 };
     const world = new World({ ...old.scenario, seed: ~old.scenario.seed >>> 0, clients: 0, backup }, false);
+    // Later than any old clock has jumped.
+    world.events.now = old.now + 365 * 86_400_000;
     const { contents } = world.bucket;
     for (const [name, bytes] of storage.objects) contents.objects.set(name, bytes);
     const proofs = (): string[] => contents.names(/proof$/);

@@ -12,5 +12,9 @@ export async function openBackup(call: Invocation): Promise<number> {
   const { store } = await replayAsked(call, opened);
   call.print(`Serving it read-only at http://127.0.0.1:${http}/ui/ and by DNS on port ${dns}. Ctrl-C ends it.`);
   const words = ["-dev", "-node=backup", "-log-level=warn", `-datacenter=${opened.archive.datacenter}`];
-  return call.io.runAgent([...words, `-http-port=${http}`, `-dns-port=${dns}`, "-serf-wan-port=-1"], store);
+  words.push(`-http-port=${http}`, `-dns-port=${dns}`, "-serf-wan-port=-1");
+  return call.interruptible(async (signal) => {
+    const code = await call.io.runAgent(words, store);
+    return signal.aborted ? 0 : code;
+  });
 }
