@@ -1,4 +1,4 @@
-// A catalog of one node in memory, with faults: what anti-entropy is tested against.
+// An in-memory catalog of one node, with fault injection, for testing anti-entropy.
 import type { CatalogClient } from "../../src/agent/local/anti-entropy.ts";
 import type { CatalogNode, NodeIdentity } from "../../src/agent/local/catalog-diff.ts";
 import type { CatalogDeregister, CatalogRegister } from "../../src/state/command.ts";
@@ -9,9 +9,9 @@ export class FakeCatalog implements CatalogClient {
   node: NodeIdentity | null = null;
   readonly services: Map<string, NodeService> = new Map();
   readonly checks: Map<string, HealthCheck> = new Map();
-  /** Every call, a line each. */
+  /** One line per call. */
   readonly log: string[] = [];
-  /** Called before each call does anything; what it throws, the call throws. */
+  /** Runs before each call. Throw from it to make the call fail. */
   fault: (call: string) => void | Promise<void> = () => {};
 
   taken(): string[] {
@@ -59,7 +59,7 @@ export class FakeCatalog implements CatalogClient {
   }
 }
 
-/** A promise and what settles it. */
+/** A promise and the function that resolves it. */
 export function gate(): { opened: Promise<void>; open: () => void } {
   let open = (): void => {};
   const opened = new Promise<void>((resolve) => (open = resolve));

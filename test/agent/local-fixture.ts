@@ -1,4 +1,4 @@
-// What the tests of the agent's local state share: definitions as the API takes them, virtual time, a recording logger.
+// Helpers for testing the agent's local state: definitions in API format, virtual time and a recording logger.
 import { decodeCheckDefinition } from "../../src/config/definitions/check-definition.ts";
 import { decodeServiceDefinition } from "../../src/config/definitions/service-definition.ts";
 import type { LocalChange, LocalState } from "../../src/agent/local/local-state.ts";
@@ -12,7 +12,7 @@ import {
 } from "../../src/agent/local/registration.ts";
 import { Timers } from "../../src/host/timers.ts";
 
-/** A service as the body of `/v1/agent/service/register` has it. */
+/** Builds a service from a `/v1/agent/service/register` body. */
 export function service(
   body: Record<string, unknown>,
   source: Source = "remote",
@@ -21,12 +21,12 @@ export function service(
   return serviceRegistration(decodeServiceDefinition(body, { source: "http" }), source, "", replace);
 }
 
-/** A check as the body of `/v1/agent/check/register` has it. */
+/** Builds a check from a `/v1/agent/check/register` body. */
 export function check(body: Record<string, unknown>): CheckRegistration {
   return checkRegistration(decodeCheckDefinition(body, { source: "http" }));
 }
 
-/** Every change of `local` from now on, a line each. */
+/** Records each later change to `local` as one line. */
 export function changesOf(local: LocalState): string[] {
   const lines: string[] = [];
   local.subscribe((change) => lines.push(shown(change)));
@@ -41,7 +41,7 @@ function shown(change: LocalChange): string {
   return `${change.type} ${change.id}${change.persist ? " persist" : ""}`;
 }
 
-/** A logger and what it was told, a line each: level, message, fields. */
+/** A logger that records each event as a line with its level, message and fields. */
 export function recordingLogger(): { logger: Logger; lines: string[] } {
   const lines: string[] = [];
   const take =
@@ -56,7 +56,7 @@ export function recordingLogger(): { logger: Logger; lines: string[] } {
   return { logger: { trace, debug, info, warn, error } as Logger, lines };
 }
 
-/** A clock that only moves when told, and the timers on it. */
+/** A manual clock and its timers. */
 export class VirtualTime {
   readonly timers: Timers;
   #now = 0;
@@ -74,7 +74,7 @@ export class VirtualTime {
     this.#wakeAt = at;
   }
 
-  /** Lets time pass, timer by timer; what each of them set going settles before the next. */
+  /** Advances time. The work that each timer starts settles before the next one fires. */
   async advance(ms: number): Promise<void> {
     const end = this.#now + ms;
     await settle();
@@ -88,7 +88,7 @@ export class VirtualTime {
   }
 }
 
-/** Waits until nothing that is in memory has anything left to do. */
+/** Lets pending promise chains finish. */
 export async function settle(): Promise<void> {
   for (let turn = 0; turn < 50; turn += 1) await Promise.resolve();
 }

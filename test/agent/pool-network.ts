@@ -1,5 +1,5 @@
-// Several gossip pools' members in one process on one virtual clock, each a `GossipPool` on a platform of its own, with a network
-// between them that delays and cuts. The same seed gives the same run. Time passes only in `advance`, `until` and `run`.
+// Runs several `GossipPool`s in one process, each on its own platform, over a network with delays and partitions. The
+// same seed gives the same run. They share a virtual clock, which moves only in `advance`, `until` and `run`.
 import assert from "node:assert/strict";
 import { setImmediate } from "node:timers/promises";
 import { Logs } from "../../src/agent/telemetry/logs.ts";
@@ -24,7 +24,7 @@ export class PoolNetwork {
   readonly random: Random;
   nowMs = 0;
   readonly #events = new Heap<() => void>();
-  /** Addresses that nothing comes from or goes to; calls to them get no answer. */
+  /** Addresses that are cut off in both directions. Calls to them get no reply. */
   readonly cut: Set<string> = new Set<string>();
   /** What names resolve to. */
   readonly names: Map<string, readonly string[]> = new Map<string, readonly string[]>();
@@ -33,14 +33,14 @@ export class PoolNetwork {
     this.random = new Random(seed);
   }
 
-  /** A member that has not started. */
+  /** Creates a member without starting it. */
   member(name: string, change: Partial<AgentConfig> = {}, kind: PoolKind = "lan"): TestMember {
     const member = new TestMember(this, name, this.members.length + 1, change, kind);
     this.members.push(member);
     return member;
   }
 
-  /** So many members, all in one pool. */
+  /** Starts `size` members and joins them into one pool. */
   static async joined(size: number, seed = 1): Promise<PoolNetwork> {
     const network = new PoolNetwork(seed);
     for (let at = 1; at <= size; at += 1) {
@@ -60,7 +60,7 @@ export class PoolNetwork {
     await this.#pass(this.nowMs + ms, () => false);
   }
 
-  /** Lets time pass until it holds; gives how long that took. @throws after `maxMs` of virtual time. */
+  /** Advances time until the condition holds, and returns the elapsed time. @throws after `maxMs` of virtual time. */
   async until(condition: () => boolean, what: string, maxMs = 60_000): Promise<number> {
     const startMs = this.nowMs;
     await this.#pass(this.nowMs + maxMs, condition);
@@ -84,7 +84,7 @@ export class PoolNetwork {
     return least + this.random.float() * (most - least);
   }
 
-  /** Carries a call and its answer. */
+  /** Delivers a call and its reply. */
   carry(from: TestMember, to: string, path: string, bytes: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
     return new Promise((resolve, reject) => {
       const { life } = from;
@@ -136,7 +136,7 @@ export class PoolNetwork {
   }
 }
 
-/** One agent's part in a pool: what survives a restart, and its present life. */
+/** One pool member: the state that survives a restart, and its current run. */
 export class TestMember {
   readonly network: PoolNetwork;
   readonly name: string;
@@ -185,7 +185,7 @@ export class TestMember {
     return `${this.host}:${this.kind === "lan" ? 8301 : 8302}`;
   }
 
-  /** A new life. */
+  /** Sets up a new run. */
   make(): void {
     this.life += 1;
     const { life, network } = this;
@@ -241,7 +241,7 @@ export class TestMember {
     await this.pool.start();
   }
 
-  /** The process ends at once: what is on disk stays. */
+  /** Simulates a crash. Data on disk survives. */
   kill(): void {
     this.isUp = false;
     this.life += 1;

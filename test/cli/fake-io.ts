@@ -1,4 +1,4 @@
-// A scripted place for the command line: memory files, a fake agent, children that do what a test says, a clock of its own.
+// A fake environment for the command line: in-memory files, a fake agent, scripted child processes and a virtual clock.
 import { runCli } from "../../src/cli/run.ts";
 import type {
   ChildExit,
@@ -28,9 +28,9 @@ export class FakeIo implements CliIo {
   readonly modes: Map<string, number | undefined> = new Map();
   input: Uint8Array = new Uint8Array(0);
   readonly children: Spawned[] = [];
-  /** Called at each spawn; ends the child with code 0 when not set. */
+  /** Called on each spawn. By default the child exits with code 0. */
   onSpawn: (child: Spawned) => void = (child) => child.end({ code: 0, signal: null });
-  /** Places by URL; this runtime has none unless a test gives it some. */
+  /** Opens storage by URL. Absent unless a test sets it. */
   storage?: CliIo["storage"];
   agentRuns: (readonly string[])[] = [];
   readonly #out: Uint8Array[] = [];
@@ -112,7 +112,7 @@ export class FakeIo implements CliIo {
       this.sleeps.add(sleep);
     });
   }
-  /** Moves the clock and wakes whoever has slept long enough. */
+  /** Advances the clock and ends the sleeps that are due. */
   advance(ms: number): void {
     this.#now += ms;
     for (const sleep of this.sleeps) if (sleep.until <= this.#now) sleep.wake();
@@ -130,7 +130,7 @@ export class FakeIo implements CliIo {
   }
 }
 
-/** Waits until something that others do is true. */
+/** Polls until the condition holds. */
 export async function until(condition: () => boolean): Promise<void> {
   for (let turns = 0; !condition(); turns++) {
     if (turns > 10_000) throw new Error("what was waited for did not happen");

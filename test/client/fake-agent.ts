@@ -1,4 +1,4 @@
-// A `fetch` that answers from a table and remembers what it was asked, for tests of the client and of the command line.
+// A `fetch` that replies from a table and records its requests, for tests of the client and the command line.
 export interface Asked {
   /** "GET /v1/kv/a?recurse=" */
   line: string;
@@ -43,7 +43,7 @@ export class FakeAgent {
   }
 }
 
-/** Answers by "METHOD /path?query", or without its query; a value that is not an Answer is its body. */
+/** Looks up "METHOD /path?query", then "METHOD /path". A value that is not an `Answer` is used as the body. */
 function fromTable(table: Record<string, Answer | unknown[] | string>): Responder {
   return ({ line }) => {
     const answer = table[line] ?? table[line.replace(/\?.*/, "")];
@@ -52,7 +52,7 @@ function fromTable(table: Record<string, Answer | unknown[] | string>): Responde
   };
 }
 
-/** An answer that never comes, until the request is aborted. */
+/** Hangs until the request is aborted. */
 export function never({ signal }: Asked): Promise<Response> {
   return new Promise((_, reject) => {
     signal?.addEventListener("abort", () => reject(signal.reason as Error));

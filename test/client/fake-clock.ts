@@ -1,4 +1,4 @@
-// A clock that a test moves: whoever sleeps is woken in order, and what follows from that happens before time goes on.
+// A manual clock. Sleepers wake in order, and the work that each one triggers runs before time moves on.
 import type { Clock } from "../../src/client/index.ts";
 
 /** Enough turns of the microtask queue for a chain of awaits. */
@@ -7,7 +7,7 @@ const TURNS = 30;
 export class FakeClock implements Clock {
   #now = 0;
   #seed = 1;
-  /** How far the wall's clock is ahead of the monotonic one. */
+  /** The wall clock's offset from the monotonic clock. */
   readonly #epoch: number;
   readonly sleeps: Set<{ until: number; wake(): void }> = new Set();
 
@@ -35,7 +35,7 @@ export class FakeClock implements Clock {
       this.sleeps.add(sleep);
     });
 
-  /** Lets time pass, from one sleeper's end to the next. */
+  /** Advances time, stopping at each sleeper's deadline. */
   async advance(ms: number): Promise<void> {
     const end = this.#now + ms;
     await turns();
@@ -54,7 +54,7 @@ export class FakeClock implements Clock {
 
 const { scheduler } = globalThis as { scheduler?: { postTask?(task: () => void): Promise<void> } };
 
-/** Browsers make short timers wait. */
+/** Prefers `postTask`, because browsers delay short timers. */
 function nextTask(): Promise<void> {
   if (scheduler?.postTask !== undefined) return scheduler.postTask(() => {});
   return new Promise((resolve) => setTimeout(resolve, 0));
@@ -64,12 +64,12 @@ async function turns(): Promise<void> {
   for (let turn = 0; turn < TURNS; turn += 1) await Promise.resolve();
 }
 
-/** Lets everything happen that needs no time, bodies of answers too, which some runtimes read in tasks of their own. */
+/** Runs pending work without advancing time. Some runtimes need extra tasks to read response bodies. */
 export async function settle(tasks = 6): Promise<void> {
   for (let task = 0; task < tasks; task += 1) await nextTask();
 }
 
-/** Waits until something that others do is true. */
+/** Polls until the condition holds. */
 export async function until(condition: () => boolean): Promise<void> {
   for (let task = 0; !condition(); task += 1) {
     if (task > 5_000) throw new Error(`what was waited for did not happen: ${condition}`);
@@ -77,7 +77,7 @@ export async function until(condition: () => boolean): Promise<void> {
   }
 }
 
-/** Lets time pass until the promise is settled, and gives what it gives. */
+/** Advances time until the promise settles, and returns its result. */
 export async function whilst<T>(clock: FakeClock, stepMs: number, promise: Promise<T>): Promise<T> {
   let isDone = false;
   const done = promise.then(

@@ -1,5 +1,5 @@
-// Consul as a discovery client sees it: healthy instances and keys, blocking queries that are held on a test's clock, and
-// the ways in which it can be gone.
+// A fake Consul for discovery clients. It has healthy instances, keys, blocking queries on the test's clock, and
+// several kinds of outage.
 import type { ServiceEntry } from "../../src/client/index.ts";
 import type { FakeClock } from "./fake-clock.ts";
 import type { Answer, Asked } from "./fake-agent.ts";
@@ -38,12 +38,12 @@ export class FakeConsul {
   readonly clock: FakeClock;
   index = 10;
   lastContactMs = 0;
-  /** Of any service that is asked for. */
+  /** Returned for every service name. */
   instances: FakeInstance[] = [];
   keys: Map<string, string> = new Map();
-  /** "refused": no connection; "silent": a connection without an answer; a number: that status. */
+  /** The outage: "refused" rejects connections, "silent" never replies, and a number is the status to return. */
   gone: "refused" | "silent" | number | null = null;
-  /** An index that was not changed is answered at once, too. */
+  /** Answers blocking queries immediately, even if the index has not changed. */
   isImpatient = false;
   readonly #waiters = new Set<() => void>();
   readonly agent: { readonly asked: (Asked & { atMs: number })[]; lines: string[]; fetch: FakeAgent["fetch"] };
@@ -55,7 +55,7 @@ export class FakeConsul {
       return this.#answer(asked);
     }) as unknown as FakeConsul["agent"];
   }
-  /** A Consul has no streams, and says so; that is not counted among the requests. */
+  /** Returns 404 for streams, as Consul does. Those requests are not recorded. */
   get fetch(): FakeAgent["fetch"] {
     return (url, init) =>
       this.gone === null && url.includes("/v1/watch/")
@@ -65,18 +65,18 @@ export class FakeConsul {
   get requests(): number {
     return this.agent.asked.length;
   }
-  /** Queries that are held. */
+  /** The number of blocked queries. */
   get held(): number {
     return this.#waiters.size;
   }
 
-  /** A change, which ends what is held. */
+  /** Applies a change and wakes the blocked queries. */
   change(change: () => void, index: number = this.index + 1): void {
     change();
     this.index = index;
     this.#wake();
   }
-  /** From now on nobody is there; held queries end as they would. */
+  /** Starts an outage, which also affects queries that are already blocked. */
   go(gone: FakeConsul["gone"]): void {
     this.gone = gone;
     this.#wake();

@@ -1,4 +1,4 @@
-// A small key-value store with sessions and blocking queries, enough of /v1 for locks and semaphores to meet in.
+// A small key-value store with sessions and blocking queries. It implements enough of /v1 for locks and semaphores.
 import { FakeAgent, never } from "./fake-agent.ts";
 import type { Answer, Asked } from "./fake-agent.ts";
 
@@ -15,13 +15,13 @@ export interface StoredEntry {
 export class FakeStore {
   readonly entries: Map<string, StoredEntry> = new Map();
   readonly sessions: Map<string, Record<string, unknown>> = new Map();
-  /** Keys that nobody gets although they are free: a lock delay. */
+  /** Keys under a lock delay: they are free, but cannot be acquired. */
   readonly delayed: Set<string> = new Set();
   /** When set, every read of keys is answered with this status. */
   failReads = 0;
-  /** Nothing is answered any more. */
+  /** When set, requests get no reply. */
   isSilent = false;
-  /** Called when a session has got a key. */
+  /** Called when a session acquires a key. */
   onAcquired: (key: string) => void = () => {};
   /** Requests that wait for a change. */
   blocked = 0;
@@ -30,7 +30,7 @@ export class FakeStore {
   #sessionCount = 0;
   readonly agent: FakeAgent = new FakeAgent((asked) => this.#answer(asked));
 
-  /** Ends a session as its TTL would: its keys are free. */
+  /** Ends a session as if its TTL had expired, and releases its keys. */
   expire(session: string): void {
     this.sessions.delete(session);
     for (const entry of this.entries.values()) if (entry.Session === session) this.#free(entry);

@@ -1,4 +1,4 @@
-// Runs the programs that people have, and finds out whether they are there.
+// Runs third-party programs, and checks whether they are installed.
 import { execFile, spawn } from "node:child_process";
 import { existsSync } from "node:fs";
 import { delimiter, join } from "node:path";
@@ -7,13 +7,13 @@ import "../support/environment.ts";
 const RUN_MS = 30_000;
 const OUTPUT_BYTES_MAX = 16 * 1024 * 1024;
 
-/** False when the program is installed, else the reason to skip what needs it: what `skip` of a test takes. */
+/** Returns a value for a test's `skip` option: false if the program is installed, or else the reason. */
 export function missing(program: string): string | false {
   const found = (process.env.PATH ?? "").split(delimiter).some((folder) => existsSync(join(folder, program)));
   return found ? false : `${program} is not installed`;
 }
 
-/** Runs a program and gives what it wrote. @throws Error when it fails or takes more than 30 s. */
+/** Runs a program and returns its output. @throws Error if it fails or takes more than 30 s. */
 export function run(program: string, args: readonly string[], input?: Uint8Array | string): Promise<Buffer> {
   return new Promise((resolve, reject) => {
     const child = execFile(
@@ -30,7 +30,7 @@ export function run(program: string, args: readonly string[], input?: Uint8Array
   });
 }
 
-/** Starts a program and ends it when `close` is called; `output` is what it wrote so far. */
+/** Runs a program until `close` is called. `output` returns its output so far. */
 export function start(program: string, args: readonly string[]): { output(): string; close(): Promise<void> } {
   const child = spawn(program, args, { stdio: ["ignore", "pipe", "inherit"], timeout: RUN_MS });
   let output = "";

@@ -1,4 +1,4 @@
-// `curl`, as it stands in Consul's documentation and in everybody's scripts.
+// Tests `curl` as Consul's documentation and typical scripts use it.
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { test } from "node:test";
@@ -7,7 +7,7 @@ import { missing, run } from "./command.ts";
 
 const skip = missing("curl");
 
-/** Declares the tests; `agent` is asked for when they run. */
+/** Declares the tests. `agent` is not called until they run. */
 export function curlTests(agent: () => AgentProcess): void {
   const curl = async (path: string, args: readonly string[] = [], input?: Uint8Array | string): Promise<Buffer> =>
     run("curl", ["--silent", "--show-error", "--max-time", "20", ...args, agent().base + path], input);
@@ -39,7 +39,7 @@ export function curlTests(agent: () => AgentProcess): void {
   });
 
   test("curl: a JSON body counts whatever its content type says", { skip }, async () => {
-    // curl says application/x-www-form-urlencoded when nobody tells it otherwise.
+    // curl's default content type is application/x-www-form-urlencoded.
     assert.equal(
       await status("/v1/agent/service/register", "--request", "PUT", "--data", '{"Name":"curl","Port":81}'),
       "200",

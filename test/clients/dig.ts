@@ -6,7 +6,7 @@ import { missing, run } from "./command.ts";
 
 const skip = missing("dig");
 
-/** Declares the tests; `agent` is asked for when they run. */
+/** Declares the tests. `agent` is not called until they run. */
 export function digTests(agent: () => AgentProcess): void {
   const dig = async (...args: string[]): Promise<string> =>
     (await run("dig", ["@127.0.0.1", "-p", String(agent().ports.dns), "+tries=3", "+time=5", ...args])).toString();

@@ -1,17 +1,17 @@
-// The npm package `consul` (https://github.com/silas/node-consul), every area of it that this build answers.
+// Tests the npm package `consul` (https://github.com/silas/node-consul) in every area that this build supports.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import Consul from "consul";
 import { type AgentProcess, eventually } from "../support/process.ts";
 
-/** Its own types leave out much of what it takes and gives: it is used here as the JavaScript that it is. */
+/** The package's types are incomplete, so it is used untyped. */
 // oxlint-disable-next-line typescript/no-explicit-any -- see above
 type Client = any;
 
-/** What its promises give for an answer of `false` or `null`. */
+/** What the package returns for a reply of `false` or `null`. */
 const NO = undefined;
 
-/** Declares the tests; `agent` is asked for when they run. */
+/** Declares the tests. `agent` is not called until they run. */
 export function npmConsulTests(agent: () => AgentProcess): void {
   let client: Client;
   before(() => {
@@ -173,7 +173,7 @@ export function npmConsulTests(agent: () => AgentProcess): void {
     await client.kv.set("npm/watched", "0");
     const seen: (string | undefined)[] = [];
     const errors: unknown[] = [];
-    // Its waits end in between: a watch must live through that, too.
+    // The short wait makes queries time out between changes, which a watch must survive.
     const watch = client.watch({
       method: client.kv.get,
       options: { key: "npm/watched", wait: "300ms" },

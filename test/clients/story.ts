@@ -1,4 +1,4 @@
-// The story that the README tells: five minutes with an agent, from its start to its sudden end and back.
+// The README's five-minute walkthrough, from an agent's first start to a crash and restart.
 import assert from "node:assert/strict";
 import { createServer, type Server } from "node:http";
 import { test } from "node:test";
@@ -7,7 +7,7 @@ import { missing, run } from "./command.ts";
 
 const noDig = missing("dig");
 
-/** A small server, as the user's own: healthy until it is closed. */
+/** Stands in for the user's service. It is healthy until closed. */
 async function healthyServer(): Promise<{ port: number; close(): Promise<void> }> {
   const server: Server = createServer((_request, response) => response.end("fine"));
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
@@ -21,7 +21,7 @@ async function healthyServer(): Promise<{ port: number; close(): Promise<void> }
   };
 }
 
-/** Declares the story as one test, a step a subtest. */
+/** Declares the walkthrough as one test, with a subtest for each step. */
 export function storyTest(runtime: RuntimeName): void {
   test(`the first five minutes on ${runtime}`, { timeout: 120_000 }, async (t) => {
     const dir = temporaryDir();
@@ -110,7 +110,7 @@ export function storyTest(runtime: RuntimeName): void {
       assert.deepEqual(await everything(), before);
       const [held] = (await agent.send("GET", "/v1/kv/app/leader")).json();
       assert.equal(held.Session, lockHolder);
-      // And it is alive: the lock can be given up, and what is written now is written.
+      // The agent still works: it releases the lock and stores new writes.
       assert.match((await agent.send("PUT", `/v1/kv/app/leader?release=${lockHolder}`, "free")).text, /^true/);
       assert.equal((await agent.send("GET", "/v1/kv/app/leader?raw")).text, "free");
     });

@@ -1,4 +1,4 @@
-// What real clients see of a real agent: one suite, for each runtime.
+// Tests real clients against a real agent. The same suite runs for each runtime.
 import { after, before, describe } from "node:test";
 import { type AgentProcess, type RuntimeName, startAgent } from "../support/process.ts";
 import { curlTests } from "./curl.ts";

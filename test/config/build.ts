@@ -1,4 +1,4 @@
-// Builds a configuration the way the tests want it: from texts and words, on the machine of interfaces.ts.
+// Builds a test configuration from file contents and flags, with the network interfaces in interfaces.ts.
 import { type AgentConfig, buildConfig, type ConfigInput, type ConfigResult } from "../../src/config/agent-config.ts";
 import { parseAgentFlags } from "../../src/config/agent-flags.ts";
 import { interfaces } from "./interfaces.ts";
@@ -8,7 +8,7 @@ export interface Given extends Partial<Omit<ConfigInput, "flags">> {
   json?: unknown;
   /** A file in HCL. */
   hcl?: string;
-  /** The words after `agent`. */
+  /** The arguments after `agent`. */
   flags?: readonly string[];
 }
 
@@ -21,7 +21,7 @@ export function build(given: Given): ConfigResult {
   return buildConfig({ hostname: "host", interfaces, ...given, sources, flags });
 }
 
-/** The configuration; throws what is wrong with it. */
+/** Returns the configuration, or throws its errors. */
 export function built(given: Given): AgentConfig {
   const result = build(given);
   if ("errors" in result) throw new Error(result.errors.join("\n"));

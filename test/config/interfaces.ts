@@ -1,4 +1,4 @@
-// The interfaces of a machine that the tests share.
+// Fake network interfaces, shared by the tests.
 import type { InterfaceAddress } from "../../src/config/address-template/network-interface.ts";
 
 export const interfaces: readonly InterfaceAddress[] = [

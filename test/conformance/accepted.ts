@@ -1,4 +1,5 @@
-// The recorded steps that docs/differences.md accepts as answered otherwise: each is a list item of the form
+// Reads the accepted differences from the recordings. docs/differences.md lists each one in this form:
+//
 //   - `area: scenario / 3. GET /v1/kv/a`: the reason
 import { readFileSync } from "node:fs";
 

@@ -1,4 +1,4 @@
-// An agent in a process of its own, on any of the runtimes, for tests that use the product as a person does.
+// Runs an agent in its own process, on any runtime, for tests that drive the product as a user would.
 import { type ChildProcess, spawn } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
@@ -17,18 +17,18 @@ export const RUNTIMES: readonly RuntimeName[] = ["node", "bun", "deno"];
 const root = fileURLToPath(new URL("../../", import.meta.url));
 const READY_MS = 60_000;
 
-/** The words that run a file of JavaScript or TypeScript on a runtime, as installed with the project. */
+/** The command that runs a JavaScript or TypeScript file on the project's copy of a runtime. */
 export function runtimeCommand(runtime: RuntimeName): string[] {
   const program = join(root, "node_modules/.bin", runtime);
   return runtime === "deno" ? [program, "run", "-A"] : [program];
 }
 
-/** The words that run the tool. */
+/** The command that runs the tool. */
 export function toolCommand(runtime: RuntimeName): string[] {
   return [...runtimeCommand(runtime), toolFile()];
 }
 
-/** What child processes get: the sources are stripped of their types once, not at every start. */
+/** The environment for child processes. The compile cache avoids stripping types on every start. */
 export function childEnvironment(more: Record<string, string> = {}): NodeJS.ProcessEnv {
   return { ...process.env, NODE_COMPILE_CACHE: compileCache(), ...more };
 }
@@ -38,17 +38,20 @@ export interface AgentProcess {
   readonly base: string;
   /** By name: http, dns, server, serf-lan, serf-wan. */
   readonly ports: Record<string, number>;
-  /** A folder of its own, gone when it stops; its configuration is `agent.json` there. */
+  /** A temporary folder that holds its `agent.json`. It is deleted when the agent stops. */
   readonly dir: string;
   readonly pid?: number | undefined;
-  /** What serves it closes a connection after an answer to a body that it did not read (RFC 9112, 9.6), just as the next request takes it. */
+  /**
+   * True if the server closes a connection after replying without reading the body (RFC 9112, 9.6). The close can race
+   * with the next request on that connection.
+   */
   readonly hangsUp?: boolean;
-  /** What it has written so far. */
+  /** Its output so far. */
   log(): string;
   stop(): Promise<void>;
-  /** Answers a DNS message, where that does not go over UDP. */
+  /** Answers a DNS message, for agents that do not use UDP. */
   dns?(query: Uint8Array<ArrayBuffer>): Promise<Buffer>;
-  /** Runs a command line, where that is no process of its own. */
+  /** Runs a command line, for setups where the command is not a separate process. */
   cli?(words: readonly string[], step: Step): Promise<Ended>;
 }
 
@@ -58,13 +61,13 @@ export interface AgentProcessOptions {
   node?: string;
   dc?: string;
   token?: string;
-  /** A server of its own under `-dev`, or a client of servers that `args` name; the former when absent. */
+  /** A standalone `-dev` server (the default), or a client agent of the servers named in `args`. */
   role?: "server" | "client";
-  /** The command starts the agent as a child of its own, as `npm run` does: both are to be ended. */
+  /** Set this if the command starts the agent as a child, as `npm run` does, so that both are stopped. */
   group?: boolean;
 }
 
-/** What to end when the test's process ends, however it does: no agent outlives it. */
+/** These run when the test process exits, so that no agent outlives it. */
 const running = new Set<() => void>();
 process.on("exit", () => {
   for (const kill of running) kill();
@@ -136,7 +139,7 @@ export async function startAgentProcess(
   return agent;
 }
 
-/** @param isEnough being in the catalog is enough, without the service of a server. */
+/** @param isEnough true if the node only has to be in the catalog, and does not need a server's service. */
 async function isReady(base: string, node: string, isEnough: boolean, token: string | undefined): Promise<boolean> {
   const headers: Record<string, string> = token === undefined ? {} : { "X-Consul-Token": token };
   try {
@@ -157,7 +160,7 @@ async function end(child: ChildProcess, kill: () => void): Promise<void> {
   await gone;
 }
 
-/** Below the ports that systems give to outgoing connections, which may take any of those at any time. */
+/** Stay below the ephemeral range, where an outgoing connection can take any port at any time. */
 const PORT_MIN = 10_000;
 const PORT_MAX = 32_000;
 

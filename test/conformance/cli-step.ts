@@ -1,5 +1,5 @@
-// Runs one command line of a scenario and gives exit code, output and errors in the form of the recordings. Of a command
-// that fails only the exit code counts and that it says something: the words are its own.
+// Runs a scenario's command line and returns its exit code, stdout and stderr in the recordings' format. A failing
+// command must have the right exit code and print a message, but the wording is not compared.
 import { spawn } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -10,7 +10,7 @@ import { type Step, wordsOf } from "./scenario.ts";
 
 const COMMAND_MS = 20_000;
 
-/** @param command the words that run the tool. */
+/** @param command the command that runs the tool. */
 export async function cliStep(
   step: Step & { cli: string },
   command: readonly string[],
@@ -53,7 +53,7 @@ function run(words: readonly string[], step: Step, agent: AgentProcess): Promise
   });
 }
 
-/** What differs from run to run in the output of commands, beside ids, times and ports. */
+/** Normalises the parts of a command's output that vary between runs, in addition to ids, times and ports. */
 function commandText(text: string, agent: AgentProcess, normaliser: Normaliser): string {
   return normaliser
     .text(text)
@@ -68,7 +68,7 @@ function commandText(text: string, agent: AgentProcess, normaliser: Normaliser):
     .replaceAll(/^(\s*"?Hash"?: +)"?[\w+/=]{20,}"?/gm, "$1<hash>");
 }
 
-/** Lines, with columns told apart by two spaces however wide they are. */
+/** Splits text into lines, and reduces each gap between columns to two spaces. */
 function linesOf(text: string, unordered: boolean): string[] {
   const lines = text
     .replaceAll("\r", "")

@@ -1,6 +1,6 @@
-// Comparing normalised answers: order of keys aside, and where two differ.
+// Compares normalised answers, ignoring key order, and reports where they differ.
 
-/** Stands in a recording for a text that a library wrote: any clear message will do. */
+/** A placeholder in recordings for a library's error text. It matches any message. */
 export const MESSAGE = "<message>";
 
 const isObject = (value: unknown): value is Record<string, unknown> => typeof value === "object" && value !== null;
@@ -13,12 +13,12 @@ export function sorted(value: unknown): unknown {
   return Object.fromEntries(entries.map(([key, item]) => [key, sorted(item)]));
 }
 
-/** A text that two values share exactly when they are alike. */
+/** Returns a string that is identical for two values if and only if they are equal. */
 export function canonical(value: unknown): string {
   return JSON.stringify(sorted(value));
 }
 
-/** What is at a dotted path; undefined when there is nothing. */
+/** Returns the value at a dotted path, or undefined. */
 export function at(value: unknown, path: string): unknown {
   let found = value;
   for (const key of path.split(".")) found = isObject(found) ? found[key] : undefined;

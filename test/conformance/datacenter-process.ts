@@ -1,9 +1,9 @@
-// A datacenter in processes of its own that the recorded scenarios are replayed on: three servers, and a client agent that
-// plays the part of the one recorded agent. What a scenario asks goes to the client.
+// A multi-process datacenter for replaying scenarios: three servers and a client agent. The client agent stands in for
+// the single recorded agent and receives all requests.
 import { GroupProcesses } from "../e2e/group.ts";
 import { type AgentProcess, type AgentProcessOptions, type RuntimeName, startAgentProcess } from "./agent-process.ts";
 
-/** Starts the four of them. @throws Error with their logs when they do not find each other. */
+/** Starts all four agents. @throws Error with their logs if they do not find each other. */
 export async function startDatacenterProcess(
   command: readonly string[],
   runtime: RuntimeName,
@@ -24,7 +24,7 @@ export async function startDatacenterProcess(
     return {
       base: client.base,
       dir: client.dir,
-      // Where a recording names the one server's port, the leader's stands.
+      // The leader's port stands in for the recorded server's port.
       ports: { ...client.ports, server },
       log: () => `${client.log()}\n${group.logs()}`,
       stop: async () => {

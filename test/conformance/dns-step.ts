@@ -1,5 +1,5 @@
-// Asks one DNS question of a scenario, over UDP unless the agent has another way, and gives the answer in the form of the recordings: records as canonical
-// texts, in order, so that the order of an answer is open.
+// Sends a scenario's DNS question, by default over UDP, and returns the answer in the recordings' format. Records
+// become sorted canonical strings, so their order does not matter.
 import { createSocket } from "node:dgram";
 import { decode, encode, type Record as DnsRecord, RECURSION_DESIRED } from "dns-packet";
 import type { AgentProcess } from "./agent-process.ts";
@@ -8,7 +8,7 @@ import type { Normaliser } from "./normalise.ts";
 import type { Step } from "./scenario.ts";
 
 const ANSWER_MS = 5000;
-/** What a recording says of a record. */
+/** The record fields that recordings contain. */
 const RECORD_FIELDS = ["name", "type", "ttl", "data"];
 
 export async function dnsStep(

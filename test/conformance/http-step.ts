@@ -1,11 +1,11 @@
-// Sends one request of a scenario and gives the answer in the form of the recordings.
+// Sends a scenario's HTTP request and returns the reply in the recordings' format.
 import { setTimeout as sleep } from "node:timers/promises";
 import type { AgentProcess } from "./agent-process.ts";
 import { at, canonical, MESSAGE, remove, sorted } from "./compare.ts";
 import { type Normaliser, shapeOf } from "./normalise.ts";
 import type { Step } from "./scenario.ts";
 
-/** Words in texts that a library of the reference wrote: another implementation says the same in words of its own. */
+/** These identify messages from Consul's libraries, which another implementation may word differently. */
 const LIBRARY_WORDS = [
   "strconv.",
   "json: ",

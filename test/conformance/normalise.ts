@@ -1,20 +1,20 @@
-// Takes out of an answer what differs from run to run: ids, times, indexes, ports. The n-th id of a scenario is
-// `<uuid#n>` wherever it turns up, so that "the same id" is still compared.
+// Replaces the parts of an answer that vary between runs: ids, times, indexes and ports. A scenario's n-th id always
+// becomes `<uuid#n>`, so the comparison still checks which ids are equal.
 
 const ID = /[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}/g;
-/** Ids that mean something: none, and Consul's own policies. */
+/** Well-known ids are kept: the zero id, and those of Consul's built-in policies. */
 const FIXED_ID = /^(?:[0-]+|0{8}-(?:0{4}-){3}0{11}[12])$/;
 const INSTANT = /\b\d{4}-\d{2}-\d{2}T\d{2}:\d{2}:\d{2}(?:\.\d+)?(?:Z|[+-]\d{2}:\d{2})/g;
 /** Go's zero time means "never" and is kept. */
 const ZERO_DAY = "0001-01-01";
 const INDEX_FIELD = new Set(["CreateIndex", "ModifyIndex"]);
 
-/** The memory of one scenario. */
+/** Normalises the answers of one scenario, and remembers the ids in them. */
 export class Normaliser {
   readonly #ids = new Map<string, string>();
   readonly #ports: readonly (readonly [number: string, placeholder: string, inText: RegExp])[];
 
-  /** @param ports the agent's, by the name that stands in the recordings. */
+  /** @param ports the agent's ports, by their names in the recordings. */
   constructor(ports: Record<string, number>) {
     this.#ports = Object.entries(ports).map(([name, port]) => [
       String(port),
@@ -61,7 +61,7 @@ function relation(created: number, modified: number): string {
   return modified > created ? "<later>" : "<EARLIER>";
 }
 
-/** Keeps the types of values only, and of a list its first item: for answers that depend on the machine. */
+/** Reduces values to their types and lists to their first item, for answers that depend on the machine. */
 export function shapeOf(value: unknown): unknown {
   if (value === null) return "null";
   if (Array.isArray(value)) return value.slice(0, 1).map(shapeOf);

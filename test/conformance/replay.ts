@@ -30,9 +30,9 @@ export interface Outcome {
 
 /**
  * Replays one area.
- * @param command the words that run the tool.
- * @param start starts who is asked; absent: one agent for development.
- * @throws Error when its agent does not start.
+ * @param command the command that runs the tool.
+ * @param start starts the agent under test, by default a single `-dev` agent.
+ * @throws Error if the agent does not start.
  */
 export async function replayArea(
   area: Area,
@@ -75,7 +75,7 @@ async function answerTo(
   }
 }
 
-/** null for a step that only prepares. */
+/** Returns null for an unrecorded setup step. */
 function judge(area: Area, scenario: Scenario, id: string, step: Step, answer: unknown): Outcome | null {
   const recorded = area.golden.has(id);
   if (step.setup && !recorded) return null;

@@ -1,9 +1,9 @@
-// The data of the conformance suite: scenarios (what is asked) and recordings (what a real Consul answered), an area a file.
-// A step's id, "scenario / 3. GET /v1/kv/a", is its name in the recordings and in docs/differences.md.
+// Loads the conformance scenarios (the requests) and recordings (a real Consul's answers), with one file per area. The
+// recordings and docs/differences.md refer to a step by its id, such as "scenario / 3. GET /v1/kv/a".
 import { readFileSync, readdirSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 
-/** One thing that is asked: a request (`http`), a DNS question (`dns`) or a command line (`cli`), and how to compare. */
+/** A request (`http`), DNS question (`dns`) or command line (`cli`), with rules for comparing its result. */
 export interface Step {
   /** "PUT /v1/kv/a"; `{{name}}` stands for a saved value here and in bodies, headers, files and command lines. */
   http?: string;
@@ -12,39 +12,39 @@ export interface Step {
   headers?: Record<string, string>;
   /** "SRV web.service.consul" */
   dns?: string;
-  /** The UDP payload that the question says it can take. */
+  /** The UDP payload size that the question advertises. */
   edns?: number;
   norecurse?: boolean;
-  /** The words after the program's name; quotes as in a shell. */
+  /** The arguments after the program's name, quoted as in a shell. */
   cli?: string;
   stdin?: string;
-  /** Files written beside the command first, by name. */
+  /** Files to create before the command runs, by name. */
   files?: Record<string, string>;
   env?: Record<string, string>;
-  /** The longest that the command may take, milliseconds. */
+  /** The command's time limit, in milliseconds. */
   limit?: number;
 
-  /** Milliseconds to let pass first. */
+  /** Milliseconds to wait before the step. */
   wait?: number;
-  /** Asks again until `status`, or what is at a path in the body, has this value. */
+  /** Retries until `status`, or a path in the body, has the given value. */
   until?: Record<string, unknown>;
   /** Saves values by name: from a path in the body, from "header:<name>", or from a pattern's first group. */
   save?: Record<string, string | RegExp>;
-  /** Not compared when nothing was recorded: it only prepares. */
+  /** Marks a setup step, which is compared only if it has a recording. */
   setup?: boolean;
 
   /** Paths in the body that are not compared; `*` is every key. */
   ignore?: string[];
   ignoreHeaders?: string[];
-  /** The order of the body, of the list at this path in it, or of the lines is open. */
+  /** Ignores the order of the body, of the list at this path in the body, or of the output lines. */
   unordered?: boolean | string;
   /** Only the types of values are compared. */
   shape?: boolean;
   statusOnly?: boolean;
-  /** Of a DNS answer: only how many records there are; no additional records. */
+  /** For DNS: `countOnly` compares only the number of records, and `answersOnly` ignores additional records. */
   countOnly?: boolean;
   answersOnly?: boolean;
-  /** Of a command: only its exit code; not what it writes to the error output. */
+  /** For commands: `codeOnly` compares only the exit code, and `anyErr` ignores stderr. */
   codeOnly?: boolean;
   anyErr?: boolean;
 }
@@ -66,7 +66,7 @@ export interface Area {
 
 const here = new URL("./", import.meta.url);
 
-/** The areas there are, in order. */
+/** The names of all areas, sorted. */
 export function areaNames(): string[] {
   return readdirSync(fileURLToPath(new URL("scenarios/", here)))
     .filter((name) => name.endsWith(".mjs"))
@@ -94,7 +94,7 @@ export function stepId(scenario: Scenario, step: Step, at: number): string {
   return `${scenario.name} / ${at + 1}. ${asked}`;
 }
 
-/** The words of a command line: plain ones, and quoted ones, in double quotes with escapes. */
+/** Splits a command line into arguments. Supports single quotes, and double quotes with escapes. */
 export function wordsOf(line: string): string[] {
   const words: string[] = [];
   for (const [, double, single, plain] of line.matchAll(/"((?:\\.|[^"\\])*)"|'([^']*)'|(\S+)/g))

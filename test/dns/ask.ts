@@ -1,4 +1,4 @@
-// Asking a DnsService in the tests, with dns-packet, which is not ours, as the client.
+// Queries a `DnsService` in tests, with the third-party dns-packet as the client.
 
 import assert from "node:assert/strict";
 import * as packets from "dns-packet";
@@ -57,14 +57,14 @@ export function decode(bytes: Uint8Array): Reply {
   return { ...packets.decode(Buffer.from(bytes)), bytes };
 }
 
-/** Asks; the answer must come at once. */
+/** Sends a question that must be answered synchronously. */
 export function ask(service: DnsService, type: string, name: string, options: Ask = {}): Reply {
   const reply = service.handle(queryPacket(type, name, options), options.transport ?? "udp", options.from);
   assert.ok(reply instanceof Uint8Array, "the answer comes at once");
   return decode(reply);
 }
 
-/** Asks; the answer may come later. */
+/** Sends a question that may be answered asynchronously. */
 export async function askLater(service: DnsService, type: string, name: string, options: Ask = {}): Promise<Reply> {
   const reply = await service.handle(queryPacket(type, name, options), options.transport ?? "udp", options.from);
   assert.ok(reply !== null);

@@ -1,11 +1,11 @@
-// What the tests use of dns-packet, which has no types of its own.
+// Types for the parts of dns-packet that the tests use. The package has none.
 declare module "dns-packet" {
   export interface Question {
     name: string;
     type: string;
     class: string;
   }
-  /** `data` is what the type makes it. */
+  /** The shape of `data` depends on the record type. */
   export interface Record {
     type: string;
     name: string;

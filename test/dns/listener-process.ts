@@ -1,5 +1,5 @@
-// An agent's DNS interface alone, for the tests to ask from outside: `listener-process.ts <node|bun|deno> <address>`. It
-// prints its port and ends when its standard input does.
+// Runs only an agent's DNS interface, so that tests can query it from another process. It prints its port, and exits
+// when stdin closes. Usage: `listener-process.ts <node|bun|deno> <address>`.
 
 import process from "node:process";
 import { serviceFor } from "./ask.ts";

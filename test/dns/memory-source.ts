@@ -1,4 +1,4 @@
-// A small catalog for the tests of DNS: registrations in Consul's form, look-ups as the agent gives them.
+// A small catalog for DNS tests. It accepts registrations in Consul's format, and answers lookups like the agent.
 
 import { canonicalAddress } from "../../src/dns/address.ts";
 import type {
@@ -45,11 +45,11 @@ export class MemorySource implements DnsSource {
   readonly datacenters: Set<string> = new Set(["dc1"]);
   /** Counts every change. */
   version = 1;
-  /** How often anything was looked up. */
+  /** The number of lookups so far. */
   lookups = 0;
-  /** Answers look-ups by promises, as for another datacenter. */
+  /** Makes lookups asynchronous, as they are for another datacenter. */
   later = false;
-  /** Lets results be kept until the next change. */
+  /** Allows results to be cached until the next change. */
   keep = true;
   /** Thrown by every look-up. */
   failure: Error | null = null;

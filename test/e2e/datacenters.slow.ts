@@ -1,5 +1,5 @@
-// Three datacenters of one server each as real processes, one on each runtime: federated, one of them silent, one killed and back,
-// and one more that is reached by its gateway alone.
+// Federates three single-server datacenters as real processes, one on each runtime. One stops responding, and one is
+// killed and restarted. A fourth is reachable only through its gateway.
 import assert from "node:assert/strict";
 import { Resolver } from "node:dns/promises";
 import { test } from "node:test";
@@ -8,7 +8,7 @@ import { freePorts } from "../conformance/agent-process.ts";
 import { GroupProcesses, type ServerProcess } from "./group.ts";
 
 const TOKEN = "a-token-of-the-gateway";
-/** One ping of who does not answer, on a busy machine. */
+/** The time for one ping of an unresponsive server to fail, on a busy machine. */
 const FOUND_OUT_MS = 8000;
 
 const first = (group: GroupProcesses): ServerProcess => group.servers[0] as ServerProcess;
@@ -92,7 +92,7 @@ test("datacenters: three of one server each on Node, Bun and Deno, and a gateway
     const dead = await dc2.send("PUT", "/v1/kv/b?dc=dc3", "x");
     assert.match(dead.text, /datacenter 'dc3' from datacenter 'dc2': .*Nothing was done there/);
     dc3.start();
-    // What it remembers of the pool brings it back, and its data are there.
+    // It rejoins through the members that it remembers, and still has its data.
     assert.equal(await until(dc2, "/v1/kv/a?dc=dc3&raw", 200), "x");
 
     await first(groups[0] as GroupProcesses).signal("SIGKILL");
@@ -124,11 +124,11 @@ test(
       let undone = 0;
       for (let round = 0; round < 12; round += 1) {
         const key = `/v1/kv/k${round}?dc=dc2`;
-        // Before the write, at about the same time, or after its answer: so some are done for certain, and some are not.
+        // Pause dc2 before, during or after the write, so that some writes are sure to succeed and some are not.
         const when = round % 3;
         if (when === 0) await dc2.signal("SIGSTOP");
         const stop = when === 1 ? sleep(round % 4).then(() => dc2.signal("SIGSTOP")) : null;
-        // With `cas=0` a write that is done twice says false.
+        // With `cas=0`, a write that is applied twice returns false.
         const reply = await dc1.send("PUT", `${key}&cas=0`, "x");
         if (when === 2) await dc2.signal("SIGSTOP");
         await stop;

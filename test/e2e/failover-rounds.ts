@@ -1,6 +1,6 @@
-// How long writes stand still when something happens to the leader of a cluster of real servers: killed (`kill`), stopped by
-// SIGSTOP (`stop`), cut off and joined again (`partition`, in network namespaces), all servers killed and started (`all`), or
-// leadership handed over (`transfer`). A client writes steadily at every server that survives.
+// Measures how long writes stall in a cluster of real servers. The leader is killed (`kill`), paused by SIGSTOP
+// (`stop`), cut off and reconnected (`partition`, in network namespaces) or told to hand over (`transfer`), or all
+// servers are killed and restarted (`all`). A client keeps writing to each surviving server.
 //
 //   node test/e2e/failover-rounds.ts --kind kill [--rounds 100] [--servers 3] [--runtime node|bun|deno|mixed] [--multiplier 1]
 import { setTimeout as sleep } from "node:timers/promises";
@@ -21,15 +21,15 @@ export interface FailoverOptions {
   progress?(line: string): void;
 }
 
-/** Milliseconds, one for each round. */
+/** Times are in milliseconds, with one value per round. */
 export interface FailoverResult {
-  /** From the event to the first write that was acknowledged after the longest gap; of a transfer, until it was answered. */
+  /** The time from the event to the first acknowledged write after the longest gap, or to the reply to a transfer. */
   firstWrite: number[];
   /** The longest time without an acknowledged write anywhere. */
   gap: number[];
-  /** The same for the clients of the one server where it was longest. */
+  /** The longest gap that any single server's clients saw. */
   worstServerGap: number[];
-  /** `partition`: the longest gap anywhere after the leader was joined again. */
+  /** For `partition`: the longest gap after the leader was reconnected. */
   healGap: number[];
   /** Writes that were not acknowledged. */
   errors: number;
@@ -38,13 +38,13 @@ export interface FailoverResult {
 
 const SETTLE_MS = 400;
 const OUTAGE_MS_MAX = 30_000;
-/** Time for every writer to go on after the event; a gap that ends later is waited for. */
+/** Time for all writers to resume after the event. If a gap lasts longer, the round waits for it. */
 const AFTER_MS = 600;
 const PARTITION_MS = 2500;
 const POLL_MS = 5;
 const TRANSFERS_MAX = 5;
 
-/** @throws Error when writes do not go on within half a minute. */
+/** @throws Error if writes do not resume within 30 s. */
 export async function failoverRounds(options: FailoverOptions): Promise<FailoverResult> {
   const { kind, rounds, runtimes, raftMultiplier, progress = () => {} } = options;
   const network = kind === "partition" ? Network.make(runtimes.length) : null;
@@ -129,7 +129,7 @@ async function happen(
       for (let tries = 1; ; tries += 1) {
         const { status, text } = await leader.send("POST", "/v1/operator/raft/transfer-leader");
         if (status === 200) return;
-        // It has an election's time, which may be too short on a busy machine; the leader leads on.
+        // A transfer gets one election timeout, which may be too short on a busy machine. The old leader then stays.
         if (tries === TRANSFERS_MAX) throw new Error(`the transfer was answered with ${status}: ${text}`);
       }
     }
@@ -147,7 +147,7 @@ async function heal(network: Network, writers: readonly SteadyWriter[]): Promise
 
 /** Waits until each writer had a write acknowledged after the outage that follows `sinceMs`. */
 async function everyoneWrites(writers: readonly SteadyWriter[], sinceMs: number): Promise<void> {
-  // What was acknowledged on the wire when it happened does not count.
+  // Ignore acknowledgements that were already in flight at the time of the event.
   const fromMs = sinceMs + 100;
   for (const writer of writers) {
     while (!((writer.acknowledgedMs.at(-1) ?? 0) > fromMs)) {

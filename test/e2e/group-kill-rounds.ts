@@ -1,7 +1,7 @@
-// The rounds of kill-rounds.ts on a cluster: writers at every server write all the while, a server (the leader, or any) or all of
-// them at once are killed with `kill -9` and started again, and everything is asked for: what was acknowledged must be there, what was
-// never sent must not, no index may go back, and in the end all servers hold the same. Snapshots are taken, the log is compacted and
-// followers are sent snapshots meanwhile; some kills hit a server that is still starting, some come before others have elected.
+// The cluster version of kill-rounds.ts. While clients write to every server, the leader, a random server or all
+// servers get `kill -9` and restart. Acknowledged writes must survive, unsent writes must not appear, no index may
+// decrease, and all servers must end with the same data. Meanwhile, servers take snapshots, compact the log and send
+// snapshots to followers. Some kills hit during start-up, or before an election has finished.
 //
 //   node test/e2e/kill-rounds.ts --servers 3 --rounds 300 [--all] [--runtime node|bun|deno|mixed] [--writers 6] [--seed 1]
 import { writeFileSync } from "node:fs";
@@ -28,18 +28,18 @@ export interface GroupKillOptions {
 export interface GroupKillResult extends LoadCounts {
   rounds: number;
   kills: number;
-  /** Kills of the server that led. */
+  /** How often the leader was killed. */
   leaderKills: number;
   /** Kills of a server that was still starting. */
   killedStarting: number;
-  /** Snapshots taken, and those that followers took over. */
+  /** Snapshots taken, and snapshots installed by followers. */
   snapshots: number;
   installed: number;
   faults: string[];
   durationMs: number;
 }
 
-/** Small, so that there is a snapshot in nearly every round, and who was away needs one. */
+/** Low limits, so that nearly every round takes a snapshot, and a restarted server needs one to catch up. */
 const CONFIG = {
   raft_snapshot_threshold: 100,
   raft_snapshot_interval: "200ms",
@@ -117,7 +117,7 @@ class Rounds {
     }));
   }
 
-  /** Waits until some of this round's writes were acknowledged: on a slow machine nothing would be lost otherwise. */
+  /** Waits for some acknowledged writes in this round. Otherwise a slow machine would have nothing to lose. */
   async #underWay(): Promise<void> {
     const count = (): number => this.#pinned.reduce((sum, { writer }) => sum + writer.counts.acknowledged, 0);
     const wanted = count() + ACKNOWLEDGED_MIN;
@@ -139,7 +139,7 @@ class Rounds {
     await Promise.all(victims.map((server) => server.signal("SIGKILL")));
     this.#counts.kills += victims.length;
     if (victims.includes(leader)) this.#counts.leaderKills += 1;
-    // Sometimes it is back before the others have elected.
+    // Sometimes the server restarts before the others have elected a leader.
     if (!this.#all) await sleep(this.#random.below(AWAY_MS_MAX));
     await Promise.all(victims.map((server) => this.#restart(server)));
     isOver = true;
@@ -149,7 +149,7 @@ class Rounds {
     this.#counts.rounds += 1;
   }
 
-  /** Once everything is quiet the servers hold the same. */
+  /** Checks that all servers have the same data once the group has settled. */
   async compare(): Promise<void> {
     await this.#group.settled();
     const held = await Promise.all(
@@ -183,7 +183,7 @@ class Rounds {
     server.start();
   }
 
-  /** Writes on through failures: what one left open is looked up before anything else is written. */
+  /** Keeps writing despite failures. After a write with an unknown outcome, it checks the result before continuing. */
   async #write({ writer, server }: Pinned, isOver: () => boolean): Promise<void> {
     let isOpen = false;
     while (!isOver() && writer.faults.length === 0) {
@@ -200,7 +200,7 @@ class Rounds {
     }
   }
 
-  /** Compares everything, as soon as its server answers. */
+  /** Verifies all of a writer's data, as soon as its server responds. */
   async #check({ writer, server }: Pinned): Promise<void> {
     const until = performance.now() + BACK_MS;
     for (;;) {

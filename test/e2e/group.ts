@@ -1,5 +1,5 @@
-// Servers of one datacenter as processes of their own, each with a data directory, on loopback or wherever else the places
-// say, for tests of what only real processes show.
+// Runs a datacenter's servers as real processes, each with its own data directory. They use loopback unless `places`
+// says otherwise.
 import assert from "node:assert/strict";
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
@@ -19,7 +19,7 @@ const LEADER_MS = 180_000;
 const POLL_MS = 20;
 const LOG_CHARS_MAX = 1_000_000;
 
-/** Where a server runs: its address, and the words before a command that is run there. */
+/** Where a server runs: its address, and the prefix that runs a command there. */
 export interface Place {
   readonly address: string;
   readonly enter: readonly string[];
@@ -30,11 +30,11 @@ export interface GroupOptions {
   places?: readonly Place[];
   /** `performance.raft_multiplier`; the default when absent. */
   raftMultiplier?: number;
-  /** More words for the command line of each. */
+  /** Extra command-line arguments for every server. */
   words?: readonly string[];
-  /** Their machines can be made sick (`ServerProcess.sicken`). */
+  /** Enables disk and clock faults (`ServerProcess.sicken`). */
   canSicken?: boolean;
-  /** The file of the command that they begin with, such as an earlier version's; absent: today's. */
+  /** The tool's entry file at first start, such as an earlier version's. The default is the current version. */
   tool?: string;
 }
 
@@ -89,10 +89,10 @@ export class ServerProcess {
   readonly runtime: RuntimeName;
   readonly #enter: readonly string[];
   readonly #words: readonly string[];
-  /** The file that says what ails its machine; null when nothing can. */
+  /** The file that lists the injected faults, or null if they are disabled. */
   readonly #sicknessFile: string | null;
   #child: ChildProcess | null = null;
-  /** The file of the command that runs from its next start on. */
+  /** The tool's entry file for the next start. */
   tool: string;
   log = "";
 
@@ -146,7 +146,7 @@ export class ServerProcess {
     this.#child = child;
   }
 
-  /** Sends it a signal; after one that ends it, it is gone when this resolves. */
+  /** Sends a signal. For SIGKILL and SIGTERM, it also waits for the process to exit. */
   async signal(signal: "SIGKILL" | "SIGTERM" | "SIGSTOP" | "SIGCONT"): Promise<void> {
     const child = this.#child;
     if (child === null) return;
@@ -156,7 +156,7 @@ export class ServerProcess {
     this.#child = null;
   }
 
-  /** Makes its machine sick, or with nothing healthy; so it is when this resolves. */
+  /** Injects disk and clock faults, and waits until they apply. An empty object clears them. */
   async sicken(sickness: Sickness): Promise<void> {
     assert(this.#sicknessFile !== null, "the group was started with `canSicken`");
     writeFileSync(this.#sicknessFile, JSON.stringify(sickness));
@@ -177,7 +177,7 @@ export class ServerProcess {
     return { status: response.status, text: await response.text() };
   }
 
-  /** The numbers of `Stats.raft`; null when it does not answer. */
+  /** Returns `Stats.raft`, or null if the server does not respond. */
   async raft(): Promise<Record<string, string> | null> {
     try {
       const { text } = await this.send("GET", "/v1/agent/self", undefined, 2000);
@@ -209,7 +209,7 @@ export class GroupProcesses {
     const places = options.places ?? runtimes.map(() => LOOPBACK);
     const free = await freePorts(runtimes.length * 3);
     const ports = runtimes.map((_, i) => portsOf(places[i] as Place, free.slice(i * 3)));
-    // Whom a server asks for others: their addresses in the gossip pool.
+    // The gossip addresses that each server joins.
     const seeds = ports.map(({ serf }, i) => `${(places[i] as Place).address}:${serf}`);
     const make = (name: string, runtime: RuntimeName, at: Place, own: Ports): ServerProcess =>
       new ServerProcess(
@@ -263,7 +263,7 @@ export class GroupProcesses {
     throw new Error(`no leader:\n${this.logs()}`);
   }
 
-  /** Waits until every server is up, follows the same leader and has applied what that one had applied; gives the leader. */
+  /** Waits until all servers are up, agree on the leader and have caught up with it. Returns the leader. */
   async settled(): Promise<ServerProcess> {
     const until = Date.now() + LEADER_MS;
     while (Date.now() < until) {
@@ -286,14 +286,14 @@ export class GroupProcesses {
     return this.servers.map(({ name, log }) => `--- ${name}\n${log.slice(-4000)}`).join("\n");
   }
 
-  /** @param keep leaves the data directories for who must find out. */
+  /** @param keep keeps the data directories for debugging. */
   async stop(keep = false): Promise<void> {
     await Promise.all(this.servers.map((server) => server.signal("SIGKILL")));
     if (!keep) rmSync(this.dir, { recursive: true, force: true });
   }
 }
 
-/** Places of their own have ports of their own. */
+/** A server in its own network namespace can use the default ports. */
 function portsOf(at: Place, free: readonly number[]): Ports {
   if (at.enter.length > 0) return { http: 8500, server: 8300, serf: 8301 };
   const [http, server, serf] = free as [number, number, number];

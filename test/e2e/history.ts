@@ -1,6 +1,6 @@
-// Clients that put, delete, compare-and-set and read the same few keys at every server of a cluster at once, and note when each
-// operation was called and answered; what they saw must be linearizable (test/sim/linearizability.ts), the default reads included.
-// Every value is written once, so that an index and a value stand for each other.
+// Concurrent clients that put, delete, compare-and-set and read a few shared keys on every server, and record when each
+// operation starts and ends. The history, including default reads, must be linearizable (test/sim/linearizability.ts).
+// Each value is written only once, so indexes and values map one to one.
 import { setTimeout as sleep } from "node:timers/promises";
 import { Random } from "../../src/util/random.ts";
 import { type Call, isLinearizable, type Operation } from "../sim/linearizability.ts";
@@ -8,12 +8,14 @@ import { eventually } from "../support/eventually.ts";
 import type { ServerProcess } from "./group.ts";
 import { HttpConnection, type Received } from "./http-connection.ts";
 
-/** Keys in use at a time, and for how long: the search for an order grows with the operations on one key. */
+/**
+ * How many keys are in use, and for how long. Keys rotate because the check gets slower with more operations per key.
+ */
 const KEYS = 3;
 const GENERATION_MS = 1200;
 const PAUSE_MS_MAX = 25;
 const RETRY_MS = 20;
-/** A request was held and nobody was found to take it. */
+/** The error for a request that timed out waiting for a leader, and so was not applied. */
 const UNDONE = "No cluster leader";
 
 type Target = Pick<ServerProcess, "name" | "host" | "httpPort">;
@@ -28,7 +30,7 @@ export class History {
   readonly #calls = new Map<string, Call[]>();
   readonly #random: Random;
   readonly #fromMs = performance.now();
-  /** Of its keys, which must be absent at first. */
+  /** The key prefix. No such keys may exist at the start. */
   readonly #prefix: string;
   #isOver = false;
   #ended: Promise<unknown> = Promise.resolve();
@@ -39,8 +41,9 @@ export class History {
   }
 
   /**
-   * Begins, with so many clients at each server.
-   * @param isConsistent makes every read `?consistent`. Consul does not promise that its default reads are linearizable.
+   * Starts `clients` clients on each server.
+   * @param isConsistent makes every read `?consistent`. Consul does not promise that its default reads are
+   * linearizable.
    */
   start(servers: readonly Target[], clients = 2, isConsistent = false): this {
     for (const server of servers)
@@ -71,14 +74,14 @@ export class History {
     return count;
   }
 
-  /** How many changes were sent without a clear answer. */
+  /** How many writes have an unknown outcome. */
   get unknown(): number {
     let count = 0;
     for (const calls of this.#calls.values()) for (const { returnedMs } of calls) if (returnedMs === null) count += 1;
     return count;
   }
 
-  /** The keys whose history is not linearizable, with it. */
+  /** Lists each key that is not linearizable, with its history. */
   faults(): string[] {
     return [...this.#calls]
       .filter(([, calls]) => !isLinearizable(calls))
@@ -121,7 +124,7 @@ class Client {
     this.#connection.close();
   }
 
-  /** Does one thing; null when it says nothing: a read without an answer, or a change that certainly was not made. */
+  /** Runs one operation. Returns null for a failed read, or a write that was definitely not applied. */
   async one(key: string, operation = this.#choose(key)): Promise<Call | null> {
     const calledMs = performance.now();
     try {

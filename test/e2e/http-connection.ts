@@ -1,4 +1,4 @@
-// One connection to an agent, one request at a time: whether an answer came is all that counts here.
+// One connection to an agent with one request at a time, for tests that must know whether each request got a reply.
 import { Agent, request } from "node:http";
 import { parseJson } from "../../src/util/json.ts";
 
@@ -23,7 +23,7 @@ export class HttpConnection {
     this.#host = host;
   }
 
-  /** @throws Error when no whole answer comes: what was asked for may have happened or not. */
+  /** @throws Error if no complete reply arrives. The request may or may not have been applied. */
   send(method: string, path: string, body = ""): Promise<Received> {
     return new Promise((resolve, reject) => {
       const bytes = Buffer.from(body);

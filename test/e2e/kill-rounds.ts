@@ -1,10 +1,10 @@
-// A server under write load is killed with `kill -9` at random moments, started again on the same data directory, and
-// asked for everything: what was acknowledged must be there, what was never sent must not, and no index may go back.
-// Snapshots are taken and the log is compacted all the while, and some kills hit a server that is still starting.
+// Kills a server under write load with `kill -9` at random moments, restarts it on the same data directory, and checks
+// its data. Acknowledged writes must survive, unsent writes must not appear, and no index may decrease. Snapshots and
+// log compaction run throughout, and some kills hit during start-up.
 //
 //   node test/e2e/kill-rounds.ts --rounds 1000 [--runtime node|bun|deno] [--writers 6] [--seed 1]
 //
-// With --servers 3 it is a cluster: group-kill-rounds.ts.
+// `--servers 3` tests a cluster: see group-kill-rounds.ts.
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { Random } from "../../src/util/random.ts";
@@ -24,21 +24,21 @@ import { type LoadCounts, sumCounts, Writer } from "./write-load.ts";
 export interface KillRoundsOptions {
   runtime: RuntimeName;
   rounds: number;
-  /** Rounds go on until so many snapshots were taken, on however slow a machine, and at most twenty times as long. */
+  /** Adds rounds until this many snapshots were taken, for slow machines. The limit is 20 times `rounds`. */
   snapshotsMin?: number;
   writers?: number;
   seed?: number;
-  /** Told how far it is, about every twentieth part. */
+  /** Called after about every 5% of the rounds. */
   progress?(line: string): void;
 }
 
 export interface KillRoundsResult extends LoadCounts {
   rounds: number;
-  /** Kills of a server that did not serve yet. */
+  /** Kills during start-up. */
   killedStarting: number;
   /** Snapshots that were completed, as far as the rounds could see. */
   snapshots: number;
-  /** Everything that went against the rules; empty when nothing did. */
+  /** All violations found. */
   faults: string[];
   durationMs: number;
 }
@@ -52,7 +52,7 @@ const CONFIG = {
 };
 const LOAD_MS_MIN = 30;
 const LOAD_MS_MAX = 400;
-/** One start in so many is cut short. */
+/** One start in this many is interrupted by a kill. */
 const KILL_STARTING_ONE_IN = 8;
 const FAULTS_MAX = 20;
 
@@ -137,7 +137,7 @@ async function killWhileStarting(runtime: RuntimeName, dataDir: string, ports: P
   await starting.kill9();
 }
 
-/** What no writer owns: the log's own numbers, the agent's log. */
+/** Checks state that belongs to no writer: the Raft indexes and term, and the agent's log output. */
 class Watched {
   readonly faults: string[] = [];
   killedStarting = 0;

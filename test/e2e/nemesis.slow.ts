@@ -1,5 +1,5 @@
-// The short form of nemesis.ts: real servers are stopped, killed and cut off while clients use them, and what these saw is
-// linearizable. The longer runs are by hand.
+// A short run of nemesis.ts. Real servers are paused, killed and cut off under load, and the clients' history must be
+// linearizable. Longer runs are started manually.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { RuntimeName } from "../conformance/agent-process.ts";

@@ -1,9 +1,9 @@
-// A cluster of real servers under use, to which one thing after the other happens: servers are killed, stopped, started anew,
-// cut off. Whatever clients saw must be linearizable, and after each the cluster must be whole again in time.
+// Injects a series of faults into a real cluster under load: servers are killed, paused, restarted and cut off. The
+// clients' history must be linearizable, and the cluster must recover in time after each fault.
 //
 //   node test/e2e/nemesis.ts [--minutes 10] [--servers 3] [--runtime node|bun|deno|mixed] [--faults kill-leader,halves,…] [--seed 1]
 //
-// Faults of the network need network namespaces (network.ts); without them they are left out, and it says so.
+// Network faults need network namespaces (network.ts). Without those, they are skipped with a notice.
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { Random } from "../../src/util/random.ts";
@@ -19,7 +19,7 @@ interface Scene {
   readonly random: Random;
 }
 
-/** Does something to a cluster; what it gives back undoes it. */
+/** Injects a fault and returns a function that undoes it. */
 type Fault = (scene: Scene) => Promise<() => Promise<void>>;
 
 const any = ({ group, random }: Scene): ServerProcess =>
@@ -36,13 +36,13 @@ async function pause(server: ServerProcess): Promise<() => Promise<void>> {
   return () => server.signal("SIGCONT");
 }
 
-/** With a sick machine; it gets well by itself when the server was killed meanwhile, too. */
+/** Injects a disk or clock fault. Undoing it works even if the server was killed in the meantime. */
 async function sicken(server: ServerProcess, sickness: Sickness): Promise<() => Promise<void>> {
   await server.sicken(sickness);
   return () => server.sicken({});
 }
 
-/** With a full disk, which is found out when the space that the log has ahead of its end is used up. */
+/** Simulates a full disk. The server notices only after it has used up the log's preallocated space. */
 async function fillDisk({ group }: Scene, victim: ServerProcess): Promise<() => Promise<void>> {
   const undo = await sicken(victim, { isFull: true });
   const other = group.servers.find((server) => server !== victim) as ServerProcess;
@@ -55,7 +55,7 @@ async function fillDisk({ group }: Scene, victim: ServerProcess): Promise<() => 
   return undo;
 }
 
-/** With the network cut in some way. */
+/** Builds a network fault. */
 function cut(how: (network: Network, scene: Scene) => void | Promise<void>): Fault {
   return async (scene) => {
     const network = scene.network as Network;
@@ -74,13 +74,13 @@ function shuffled({ group, random }: Scene): number[] {
   return order;
 }
 
-/** More than the log has in store. */
+/** Together, these values exceed the log's preallocated space. */
 const LARGE_VALUE = 400_000;
 const LARGE_VALUES = 6;
-/** What a server says of it. */
+/** The server's message for a full disk. */
 const NO_SPACE = "No space is left for the Raft log";
 
-/** What a disk on its last legs takes for a sync. */
+/** The sync time of a failing disk. */
 const SLOW_SYNC_MS = 700;
 /** An hour: as when somebody sets a clock, or a machine wakes up. */
 const CLOCK_JUMP_MS = 3_600_000;
@@ -110,12 +110,12 @@ const NETWORK_FAULTS: Readonly<Record<string, Fault>> = {
     const order = shuffled(scene);
     network.part(order.slice(0, order.length >> 1), order.slice(order.length >> 1));
   }),
-  /** The leader hears nobody, but is heard. */
+  /** The leader can send but not receive. */
   "deaf-leader": cut(async (network, scene) => {
     const leader = scene.group.servers.indexOf(await leaderOf(scene));
     scene.group.servers.forEach((_, n) => n !== leader && network.cut(n, leader));
   }),
-  /** The leader is not heard, but hears. */
+  /** The leader can receive but not send. */
   "mute-leader": cut(async (network, scene) => {
     const leader = scene.group.servers.indexOf(await leaderOf(scene));
     scene.group.servers.forEach((_, n) => n !== leader && network.cut(leader, n));
@@ -124,7 +124,7 @@ const NETWORK_FAULTS: Readonly<Record<string, Fault>> = {
     const [from, to] = shuffled(scene) as [number, number];
     network.cut(from, to);
   }),
-  /** One server is all that two sides have in common. */
+  /** The two halves are connected only through one server. */
   bridge: cut((network, scene) => {
     const order = shuffled(scene);
     const half = order.length >> 1;
@@ -137,7 +137,7 @@ export const FAULTS: readonly string[] = [...Object.keys(PROCESS_FAULTS), ...Obj
 
 export interface NemesisOptions {
   runtimes: readonly RuntimeName[];
-  /** By name; on and on in a random order until `minutes` have passed, or each once in this order. */
+  /** Fault names. With `minutes`, they repeat in random order for that long. Otherwise each runs once, in order. */
   faults: readonly string[];
   minutes?: number;
   seed?: number;
@@ -145,12 +145,12 @@ export interface NemesisOptions {
 }
 
 export interface NemesisResult {
-  /** How often each thing happened. */
+  /** How often each fault was injected. */
   happened: Map<string, number>;
-  /** Operations that were answered, and changes that were not. */
+  /** Operations that got a reply, and writes with an unknown outcome. */
   answered: number;
   unknown: number;
-  /** From the end of a fault until all servers agreed and took a write, the longest. */
+  /** The longest time from the end of a fault until all servers agreed and accepted a write. */
   healedMs: number;
   faults: string[];
 }
@@ -159,10 +159,10 @@ const HOLD_MS_MIN = 800;
 const HOLD_MS_MAX = 3500;
 const CALM_MS = 500;
 
-/** True for a fault that needs a network of its own. */
+/** True for a fault that needs network namespaces. */
 export const needsNetwork = (name: string): boolean => name in NETWORK_FAULTS;
 
-/** @throws Error when the cluster does not become whole again. */
+/** @throws Error if the cluster does not recover. */
 export async function nemesis(options: NemesisOptions): Promise<NemesisResult> {
   const { runtimes, faults, minutes = 0, seed = 1, progress = () => {} } = options;
   const random = new Random(seed);
@@ -178,7 +178,7 @@ export async function nemesis(options: NemesisOptions): Promise<NemesisResult> {
     const scene: Scene = { group, network, random };
     let queue = [...faults];
     while (queue.length > 0 && result.faults.length === 0) {
-      // A history for each, so that a long run is checked as it goes.
+      // Each fault gets its own history, so that a long run is checked as it goes.
       const history = new History(random.next()).start(group.servers);
       const name = queue.shift() as string;
       await sleep(CALM_MS);
@@ -205,7 +205,7 @@ export async function nemesis(options: NemesisOptions): Promise<NemesisResult> {
   }
 }
 
-/** Waits until all servers agree and one takes a write; gives the time it took. */
+/** Waits until all servers agree and the leader accepts a write. Returns the elapsed time. */
 async function whole(group: GroupProcesses): Promise<number> {
   const fromMs = performance.now();
   const leader = await group.settled();

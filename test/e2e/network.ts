@@ -1,6 +1,6 @@
-// A small network of this machine's own: a network namespace for each server, joined by a bridge, which this process is on too
-// and so reaches every server whatever is cut. A cut goes one way: the sender's neighbour table is made to name a hardware
-// address that nobody has, so that frames leave and arrive nowhere, and nobody is told, as when a cable is pulled.
+// A local virtual network with one namespace per server, joined by a bridge. This process is also on the bridge, so it
+// can always reach every server. A cut is one-way: it points the sender's neighbour table at an unused MAC address.
+// Frames are then dropped silently, as if a cable had been pulled.
 import { execFileSync } from "node:child_process";
 import type { Place } from "./group.ts";
 
@@ -16,7 +16,7 @@ for (const signal of ["SIGINT", "SIGTERM"] as const) process.once(signal, () => 
 
 let count = 0;
 
-/** Why this machine has no such network; null when it does. */
+/** Returns the reason why this machine cannot create the network, or null if it can. */
 export function whyNoNetwork(): string | null {
   if (process.platform !== "linux") return "network namespaces are Linux's";
   if (process.getuid?.() !== 0) return "network namespaces need root";
@@ -51,7 +51,7 @@ export class Network {
     const number = count++;
     this.#prefix = `pc${process.pid}n${number}s`;
     this.#bridge = `pcb${process.pid}n${number}`.slice(0, 15);
-    // The range for benchmarks of networks (RFC 2544): nobody is to be found there.
+    // This range is reserved for network benchmarks (RFC 2544), so no real host uses it.
     this.#subnet = `198.${18 + (Math.floor(process.pid / LOOPBACKS_MAX) % 2)}.${(process.pid + number) % LOOPBACKS_MAX}`;
     this.places = Array.from({ length: servers }, (_, i) => ({
       address: this.#address(i),
@@ -59,7 +59,7 @@ export class Network {
     }));
   }
 
-  /** Nothing gets from one server to another any more; the other way goes on. */
+  /** Drops traffic from one server to another. The reverse direction still works. */
   cut(from: number, to: number): void {
     this.#neighbour(from, to, NOBODY);
   }
@@ -148,7 +148,7 @@ export class Network {
 
 const mac = (server: number): string => `02:00:5e:00:00:${String(server + 1).padStart(2, "0")}`;
 
-/** @throws Error with what it says. */
+/** Runs `ip`. @throws Error with its stderr. */
 function ip(...words: readonly string[]): void {
   execFileSync("ip", words, { stdio: ["ignore", "ignore", "pipe"], encoding: "utf8" });
 }

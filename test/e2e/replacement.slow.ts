@@ -1,4 +1,4 @@
-// Servers are exchanged while the cluster is in use: each restarted in turn, and one that is lost for good replaced by another.
+// Tests a rolling restart, and the replacement of a permanently lost server, while the cluster is in use.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -7,7 +7,7 @@ import { GroupProcesses } from "./group.ts";
 import { History } from "./history.ts";
 import { lengthOf, longestGap, SteadyWriter } from "./steady-writer.ts";
 
-/** What a request may be held for lack of a leader, by default (`performance.rpc_hold_timeout`). */
+/** How long a request waits for a leader by default (`performance.rpc_hold_timeout`). */
 const HOLD_MS = 7000;
 
 test("a rolling restart under load fails no request at the servers that stay", { timeout: 180_000 }, async () => {
@@ -35,7 +35,7 @@ test("a rolling restart under load fails no request at the servers that stay", {
         assert.ok(lengthOf(longestGap([writer], fromMs)) < HOLD_MS);
       }
     }
-    // Whoever leads at first is restarted at some time.
+    // The initial leader must have been restarted at some point.
     assert.ok(leaders >= 1);
   } finally {
     await group.stop();
@@ -63,7 +63,7 @@ test("a server lost for good is replaced by another while clients go on", { time
       },
       90_000,
     );
-    // It counts: without another one of the old the group goes on.
+    // The new server is a voter, so the group survives the loss of another old one.
     await (stay.find((server) => server !== leader) as (typeof stay)[number]).signal("SIGKILL");
     const { status } = await added.send("PUT", "/v1/kv/replaced", "yes");
     assert.equal(status, 200);

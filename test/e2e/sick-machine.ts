@@ -1,19 +1,19 @@
-// Loaded into a server's process before anything else (`--import`): makes its machine sick as long as a file says so. Its disk
-// is slow or full, or its wall clock is off; the monotonic clock is not, as on real machines.
+// Preloaded into a server's process (`--import`) to inject the faults listed in a file: a slow disk, a full disk or a
+// wrong wall clock. As on real machines, the monotonic clock is unaffected.
 import fs from "node:fs";
 
-/** What the file named by `SICKNESS_FILE` holds, as JSON; no file is a healthy machine. */
+/** The JSON content of the file named by `SICKNESS_FILE`. If the file is missing, there are no faults. */
 export interface Sickness {
   /** How much longer each sync of a file takes. */
   syncDelayMs?: number;
-  /** Writes find no space. */
+  /** Writes fail with ENOSPC. */
   isFull?: boolean;
   wallOffsetMs?: number;
 }
 
 /** The variable that names the file. */
 export const SICKNESS_FILE = "SICKNESS_FILE";
-/** How soon a change of it counts. */
+/** How often the file is polled. */
 export const LOOK_MS = 50;
 
 const path = process.env[SICKNESS_FILE];
@@ -41,7 +41,7 @@ function infect(file: string): void {
     Object.assign(new Error("ENOSPC: no space left on device, write"), { code: "ENOSPC", syscall: "write" });
   fs.fdatasync = later(fdatasync);
   fs.fsync = later(fsync);
-  /** What a file has already is written in place, as most file systems do. Standard output and error are no disk. */
+  /** Overwrites need no new space, as on most file systems. Neither do stdout and stderr. */
   const takesSpace = (fd: number, args: readonly unknown[]): boolean => {
     const [, , length, position] = args as [unknown, unknown, number, number];
     return fd > 2 && !(typeof position === "number" && position + length <= fs.fstatSync(fd).size);

@@ -1,11 +1,11 @@
-// A whole agent in this process for tests: stores in memory, virtual time, seeded randomness, requests without sockets.
+// A complete in-process agent for tests, with in-memory stores, virtual time, seeded randomness and no sockets.
 //
 //   const agent = await startTestAgent();
 //   const reply = await agent.fetch("PUT", "/v1/kv/a", "x");   // reply.status, reply.header("x-consul-index"), reply.json()
 //   await agent.advance(15_000);                               // time passes; every timer due meanwhile goes off
 //   await agent.stop();
 //
-// Time stands still but for `advance`; what is due at once (a break between two slices of work) still happens.
+// Only `advance` moves the clock. Timers that are already due, such as a yield between slices of work, still fire.
 import { setImmediate } from "node:timers/promises";
 import { type AgentConfig, buildConfig } from "../../src/config/agent-config.ts";
 import { parseAgentFlags } from "../../src/config/agent-flags.ts";

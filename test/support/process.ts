@@ -1,5 +1,5 @@
-// A real agent in a process of its own, run as a person runs it (`node agent.ts …`), on free ports, for tests of what only
-// a process shows: bytes on the wire, another runtime, a sudden death, a restart on the same data directory.
+// Runs a real agent as a user would (`node agent.ts …`), on free ports. Use it for tests that need a process: bytes on
+// the wire, another runtime, a crash, or a restart on the same data directory.
 //
 //   const agent = await startAgent({ runtime: "bun", dataDir });
 //   await agent.send("PUT", "/v1/kv/a", "x");

@@ -1,4 +1,4 @@
-// `node:assert/strict` for places that have none: what the client's tests use of it, as strict.
+// The subset of `node:assert/strict` that the client's tests use, for runtimes that lack it. It is just as strict.
 
 type Expected = (new (...args: never[]) => unknown) | Error | RegExp | ((error: unknown) => boolean);
 
@@ -18,7 +18,7 @@ function show(value: unknown): string {
   return JSON.stringify(value, replacer) ?? String(value);
 }
 
-/** Same type, prototype and parts, all the way down. */
+/** Deep equality, including types and prototypes. */
 function same(a: unknown, b: unknown): boolean {
   if (Object.is(a, b)) return true;
   if (typeof a !== "object" || typeof b !== "object" || a === null || b === null) return false;
@@ -36,7 +36,7 @@ function fits(error: unknown, expected: Expected | undefined): boolean {
   if (expected instanceof Error) return same(error, expected);
   if (expected.prototype !== undefined && (expected === Error || expected.prototype instanceof Error))
     return error instanceof (expected as new () => unknown);
-  // DOMException is no class that extends Error everywhere.
+  // Detect classes by their source text, because DOMException does not extend Error on every runtime.
   if (/^class|native code/.test(String(expected))) return error instanceof (expected as new () => unknown);
   return (expected as (error: unknown) => boolean)(error) === true;
 }

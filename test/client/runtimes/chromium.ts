@@ -1,4 +1,4 @@
-// A headless Chromium that visits the page of a harness and waits for its report: nothing of it is driven, the page does all.
+// Opens a harness page in headless Chromium and waits for its report. The page runs itself, without browser automation.
 import { execFile, spawn } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -8,7 +8,7 @@ import type { Harness } from "./harness.ts";
 
 const REPORT_MS = 90_000;
 
-/** The program; null where there is none. */
+/** Returns Chromium's path, or null if it is not installed. */
 export async function findChromium(): Promise<string | null> {
   for (const name of ["chromium", "chromium-browser", "google-chrome"]) {
     const found = await promisify(execFile)("which", [name]).catch(() => null);
@@ -17,7 +17,7 @@ export async function findChromium(): Promise<string | null> {
   return null;
 }
 
-/** Pages for a harness: one that runs the script. */
+/** Returns the harness files for a page that runs the script. */
 export function page(script: string): Record<string, { type: string; body: string }> {
   return {
     "/": { type: "text/html", body: '<!doctype html><script type="module" src="/script.js"></script>' },
@@ -25,18 +25,18 @@ export function page(script: string): Record<string, { type: string; body: strin
   };
 }
 
-/** For the head of a page's script: `report(value)`, also of what nobody caught. */
+/** A prelude for a page's script. It defines `report(value)` and reports uncaught errors. */
 export const reporting: string = `
   const report = (value: unknown) => fetch("/report", { method: "POST", body: JSON.stringify(value) });
   addEventListener("error", ({ message }) => void report([{ name: "page", error: message }]));`;
 
-/** Opens the page and gives what it reports. @throws Error when it reports nothing in its time */
+/** Opens the page and returns its report. @throws Error on timeout */
 export async function visit(program: string, harness: Pick<Harness, "base" | "report">): Promise<unknown> {
   const profile = mkdtempSync(join(tmpdir(), "proconsul-chromium-"));
   const words = ["--headless=new", "--disable-gpu", "--disable-dev-shm-usage", "--disable-quic", "--no-first-run"];
-  // It would look for updates, and more.
+  // Turn off update checks and other background traffic.
   words.push("--disable-background-networking", "--disable-component-update", "--disable-sync");
-  // It does not start as root with its sandbox.
+  // Chromium refuses to run as root with its sandbox on.
   if (process.getuid?.() === 0) words.push("--no-sandbox");
   const child = spawn(program, [...words, `--user-data-dir=${profile}`, harness.base], { stdio: "ignore" });
   const ended = new Promise<number | null>((resolve) => child.once("exit", resolve));

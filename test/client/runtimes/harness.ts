@@ -1,5 +1,5 @@
-// A real agent, with a small server in front that also serves a page, takes its report, and answers as a service: what the
-// suite needs where it runs in a browser or a Worker, which may only call where they came from, or what they are shown.
+// A real agent behind a small proxy, which also serves a page, receives its report and acts as a service. The suite
+// needs this in a browser or a Worker, which can only reach its own origin or the addresses that it is given.
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { fileURLToPath } from "node:url";
@@ -9,14 +9,14 @@ import { startAgent } from "../../support/process.ts";
 
 const here = fileURLToPath(new URL(".", import.meta.url));
 
-/** A program with these words as one module, the stand-ins in place of Node's. */
+/** Bundles the source text into one module, replacing Node's test modules with stand-ins. */
 export async function bundle(program: string, more: { external?: string[] } = {}): Promise<string> {
   const { outputFiles } = await build({
     stdin: { contents: program, resolveDir: here, loader: "ts" },
     bundle: true,
     format: "esm",
     target: "es2022",
-    // Tests are imported for what they do.
+    // Tests are imported for their side effects.
     ignoreAnnotations: true,
     write: false,
     alias: { "node:test": `${here}tests.ts`, "node:assert/strict": `${here}assertions.ts` },
@@ -26,7 +26,9 @@ export async function bundle(program: string, more: { external?: string[] } = {}
 }
 
 export interface Harness {
-  /** Of the server in front: /v1/ is the agent's, /up/hello a service's, /peers/<address>/ what that agent's ports answer. */
+  /**
+   * The proxy's URL. /v1/ goes to the agent, /up/hello is a service, and /peers/<address>/ reaches an agent's ports.
+   */
   readonly base: string;
   readonly agent: AgentProcess;
   /** Resolves with the body of the first POST to /report. */
@@ -35,8 +37,8 @@ export interface Harness {
 }
 
 /**
- * @param pages what is served besides, by path
- * @param config of the agent, by its keys
+ * @param pages extra files to serve, by path
+ * @param config the agent's configuration keys
  */
 export async function startHarness(
   pages: Record<string, { type: string; body: string }> = {},

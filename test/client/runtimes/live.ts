@@ -1,4 +1,4 @@
-// What the client does against a real agent, by the runtime's own `fetch`, clock and timers. Run on every runtime.
+// Tests the client against a real agent on every runtime, with the runtime's own `fetch`, clock and timers.
 import assert from "node:assert/strict";
 import { createClient, json, text } from "../../../src/client/index.ts";
 
@@ -15,7 +15,7 @@ async function eventually(what: string, holds: () => boolean): Promise<void> {
   }
 }
 
-/** Name and test; each works in keys and names of its own. */
+/** Pairs of name and test. Each test uses unique keys and names. */
 export const live: [string, (base: string) => Promise<void>][] = [
   [
     "live: keys are written, read, changed by compare-and-set, and followed",

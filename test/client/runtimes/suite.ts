@@ -1,5 +1,5 @@
-// The client's suite as one program for runtimes that cannot run the files themselves: it is bundled with stand-ins for
-// `node:test` and `node:assert`. `live.ts` beside it is what needs a real agent.
+// The client's tests as one program, for runtimes that cannot run the files directly. It is bundled with stand-ins for
+// `node:test` and `node:assert`. The tests that need a real agent are in `live.ts`.
 import { runAll } from "./tests.ts";
 import type { Result } from "./tests.ts";
 import { live } from "./live.ts";
@@ -13,7 +13,7 @@ import "../replica.test.ts";
 import "../stream.test.ts";
 import "../watch.test.ts";
 
-/** Runs everything. @param base where an agent's API is, and, under "/up/", a server to be called as a service */
+/** Runs all tests. @param base a URL that serves an agent's API, and a test service under "/up/" */
 export async function runSuite(base: string): Promise<Result[]> {
   const results = await runAll();
   for (const [name, run] of live) {

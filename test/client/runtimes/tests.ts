@@ -1,19 +1,19 @@
-// `node:test` for places that have none: a browser's page, a Worker. Tests are gathered, then run one after the other.
+// A stand-in for `node:test` in browsers and Workers. It collects tests, then runs them in order.
 
 export interface Result {
   name: string;
-  /** Null: passed. */
+  /** Null if the test passed. */
   error: string | null;
 }
 
 const gathered: { name: string; run: () => unknown }[] = [];
 
-/** As `test` of `node:test`, in its plainest form. */
+/** A minimal version of `test` from `node:test`. */
 export function test(name: string, run: () => unknown): void {
   gathered.push({ name, run });
 }
 
-/** Runs what was gathered. */
+/** Runs the collected tests. */
 export async function runAll(): Promise<Result[]> {
   const results: Result[] = [];
   for (const { name, run } of gathered) {
@@ -29,7 +29,7 @@ export async function runAll(): Promise<Result[]> {
 
 const TEST_MS = 20_000;
 
-/** A test that hangs is one that failed, not the end of all. */
+/** Fails a test that hangs, so that the rest can still run. */
 function late(name: string): Promise<never> {
   return new Promise((_, reject) => {
     setTimeout(() => reject(new Error(`${name}: not done within ${TEST_MS} ms`)), TEST_MS);
