@@ -27,6 +27,7 @@ export type {
   PeerHandle,
   PeerListener,
 } from "../node/index.ts";
+export { verifiedFetchWithRedirects as verifiedFetch } from "../node/tls/deno-fetch.ts";
 export { listenDns, recurse } from "./dns.ts";
 export { listenHttp } from "./http.ts";
 export { main } from "./main.ts";

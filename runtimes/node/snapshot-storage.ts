@@ -3,13 +3,14 @@ import type { ClientStorage } from "../../src/client/storage.ts";
 import { withEscaped } from "../storage/escaped-names.ts";
 import { openStorage } from "../storage/unstorage.ts";
 import { redisObjects } from "./backup/redis-objects.ts";
+import { verifiedFetchWithRedirects } from "./tls/deno-fetch.ts";
 
 const PREFIX = "base64:";
 
 /** Opens the storage at a URL. In Redis, keys and values have the format that 0.1.0 wrote through unstorage. */
 export async function snapshotStorage(url: string): Promise<ClientStorage> {
   if (url.startsWith("memory:")) throw new Error("a snapshot in memory would be lost: use a file or another URL");
-  if (!/^rediss?:/.test(url)) return openStorage(url, process.env);
+  if (!/^rediss?:/.test(url)) return openStorage(url, process.env, verifiedFetchWithRedirects);
   const redis = redisObjects(new URL(url));
   const keyOf = (name: string): string =>
     name

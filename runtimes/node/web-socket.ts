@@ -1,18 +1,55 @@
 // WebSockets with custom request headers. Node, Bun and Deno all accept them in the constructor's second argument,
 // although that is not standard.
 import type { Socket, SocketListener } from "../../src/platform.ts";
+import { IS_DENO } from "./tls/deno-chain.ts";
+import { denoAuthorities } from "./tls/deno-fetch.ts";
+import { relayedClient, type Trust } from "./tls/deno-relay.ts";
 
-type WebSocketWithHeaders = new (url: string, options: { headers: Readonly<Record<string, string>> }) => WebSocket;
+type RequestHeaders = Readonly<Record<string, string>>;
+interface NativeOptions {
+  headers: RequestHeaders;
+  /** Deno's HTTP client. */
+  client?: unknown;
+}
+type WebSocketWithOptions = new (url: string, options: NativeOptions) => WebSocket;
 
 const LOST = 1006;
+/** How long a relay stays open for the closing handshake. */
+const CLOSING_MS = 1000;
 
 /** Opens a WebSocket and reports its events to `listener`. */
-export function openWebSocket(
-  url: string,
-  headers: Readonly<Record<string, string>>,
-  listener: SocketListener,
-): Socket {
-  const socket = new (WebSocket as unknown as WebSocketWithHeaders)(url, { headers });
+export function openWebSocket(url: string, headers: RequestHeaders, listener: SocketListener): Socket {
+  if (!IS_DENO || !/^(?:wss|https):/i.test(url)) return openNative(url, { headers }, listener);
+  return openRelayed(url, headers, listener, { authorities: denoAuthorities(), environment: process.env });
+}
+
+/** Opens a secure WebSocket on Deno. Nothing is sent before the server's chain is verified. */
+export function openRelayed(url: string, headers: RequestHeaders, listener: SocketListener, trust: Trust): Socket {
+  const relay = new AbortController();
+  let socket: Socket | undefined;
+  const closed = (code: number, reason: string): void => {
+    if (relay.signal.aborted) return;
+    relay.abort();
+    listener.closed(code, reason);
+  };
+  const events: SocketListener = { opened: () => listener.opened(), message: (text) => listener.message(text), closed };
+  relayedClient(new URL(url.replace(/^\w+/, "https")), trust, relay.signal)
+    .then((client) => {
+      if (!relay.signal.aborted) socket = openNative(url.replace(/^\w+/, "ws"), { headers, client }, events);
+    })
+    .catch((error: Error) => closed(LOST, error.message));
+  return {
+    send: (text) => socket?.send(text),
+    close(code, reason) {
+      if (socket === undefined) return relay.abort();
+      socket.close(code, reason);
+      setTimeout(() => relay.abort(), CLOSING_MS).unref();
+    },
+  };
+}
+
+function openNative(url: string, options: NativeOptions, listener: SocketListener): Socket {
+  const socket = new (WebSocket as unknown as WebSocketWithOptions)(url, options);
   let why = "";
   let isClosed = false;
   const closed = (code: number, reason: string): void => {

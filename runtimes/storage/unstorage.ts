@@ -6,7 +6,7 @@
 import type { ClientStorage } from "../../src/client/index.ts";
 import type { SigningKeys } from "../cloud/signature-v4.ts";
 import { escapeName, withEscaped } from "./escaped-names.ts";
-import { bucketStore, webStore } from "./web-store.ts";
+import { bucketStore, type StoreFetch, webStore } from "./web-store.ts";
 
 /** The part of an unstorage `Storage` that is used here. */
 export interface UnstorageLike {
@@ -88,21 +88,22 @@ const drivers: Readonly<Record<string, Driver>> = {
 };
 
 /** Stores reached over HTTP. `place` is the original text of the URL, because `URL` rewrites paths. */
-const servers: Readonly<Record<string, (place: string, url: URL, env: Env) => ClientStorage>> = {
+const servers: Readonly<Record<string, (place: string, url: URL, env: Env, fetch: StoreFetch) => ClientStorage>> = {
   "http:": webPlace,
   "https:": webPlace,
-  "s3:"(place, url, env) {
+  "s3:"(place, url, env, fetch) {
     const region = url.searchParams.get("region") ?? env.AWS_REGION ?? env.AWS_DEFAULT_REGION ?? "us-east-1";
     const endpoint = url.searchParams.get("endpoint") ?? env.AWS_ENDPOINT_URL_S3 ?? env.AWS_ENDPOINT_URL;
-    return bucketPlace(place, url, endpoint ?? `https://s3.${region}.amazonaws.com`, region, {
+    return bucketPlace(fetch, place, url, endpoint ?? `https://s3.${region}.amazonaws.com`, region, {
       accessKeyId: need(env, "AWS_ACCESS_KEY_ID"),
       secretAccessKey: need(env, "AWS_SECRET_ACCESS_KEY"),
       sessionToken: env.AWS_SESSION_TOKEN,
     });
   },
-  "r2:"(place, url, env) {
+  "r2:"(place, url, env, fetch) {
     const endpoint = url.searchParams.get("endpoint");
     return bucketPlace(
+      fetch,
       place,
       url,
       endpoint ?? `https://${need(env, "CLOUDFLARE_ACCOUNT_ID")}.r2.cloudflarestorage.com`,
@@ -116,20 +117,27 @@ const servers: Readonly<Record<string, (place: string, url: URL, env: Env) => Cl
   },
 };
 
-function webPlace(place: string): ClientStorage {
+function webPlace(place: string, _url: URL, _env: Env, fetch: StoreFetch): ClientStorage {
   const [, base = "", query = ""] = /^([^?]*?)\/*(\?.*)?$/s.exec(place) ?? [];
-  const store = webStore(base, query);
+  const store = webStore(base, query, fetch);
   // 0.1.0 wrote nothing to URLs with a query string.
   return query === "" ? withEscaped(store) : store;
 }
 
 /** S3 has no folders, so the path is prefixed to each name verbatim. */
-function bucketPlace(place: string, url: URL, endpoint: string, region: string, keys: SigningKeys): ClientStorage {
+function bucketPlace(
+  fetch: StoreFetch,
+  place: string,
+  url: URL,
+  endpoint: string,
+  region: string,
+  keys: SigningKeys,
+): ClientStorage {
   const folder = (/^[^:]+:\/\/[^/?]*\/?([^?]*?)\/*(?:\?.*)?$/s.exec(place) ?? [])[1] ?? "";
   const bucket = { endpoint, region, name: url.hostname, keys };
   const before = unescaped(url.pathname).replaceAll(/^\/|\/+$/g, "");
-  const store = bucketStore({ ...bucket, folder });
-  return withEscaped(store, before === folder ? store : bucketStore({ ...bucket, folder: before }));
+  const store = bucketStore({ ...bucket, folder }, fetch);
+  return withEscaped(store, before === folder ? store : bucketStore({ ...bucket, folder: before }, fetch));
 }
 
 function unescaped(path: string): string {
@@ -161,12 +169,17 @@ export const storageSchemes: readonly string[] = "file memory http https redis r
 /**
  * Opens the storage at a URL: `file:///var/lib/app`, `s3://bucket/path?region=…`, `r2://bucket/path`,
  * `redis://host:6379/0/path`, `https://host/path`. Credentials come from the usual environment variables.
+ * @param fetch sends the HTTP requests. On Deno, pass `verifiedFetch` from `proconsul/deno`.
  * @throws Error that says what to install or set
  */
-export async function openStorage(place: string, env: Env = {}): Promise<ClientStorage> {
+export async function openStorage(
+  place: string,
+  env: Env = {},
+  fetch: StoreFetch = (url, init) => globalThis.fetch(url, init),
+): Promise<ClientStorage> {
   const url = new URL(place);
   const server = servers[url.protocol];
-  if (server !== undefined) return server(place, url, env);
+  if (server !== undefined) return server(place, url, env, fetch);
   const driver = drivers[url.protocol];
   if (driver === undefined) throw new Error(`no storage for "${url.protocol}": one of ${storageSchemes.join(", ")}`);
   const options = driver.options(url, env);

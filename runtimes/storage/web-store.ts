@@ -6,6 +6,9 @@ import { escapePath, signedHeaders, type SigningKeys } from "../cloud/signature-
 
 const NOTHING = new Uint8Array(0);
 
+/** Sends the requests of a store. */
+export type StoreFetch = (url: URL, init: RequestInit) => Promise<Response>;
+
 interface Call {
   method: "GET" | "PUT";
   url: URL;
@@ -14,7 +17,7 @@ interface Call {
 }
 
 /** Returns the response body, or null if the name does not exist. @throws Error with the server's message */
-async function call({ method, url, headers = {}, body }: Call): Promise<Uint8Array | null> {
+async function call(fetch: StoreFetch, { method, url, headers = {}, body }: Call): Promise<Uint8Array | null> {
   const type = { "content-type": "application/octet-stream" };
   const response = await fetch(url, {
     method,
@@ -38,12 +41,12 @@ export function refusalOf({ headers, statusText }: Response, said: string): stri
 }
 
 /** A store on a web server. `query` is added to every request, since it may be a signature. */
-export function webStore(base: string, query: string): ClientStorage {
+export function webStore(base: string, query: string, fetch: StoreFetch): ClientStorage {
   const urlOf = (name: string): URL => new URL(`${base}/${name}${query}`);
   return {
-    get: (name) => call({ method: "GET", url: urlOf(name) }),
+    get: (name) => call(fetch, { method: "GET", url: urlOf(name) }),
     async set(name, body) {
-      if ((await call({ method: "PUT", url: urlOf(name), body })) === null)
+      if ((await call(fetch, { method: "PUT", url: urlOf(name), body })) === null)
         throw new Error(`PUT ${urlOf(name).origin}${urlOf(name).pathname}: 404`);
     },
   };
@@ -61,7 +64,10 @@ export interface Bucket {
 }
 
 /** A store in a bucket on S3, R2 or a compatible service. */
-export function bucketStore({ endpoint, region, name: bucket, folder, keys }: Bucket): ClientStorage {
+export function bucketStore(
+  { endpoint, region, name: bucket, folder, keys }: Bucket,
+  fetch: StoreFetch,
+): ClientStorage {
   const send = async (method: "GET" | "PUT", name: string, body?: Uint8Array): Promise<Uint8Array | null> => {
     const key = folder === "" ? name : `${folder}/${name}`;
     if (key.split("/").some((part) => /^\.\.?$/.test(part)))
@@ -70,7 +76,7 @@ export function bucketStore({ endpoint, region, name: bucket, folder, keys }: Bu
     const hash = await crypto.subtle.digest("SHA-256", (body ?? NOTHING) as Uint8Array<ArrayBuffer>);
     const bodyHash = bytesToHex(new Uint8Array(hash));
     const headers = signedHeaders(keys, { method, url, bodyHash, region, atMs: Date.now() });
-    return call({ method, url, headers, ...(body === undefined ? {} : { body }) });
+    return call(fetch, { method, url, headers, ...(body === undefined ? {} : { body }) });
   };
   return {
     get: (name) => send("GET", name),

@@ -28,7 +28,8 @@ export async function requestByTunnel(
   return httpRequest({ ...plain, host: hostname, path: pathname + search, headers, createConnection: () => socket });
 }
 
-function tunnel(proxy: URL, url: URL, tls: ConnectionOptions, options: RequestOptions): Promise<TLSSocket> {
+/** Opens a TLS connection through a proxy. @throws as `requestByTunnel`. */
+export function tunnel(proxy: URL, url: URL, tls: ConnectionOptions, options: RequestOptions): Promise<TLSSocket> {
   const { signal, lookup, agent } = options;
   const place = `${url.hostname}:${url.port || "443"}`;
   const asked = { method: "CONNECT", path: place, signal, lookup, agent } as RequestOptions;

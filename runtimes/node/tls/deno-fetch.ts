@@ -14,6 +14,7 @@ type Fetch = (request: Request) => Promise<Response>;
 
 /** Shorter than the idle timeout of common servers, so that a call does not meet a closing connection. */
 const IDLE_MS = 4000;
+const REDIRECTS_MAX = 20;
 
 let onDeno: Fetch | undefined;
 
@@ -23,8 +24,21 @@ export function verifiedFetch(request: Request): Promise<Response> {
   return (onDeno ??= httpsFetch(denoAuthorities(), process.env))(request);
 }
 
+/** Like `verifiedFetch`, but follows redirects on Deno too. Headers are not sent to another origin. */
+export async function verifiedFetchWithRedirects(url: URL, init: RequestInit): Promise<Response> {
+  if (!IS_DENO) return fetch(url, init);
+  for (let at = url, left = REDIRECTS_MAX; ; left--) {
+    const headers = at.origin === url.origin ? init.headers : {};
+    const response = await verifiedFetch(new Request(at, { ...init, headers, redirect: "manual" }));
+    const location = response.headers.get("location");
+    if (left === 0 || location === null || ![301, 302, 307, 308].includes(response.status)) return response;
+    await response.body?.cancel();
+    at = new URL(location, at);
+  }
+}
+
 /** Deno's `fetch` also trusts the file in `DENO_CERT`, which `node:tls` ignores. */
-function denoAuthorities(): string[] {
+export function denoAuthorities(): string[] {
   const file = process.env["DENO_CERT"];
   return [...getCACertificates(), ...(file ? [readFileSync(file, "utf8")] : [])];
 }

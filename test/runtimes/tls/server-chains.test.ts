@@ -1,7 +1,7 @@
 // Every TLS client verifies the server's chain and name before it sends anything.
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { X509Certificate } from "node:crypto";
+import { createHash, X509Certificate } from "node:crypto";
 import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
 import { type AddressInfo, connect, createServer as createTcpServer, type Server, type Socket } from "node:net";
@@ -11,7 +11,9 @@ import { createServer } from "node:tls";
 import { httpProbeBy } from "../../../runtimes/node/checks/http-probe.ts";
 import { cliFetch } from "../../../runtimes/node/cli-fetch.ts";
 import { NodePlatform } from "../../../runtimes/node/platform.ts";
-import { httpsFetch } from "../../../runtimes/node/tls/deno-fetch.ts";
+import { httpsFetch, verifiedFetchWithRedirects } from "../../../runtimes/node/tls/deno-fetch.ts";
+import { openRelayed, openWebSocket } from "../../../runtimes/node/web-socket.ts";
+import { openStorage } from "../../../runtimes/storage/unstorage.ts";
 import { MemoryBlobs, MemoryLogStore } from "../../../src/host/memory-store.ts";
 import { fixture, holder } from "./support.ts";
 
@@ -92,6 +94,10 @@ const CLIENTS: Record<string, (port: number) => Promise<unknown>> = {
   "a gateway call": (port) => httpsFetch([ours.pem], {})(new Request(`https://localhost:${port}/`, POST)),
   "a proxied gateway call": async (port) =>
     httpsFetch([ours.pem], await proxyTo(port))(new Request("https://web.test/", POST)),
+  "a storage adapter": async (port) => {
+    const send = httpsFetch([ours.pem], {});
+    return (await openStorage(`https://localhost:${port}/a`, {}, (url, init) => send(new Request(url, init)))).get("b");
+  },
   "a tunnel": async (port) =>
     httpProbeBy(await proxyTo(port)).request({ ...GET, url: "https://web.test/", caCert: ours.pem }),
 };
@@ -129,3 +135,56 @@ test("an IP address behind a proxy needs a certificate for that address", async 
   await assert.rejects(through(genuine), /192\.0\.2\.1/);
   assert.equal((await through(await ours.issue("web", { ipAddresses: ["192.0.2.1"] }))).status, 200);
 });
+
+test("a redirect to another server is followed, and that server is verified", async () => {
+  const { port, received } = await serve(forged, server.key);
+  const moved = `HTTP/1.1 307 Moved\r\nLocation: https://localhost:${port}/\r\nContent-Length: 0\r\n\r\n`;
+  const first = await listen(createTcpServer((socket) => socket.once("data", () => socket.end(moved))));
+  await assert.rejects(verifiedFetchWithRedirects(new URL(`http://127.0.0.1:${first}/`), {}));
+  assert.deepEqual(received, []);
+});
+
+/** Sends one message and reports the events. Only on Deno does it trust our authority. */
+function webSocketEvents(url: string, environment = {}): Promise<string[]> {
+  return new Promise((resolve) => {
+    const events: string[] = [];
+    const listener = {
+      opened: () => socket.send("ping"),
+      message: (text: string) => void events.push(text),
+      closed: (code: number, reason: string) => resolve([...events, `${code} ${reason}`]),
+    };
+    const open = "Deno" in globalThis ? openRelayed : openWebSocket;
+    const socket = open(url, { Authorization: "secret" }, listener, { authorities: [ours.pem], environment });
+  });
+}
+
+test("a WebSocket sends nothing to a server with a forged version 1 certificate", async () => {
+  const { port, received } = await serve(forged, server.key);
+  await webSocketEvents(`wss://localhost:${port}/`);
+  assert.deepEqual(received, []);
+});
+
+if ("Deno" in globalThis)
+  test("a relayed WebSocket reaches a trusted server, directly and through a proxy", async () => {
+    let head = "";
+    const anchor = createServer(genuine, (socket) =>
+      socket
+        .on("error", () => {})
+        .once("data", (bytes) => {
+          head = String(bytes);
+          const accept = createHash("sha1").update(
+            `${/key: (\S+)/i.exec(head)?.[1]}258EAFA5-E914-47DA-95CA-C5AB0DC85B11`,
+          );
+          socket.write(
+            `HTTP/1.1 101 OK\r\nUpgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Accept: ${accept.digest("base64")}\r\n\r\n`,
+          );
+          // A text frame, then a close frame with code 4000.
+          socket.once("data", () => socket.write("\x81\x04pong\x88\x05\x0f\xa0bye", "latin1"));
+        }),
+    );
+    const port = await listen(anchor);
+    assert.deepEqual(await webSocketEvents(`wss://localhost:${port}/`), ["pong", "4000 bye"]);
+    assert.deepEqual(await webSocketEvents("wss://web.test/leaf?a=1", await proxyTo(port)), ["pong", "4000 bye"]);
+    for (const line of ["get /leaf?a=1 http/1.1", "host: web.test", "authorization: secret"])
+      assert.ok(head.toLowerCase().split("\r\n").includes(line), head);
+  });
