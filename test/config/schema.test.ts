@@ -4,6 +4,7 @@ import { parseJson } from "../../src/config/syntax/json.ts";
 import { parseHcl } from "../../src/config/syntax/hcl.ts";
 import { configBlocks, configKeys, type KeyType } from "../../src/config/schema.ts";
 import { defaultSettings, mergeSettings, type Settings, settingsOf } from "../../src/config/settings.ts";
+import { whyUnused } from "../../src/config/unused-keys.ts";
 
 /** A value of each type, and one that is none. */
 const samples: Readonly<Record<KeyType, { good: unknown; bad: unknown }>> = {
@@ -180,4 +181,9 @@ test("defaultSettings: -dev differs where Consul's does", () => {
   });
   // connect.enabled has no default outside -dev.
   assert.equal(usual.size + 1, dev.size);
+});
+
+test("exactly the keys without an effect have a reason", () => {
+  for (const { path, support } of configKeys.values())
+    assert.equal(whyUnused(path) !== undefined, support === "accepted", path);
 });
