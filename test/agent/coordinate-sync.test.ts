@@ -6,7 +6,7 @@ import { Random } from "../../src/util/random.ts";
 import { startTestAgent, type TestAgent } from "../support/agent.ts";
 import { recordingLogger, VirtualTime } from "./local-fixture.ts";
 
-// oxlint-disable-next-line typescript/no-explicit-any -- tests look into it as they like
+// oxlint-disable-next-line typescript/no-explicit-any -- tests read arbitrary fields
 const nodes = async (agent: TestAgent): Promise<any> => (await agent.fetch("GET", "/v1/coordinate/nodes")).json();
 
 async function withAgent(settings: Record<string, unknown>, body: (agent: TestAgent) => Promise<void>): Promise<void> {

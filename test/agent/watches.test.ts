@@ -8,7 +8,7 @@ import { startTestAgent, testConfig, type TestAgent } from "../support/agent.ts"
 interface Call {
   args: readonly string[];
   index: string;
-  // oxlint-disable-next-line typescript/no-explicit-any -- tests look into it as they like
+  // oxlint-disable-next-line typescript/no-explicit-any -- tests read arbitrary fields
   value: any;
 }
 

@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from "node:util";
 import { stringifyJson } from "../../src/util/json.ts";
 
 /** Sends a request and returns its JSON body, or null for an empty one. @throws Error for an error status. */
-// oxlint-disable-next-line typescript/no-explicit-any -- tests look into it as they like
+// oxlint-disable-next-line typescript/no-explicit-any -- tests read arbitrary fields
 export type Ask = (method: string, path: string, body?: object | string, token?: string) => Promise<any>;
 
 export const ROOT_TOKEN = "0d5f3b1c-7a42-4c0e-9b6d-1f2e3a4b5c6d";

@@ -7,7 +7,7 @@ export interface Received {
   readonly text: string;
   /** `X-Consul-Index`, 0 without one. */
   readonly index: number;
-  // oxlint-disable-next-line typescript/no-explicit-any -- tests look into it as they like
+  // oxlint-disable-next-line typescript/no-explicit-any -- tests read arbitrary fields
   json(): any;
 }
 

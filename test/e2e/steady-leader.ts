@@ -1,5 +1,5 @@
-// Does a leader stay one while nothing happens to it? A cluster of real servers, idle or under as many writes as it takes, whose
-// term is watched: each change of it is a change of leader that nobody asked for.
+// Checks that a leader stays in place when there are no faults. It watches the term of a real cluster, idle or under
+// full write load. Every change of term is an unwanted election.
 //
 //   node test/e2e/steady-leader.ts --minutes 60 [--writers 0] [--servers 3] [--runtime node|bun|deno]
 import { setTimeout as sleep } from "node:timers/promises";
@@ -18,7 +18,7 @@ export interface SteadyOptions {
 export interface SteadyResult {
   /** How often the term changed. */
   changes: number;
-  /** How often a follower asked the others whether it could win. */
+  /** How often a follower started a pre-vote. */
   preCampaigns: number;
   acknowledged: number;
   errors: number;

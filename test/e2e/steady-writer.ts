@@ -1,5 +1,5 @@
-// A client that writes one small thing after the other at one server and notes when each was acknowledged: what a failure
-// of another server means to somebody who uses the cluster.
+// A client that keeps sending small writes to one server and records when each is acknowledged. It shows how the
+// failure of another server affects users.
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ServerProcess } from "./group.ts";
 import { HttpConnection } from "./http-connection.ts";
@@ -12,7 +12,7 @@ export class SteadyWriter {
   readonly server: ServerProcess;
   /** When each write was acknowledged, by `performance.now()`. */
   readonly acknowledgedMs: number[] = [];
-  /** Answers other than success, and answers that never came. */
+  /** Error replies and missing replies. */
   errors = 0;
   readonly #connection: HttpConnection;
   readonly #name: string;
@@ -50,7 +50,7 @@ export class SteadyWriter {
   }
 }
 
-/** A time without an acknowledged write. */
+/** A period without an acknowledged write. */
 export interface Gap {
   readonly fromMs: number;
   readonly toMs: number;
@@ -58,7 +58,7 @@ export interface Gap {
 
 export const lengthOf = ({ fromMs, toMs }: Gap): number => toMs - fromMs;
 
-/** The longest time without an acknowledged write of any of these writers that ends after `sinceMs`. */
+/** Returns the longest gap that ends after `sinceMs`, across all of these writers combined. */
 export function longestGap(writers: readonly SteadyWriter[], sinceMs: number): Gap {
   const all = writers.flatMap(({ acknowledgedMs }) => acknowledgedMs.slice(indexBefore(acknowledgedMs, sinceMs)));
   all.sort((a, b) => a - b);
@@ -70,7 +70,7 @@ export function longestGap(writers: readonly SteadyWriter[], sinceMs: number): G
   return longest;
 }
 
-/** Where to begin, so that the last acknowledgement before `sinceMs` is among those looked at. */
+/** Returns the position of the last acknowledgement before `sinceMs`. */
 function indexBefore(sorted: readonly number[], sinceMs: number): number {
   let at = sorted.length;
   while (at > 0 && (sorted[at - 1] as number) > sinceMs) at -= 1;

@@ -1,18 +1,18 @@
-// Writers that know what must be in the store. Each owns its keys, a node of the catalog and some services of the agent,
-// writes one thing at a time, and notes for each what was acknowledged and what was sent without an answer: after a crash
-// the store must hold the one or the other, and nothing else.
+// Writers that track what the store must contain. Each owns some keys, a catalog node and some agent services, and
+// sends one write at a time. After a crash, each item must hold either its last acknowledged value or the value that
+// was in flight.
 import { Random } from "../../src/util/random.ts";
 import type { HttpConnection } from "./http-connection.ts";
 
-/** What a thing may be: a text that occurs in no other write, or absent. */
+/** An item's value: a string that is unique to one write, or null if the item is absent. */
 type Content = string | null;
 
 interface Thing {
-  /** As acknowledged last. */
+  /** The last acknowledged value. */
   sure: Content;
-  /** What the write in flight would make of it; undefined when none is. */
+  /** The value of the write in flight, if there is one. */
   perhaps?: Content;
-  /** The lowest ModifyIndex it can have, as far as was seen. */
+  /** A lower bound for its ModifyIndex, from earlier reads. */
   index: number;
 }
 
@@ -20,27 +20,27 @@ export interface LoadCounts {
   acknowledged: number;
   /** Sent, and not answered when the agent died. */
   unanswered: number;
-  /** Of those, how many had happened. */
+  /** How many of those had been applied. */
   happened: number;
-  /** Writes that were refused because of what they compared with. */
+  /** Compare-and-set writes that were refused. */
   declined: number;
 }
 
-/** Those of several writers. */
+/** Adds up the counts of several writers. */
 export function sumCounts(counts: readonly LoadCounts[]): LoadCounts {
   const total: LoadCounts = { acknowledged: 0, unanswered: 0, happened: 0, declined: 0 };
   for (const one of counts) for (const name of Object.keys(total) as (keyof LoadCounts)[]) total[name] += one[name];
   return total;
 }
 
-/** Keys of a writer. Few, so that each is overwritten and deleted often. */
+/** Keys per writer. There are few, so that each is overwritten and deleted often. */
 const KEYS = 30;
 const SERVICES = 5;
 const LARGE_BYTES = 64 * 1024;
 
 export class Writer {
   readonly counts: LoadCounts = { acknowledged: 0, unanswered: 0, happened: 0, declined: 0 };
-  /** What went against the rules, in words. */
+  /** A description of each violation. */
   readonly faults: string[] = [];
   readonly #name: string;
   readonly #random: Random;
@@ -61,19 +61,19 @@ export class Writer {
       this.#things.set(id, { sure: null, index: 0 });
   }
 
-  /** Writes until a request fails, or until it is over. */
+  /** Writes until a request fails or `isOver` returns true. */
   async write(connection: HttpConnection, isOver: () => boolean = () => false): Promise<void> {
     try {
       while (!isOver()) await this.#one(connection);
     } catch (error) {
       if (error instanceof Fault) this.faults.push(error.message);
-      // Anything else is the agent's end.
+      // Any other error means that the agent has died.
     }
   }
 
   /**
-   * Compares what is there with what must be, and takes what is there as sure from now on.
-   * @throws Error, with nothing taken, when it cannot be read.
+   * Compares the stored data with the expected data, then adopts the stored data as the new baseline.
+   * @throws Error if it cannot be read. The baseline is then unchanged.
    */
   async check(connection: HttpConnection): Promise<void> {
     const listed = await connection.send("GET", `/v1/kv/rounds/${this.#name}/?recurse`);
@@ -92,7 +92,7 @@ export class Writer {
     >;
     for (const { ID, Meta } of Object.values(own))
       if (ID.startsWith(`${this.#name}-`)) found.set(`agent:${ID}`, { text: Meta.content ?? "", index: 0 });
-    // What one request changes is changed as a whole.
+    // Each request must be atomic.
     const changed = new Set<boolean>();
     for (const [id, thing] of this.#things) {
       if (thing.perhaps !== undefined && thing.perhaps !== thing.sure)
@@ -144,7 +144,7 @@ export class Writer {
     const stale = this.#random.below(5) === 0;
     const index = thing.sure === null ? 0 : (await connection.send("GET", `/v1/kv/${key}`)).json()[0].ModifyIndex;
     if (index > thing.index) thing.index = index;
-    // The store's answer to a false compare must be no, and nothing may change.
+    // With a stale index, the store must return false and change nothing.
     const asked = stale ? (index === 0 ? 1 : index - 1) : index;
     const removes = thing.sure !== null && asked !== 0 && this.#random.below(3) === 0;
     const content = removes ? null : this.#content();
@@ -168,7 +168,7 @@ export class Writer {
     );
   }
 
-  /** Several keys at once: after a crash all of them, or none. */
+  /** Writes several keys atomically: all or none must survive a crash. */
   async #transaction(connection: HttpConnection): Promise<void> {
     const keys = new Set(Array.from({ length: 2 + this.#random.below(4) }, () => this.#pick(this.#keys)));
     const changes: [string, Content][] = [...keys].map((key) => [
@@ -218,7 +218,7 @@ export class Writer {
     );
   }
 
-  /** What was acknowledged is what is read, at once. */
+  /** An acknowledged write must be readable immediately. */
   async #read(connection: HttpConnection, key: string): Promise<void> {
     const thing = this.#thing(key);
     const received = await connection.send("GET", `/v1/kv/${key}?raw`);
@@ -228,7 +228,7 @@ export class Writer {
       throw new Fault(`${key} was read as ${short(content)}, and was acknowledged as ${short(thing.sure)}`);
   }
 
-  /** Notes what is about to be asked for, asks, and takes an answer for granted. A failure leaves it in flight. */
+  /** Marks changes as in flight, sends them, and marks them as acknowledged. On failure they stay in flight. */
   async #change(changes: readonly (readonly [string, Content])[], ask: () => Promise<void>): Promise<void> {
     for (const [id, content] of changes) this.#thing(id).perhaps = content;
     await ask();
@@ -254,7 +254,7 @@ export class Writer {
     return list[this.#random.below(list.length)] as T;
   }
 
-  /** A text that was never sent before; now and then a long one. */
+  /** Returns a unique value, occasionally a large one. */
   #content(long = true): string {
     const text = `${this.#name} ${++this.#sent} `;
     return long && this.#random.below(50) === 0
@@ -265,7 +265,7 @@ export class Writer {
 
 class Fault extends Error {}
 
-/** @throws Fault for an answer that must not be; Error for one that leaves open what happened. */
+/** @throws Fault for a wrong reply, or Error if the outcome is unknown. */
 function answered(received: { status: number; text: string }, status: number, text?: string): void {
   if (received.status >= 500) throw new Error(received.text);
   if (received.status !== status || (text !== undefined && received.text.trim() !== text))

@@ -1,4 +1,4 @@
-// Configuration files: keys that there are, with values of their type, some of them wrong.
+// Generates configuration files with real keys. Most values have the right type, and some do not.
 import { configKeys, type KeySpec, type KeyType } from "../../src/config/schema.ts";
 import type { Random } from "../../src/util/random.ts";
 import { check, probe, service } from "./requests.ts";
@@ -45,7 +45,7 @@ export function jsonDocument(random: Random): string {
   return jsonLike(random, document);
 }
 
-/** A file in HCL: what JSON has in braces, and odd words between. */
+/** Generates an HCL file from a JSON document, sometimes with a stray token. */
 export function hclDocument(random: Random): string {
   const lines = jsonDocument(random)
     .slice(1, -1)

@@ -1,4 +1,4 @@
-// Sends odd inputs to an agent, seed after seed, and prints what it did not bear.
+// Sends odd inputs to an agent for a range of seeds, and prints the failures.
 //
 //   node test/fuzz/main.ts [--seeds A..B] [--inputs N]
 import { parseArgs } from "node:util";

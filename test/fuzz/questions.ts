@@ -1,4 +1,4 @@
-// DNS questions: for all that the zone has, under names that exist and odd ones, some of them damaged.
+// Generates DNS questions of every supported kind, for real and odd names. Some packets are corrupted.
 import type { Random } from "../../src/util/random.ts";
 import { utf8 } from "../../src/util/bytes.ts";
 import { pick, text } from "./values.ts";

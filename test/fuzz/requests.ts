@@ -1,4 +1,4 @@
-// Requests to every route of the API, with its parameters, and with bodies like those that it takes.
+// Generates requests for every API route, with its parameters and with variations of valid bodies.
 import { routes } from "../../src/http/routes.ts";
 import type { Random } from "../../src/util/random.ts";
 import { jsonLike, NAMES, ODD_TEXTS, pick, text } from "./values.ts";
@@ -236,7 +236,7 @@ const BODIES: Record<string, readonly unknown[]> = {
   ],
 };
 
-/** Values that parameters take; any other text is as good. */
+/** Typical values for each parameter. Arbitrary text is also used. */
 const VALUES: Record<string, readonly string[]> = {
   index: ["0", "1", "5", "99999999", "18446744073709551615", "-1"],
   wait: ["1s", "0", "10m", "-1s", "1"],
@@ -268,20 +268,20 @@ const VALUES: Record<string, readonly string[]> = {
   "relay-factor": ["0", "5", "6"],
 };
 const EVERYWHERE = ["dc", "pretty", "pretty", "token", "ns"];
-/** Not Accept-Encoding: what is compressed is ready in real time, not the clock's. */
+/** Accept-Encoding is left out, because compression runs in real time and not on the virtual clock. */
 const HEADERS = ["X-Forwarded-For", "Accept", "X-Consul-Token", "Content-Type", "Origin", "Host"];
-/** They end the agent, or are compressed in threads of their own, in real time. */
+/** These routes stop the agent, or compress on other threads in real time. */
 const LEFT_OUT = new Set([
   "PUT /v1/agent/leave",
   "DELETE /v1/operator/raft/peer",
   "GET /v1/snapshot",
   "PUT /v1/snapshot",
 ]);
-/** What is not there is refused in the same way, whatever is asked of it. */
+/** Unavailable features refuse every request in the same way, so they are skipped. */
 const isThere = (path: string): boolean => !/^\/v1\/(?:acl|connect|peering|internal\/acl)/.test(path);
 const rows = routes.filter(({ method, path }) => isThere(path) && !LEFT_OUT.has(`${method} ${path}`));
 
-/** Rows that do something with what they are sent. */
+/** Routes that process their input. */
 const taking = rows.filter(
   ({ method, path }) =>
     `${method} ${path}` in BODIES || /^\/v1\/(?:kv|txn|health|catalog|query|internal\/ui)/.test(path),
@@ -304,7 +304,7 @@ function tail(random: Random, ids: readonly string[]): string {
   return random.below(12) === 0 ? `${written}/${encoded(text(random))}` : written;
 }
 
-/** Any request that somebody could send. @param ids of sessions and queries that were made before */
+/** Generates a random request. @param ids the ids of sessions and queries created earlier */
 export function request(random: Random, ids: readonly string[]): Request {
   const row = pick(random, random.below(3) === 0 ? rows : taking);
   const name = `${row.method} ${row.path}`;

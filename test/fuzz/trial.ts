@@ -1,5 +1,5 @@
-// One agent that leads a datacenter alone, on a virtual clock, and is sent one odd input after the other: requests, DNS questions, and calls
-// of other agents. Whatever comes, it answers, in the form that was promised, and goes on; and a restart brings the same state.
+// Sends a series of odd HTTP requests, DNS questions and agent calls to a single server on a virtual clock. The server
+// must answer each in the documented format and keep running. A restart must produce the same state.
 import { decode, encode } from "../../src/codec/value.ts";
 import { decodeMessage } from "../../src/dns/message.ts";
 import { MemoryBlobs, MemoryLogStore } from "../../src/host/memory-store.ts";
@@ -14,26 +14,26 @@ import { questionPacket } from "./questions.ts";
 import { request, type Request } from "./requests.ts";
 import { dataLike, pick } from "./values.ts";
 
-/** What an agent did not bear, and the input after which that was seen. */
+/** A failure, and the input after which it appeared. */
 export interface Finding {
   readonly what: string;
   readonly input: unknown;
 }
 
-/** So long whoever waits for nothing may be kept, and who waits with an index. */
+/** The time limits for an ordinary request and for a blocking query. */
 const ANSWER_MS = 20_000;
 const WATCH_MS = 700_000;
-/** Between two inputs time passes now and then. */
+/** The clock occasionally advances between inputs. */
 const PAUSE_MS = 20_000;
-/** Turns in which work that takes no time, but more than one turn, comes to its end. */
+/** Event loop turns allowed for work that takes several turns but no virtual time. */
 const TURNS = 3;
 /** RFC 1035, section 4.1.1. */
 const SERVFAIL = 2;
 const CALLER = { datacenter: "dc1", from: "22222222-2222-2222-2222-222222222222", address: "10.0.0.2:8300", to: "" };
-/** What an agent says of others, which is no fault of its own. */
+/** Log messages about other agents, which are not this agent's fault. */
 const OF_OTHERS = /^(?:a call of another agent|Syncing|failed to sync remote state)/;
 
-/** Sends `inputs` inputs that `seed` picks. Gives back what went wrong; the same for the same seed. */
+/** Sends `inputs` random inputs and returns the findings. The same seed gives the same result. */
 export async function trial(seed: number, inputs: number): Promise<Finding[]> {
   const made = new Trial(seed);
   await made.start();
@@ -46,9 +46,9 @@ class Trial {
   readonly findings: Finding[] = [];
   readonly #random: Random;
   readonly #stores = { log: new MemoryLogStore(), blobs: new MemoryBlobs() };
-  /** Of sessions and queries, so that later requests find them. */
+  /** Session and query ids, for use in later requests. */
   readonly #ids: string[] = [];
-  /** What was asked of the servers so far, by endpoint: other agents ask alike. */
+  /** The latest arguments of each endpoint, used as templates for calls from other agents. */
   readonly #calls = new Map<AnyEndpoint, unknown>();
   #agent!: TestAgent;
   #logged = 0;
@@ -73,7 +73,7 @@ class Trial {
     this.#listen();
   }
 
-  /** Learns how agents ask servers. */
+  /** Records the requests that the agent sends to servers. */
   #listen(): void {
     const { route } = this.#agent.agent;
     const command = route.command.bind(route);
@@ -97,7 +97,7 @@ class Trial {
     if (random.below(50) === 0) await this.#agent.advance(random.below(PAUSE_MS));
   }
 
-  /** The same log gives the same state, and the agent takes writes as before. */
+  /** Checks that replaying the log gives the same state, and that the agent still accepts writes. */
   async restart(): Promise<void> {
     const isUp = this.isUp;
     if (isUp) await this.#agent.advance(60_000);
@@ -129,14 +129,14 @@ class Trial {
 
   async #judge(input: Request, reply: Reply): Promise<void> {
     const headers = new Headers();
-    // What is no header ends a connection, or the agent; this throws then, too.
+    // An invalid header would break a connection or crash the agent. Here it throws.
     for (let at = 0; at < reply.headers.length; at += 2)
       headers.append(reply.headers[at] as string, reply.headers[at + 1] as string);
     const bytes = await this.#read(reply.body);
     if (!headers.has("content-encoding")) this.#judgeText(input, headers, textOf(bytes));
   }
 
-  /** What there is of a body now: a stream goes on for as long as somebody reads. */
+  /** Reads only what is available now, because a stream may never end. */
   async #read(body: Reply["body"]): Promise<Uint8Array> {
     if (body === null) return new Uint8Array(0);
     if (typeof body === "string") return utf8(body);
@@ -179,7 +179,7 @@ class Trial {
     this.#look(input);
   }
 
-  /** As another agent of this datacenter calls, in every detail another one than is right. */
+  /** Calls an endpoint as another agent in this datacenter would, but with mutated fields. */
   async #call(): Promise<void> {
     const [endpoint, right] = pick(this.#random, [...this.#calls]);
     const { kind, name } = endpoint;
@@ -192,7 +192,7 @@ class Trial {
     this.#look({ call: name, args });
   }
 
-  /** What comes of a promise while so much time passes; null when nothing does. @throws what it rejects with */
+  /** Waits up to `ms` of virtual time for a promise, and returns null on timeout. @throws the promise's rejection */
   async #within<T>(ms: number, promised: T | Promise<T>): Promise<T | null> {
     const state: { value?: T; error?: unknown; isDone: boolean } = { isDone: false };
     void Promise.resolve(promised).then(
@@ -205,7 +205,7 @@ class Trial {
     return state.isDone ? (state.value as T) : null;
   }
 
-  /** Sends what another agent could. */
+  /** Sends bytes as another agent would. */
   async #peer(path: string, body: Uint8Array): Promise<Uint8Array | null> {
     const call = this.#agent.running.peer(path, concat([encodeRequestHead({ ...CALLER, path }), body]), "203.0.113.9");
     return this.#within(ANSWER_MS, call);
@@ -221,7 +221,7 @@ class Trial {
     return answer === null ? null : (decode(decodeReply(answer)) as string | null);
   }
 
-  /** What the agent says of itself since the last look. */
+  /** Checks the agent's new log lines for errors. */
   #look(input: unknown): void {
     const { logs } = this.#agent.platform;
     for (const { level, message, fields } of logs.slice(this.#logged)) {

@@ -1,10 +1,10 @@
-// Values that nobody expects: odd texts, numbers at and past every edge, and JSON texts in which some value is another than it
-// should be. All from a seeded generator, so that a seed gives the same run everywhere.
+// Generates unexpected values: odd strings, boundary numbers and mutated JSON. The generator is seeded, so a seed gives
+// the same run everywhere.
 import type { Random } from "../../src/util/random.ts";
 
 export const pick = <T>(random: Random, from: readonly T[]): T => from[random.below(from.length)] as T;
 
-/** Names that meet each other: what one input makes, another asks for. */
+/** A small set of names, so that inputs often refer to what earlier ones created. */
 export const NAMES: readonly string[] = ["web", "db", "web-1", "n1", "n2", "Web", "a/b", "consul", "q1", "c1"];
 
 /** Texts that programs trip over. */
@@ -64,7 +64,7 @@ export const ODD_TEXTS: readonly string[] = [
   "é".repeat(5000),
 ];
 
-/** Numbers as JSON may write them, also those that no JavaScript number can be. */
+/** JSON number literals, including some that JavaScript cannot represent. */
 const ODD_NUMBERS: readonly string[] = [
   "0",
   "-0",
@@ -90,7 +90,7 @@ const ODD_NUMBERS: readonly string[] = [
   "-1e999",
 ];
 
-/** A JSON text that `JSON.stringify` puts in as it is. */
+/** Raw JSON text that is inserted into the output unchanged. */
 class Written {
   readonly text: string;
   constructor(text: string) {
@@ -104,7 +104,7 @@ class Written {
 const toText = (value: unknown): string =>
   JSON.stringify(value).replaceAll(/"\\u0001(.*?)\\u0001"/g, (_, text: string) => text.replaceAll('\\"', '"'));
 
-/** A name that others use, or an odd text. */
+/** Returns a shared name or an odd string. */
 export function text(random: Random): string {
   return random.below(3) > 0 ? pick(random, NAMES) : pick(random, ODD_TEXTS);
 }
@@ -131,7 +131,7 @@ function value(random: Random): unknown {
   }
 }
 
-/** Another value of the kind that `right` is, mostly: what is of the wrong type does not come far. */
+/** Returns a replacement for `right`. It usually has the same type, because a wrong type is rejected early. */
 function instead(random: Random, right: unknown): unknown {
   if (random.below(3) === 0) return value(random);
   if (typeof right === "string") return text(random);
@@ -140,7 +140,7 @@ function instead(random: Random, right: unknown): unknown {
   return changed(random, right, 0.5);
 }
 
-/** As `whole`, some of what is in it another value, gone, doubled or under another name. */
+/** Returns a copy of `whole` with some parts replaced, removed, duplicated or renamed. */
 function changed(random: Random, whole: unknown, share: number): unknown {
   if (random.float() < share) return instead(random, whole);
   if (Array.isArray(whole)) {
@@ -156,13 +156,13 @@ function changed(random: Random, whole: unknown, share: number): unknown {
   return Object.fromEntries(fields);
 }
 
-/** The JSON text of a value like `right`: often right, mostly wrong in a place or two, now and then cut short. */
+/** Returns `right` as JSON, usually with a few mutations and occasionally truncated. */
 export function jsonLike(random: Random, right: unknown): string {
   const written = toText(changed(random, right, pick(random, [0, 0.03, 0.1, 0.3])));
   return random.below(40) === 0 ? written.slice(0, random.below(written.length)) : written;
 }
 
-/** Plain data like `right`, as other agents send it, wrong in the same ways. */
+/** Mutates `right` in the same way, but returns plain data as other agents send it. */
 export function dataLike(random: Random, right: unknown): unknown {
   return plain(changed(random, right, pick(random, [0.03, 0.1, 0.3])));
 }

@@ -1,12 +1,12 @@
-// The table of the Lifeguard paper (Dadgar, Phillips, Currey 2018, Table IV) on this machine: 128 members, of which some are
-// blocked again and again for so long that others must take them for dead; how many healthy members are declared dead then?
+// Reproduces Table IV of the Lifeguard paper (Dadgar, Phillips, Currey 2018) with our gossip machine. Some of 128
+// members are repeatedly blocked for long enough to appear dead. It counts how many healthy members are declared dead.
 //
 //   node test/gossip/lifeguard.ts [seeds=1] [members=128] [seconds=120]
 import type { GossipTimings } from "../../src/gossip/types.ts";
 import { shuffled } from "../../src/util/shuffle.ts";
 import { startPool } from "./network.ts";
 
-/** Lifeguard's parts, each off. */
+/** Turns off all Lifeguard features. */
 const SWIM: Partial<GossipTimings> = { awarenessMaxMultiplier: 1, suspicionMaxTimeoutMult: 1, buddySystem: false };
 
 export const CONFIGURATIONS: Readonly<Record<string, Partial<GossipTimings>>> = {
@@ -20,17 +20,17 @@ export const CONFIGURATIONS: Readonly<Record<string, Partial<GossipTimings>>> = 
 export interface Scene {
   seed: number;
   members: number;
-  /** Members that are blocked, all at once … */
+  /** How many members are blocked at the same time. */
   blocked: number;
-  /** … for so long, … */
+  /** How long each block lasts. */
   blockedMs: number;
-  /** … and then run for so long. */
+  /** How long they run between blocks. */
   runningMs: number;
   durationMs: number;
 }
 
 export interface Outcome {
-  /** Failures told of members that were never blocked: at all, and at members that were not blocked either. */
+  /** Failures reported for members that were never blocked: in total, and only those reported by healthy members. */
   falsePositives: number;
   atHealthy: number;
   messages: number;
@@ -78,7 +78,7 @@ export function grid(seeds: number, members: number, durationMs: number): Scene[
   return scenes;
 }
 
-/** All scenes together. */
+/** Runs all scenes and adds up the outcomes. */
 export function playAll(scenes: readonly Scene[], timings: Partial<GossipTimings>): Outcome {
   const total: Outcome = { falsePositives: 0, atHealthy: 0, messages: 0, bytes: 0 };
   for (const scene of scenes) {

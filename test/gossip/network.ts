@@ -1,6 +1,6 @@
-// A pool of gossip machines on a virtual clock and an in-memory network: latency, loss, members that are dead, blocked (their
-// network stands still while their timers run, as in Lifeguard's experiments) or frozen (the whole process stands still).
-// One seed decides everything.
+// A pool of gossip machines on a virtual clock and an in-memory network with latency and loss. Members can be dead,
+// blocked (traffic stops but timers run, as in Lifeguard's experiments) or frozen (the whole process stops). The seed
+// determines the whole run.
 import { Gossip } from "../../src/gossip/gossip.ts";
 import { GOSSIP_LIMITS, LAN_TIMINGS } from "../../src/gossip/options.ts";
 import { messageSize } from "../../src/gossip/size.ts";
@@ -47,16 +47,16 @@ export function optionsOf(name: string, change: Partial<GossipOptions> = {}): Go
 export interface NetworkOptions {
   seed: number;
   timings?: Partial<GossipTimings>;
-  /** One way, in milliseconds: this, and up to as much again by chance. */
+  /** The minimum one-way latency. Random jitter can double it. */
   latencyMs?: number;
   /** The share of requests and of answers that are lost; the caller then hears nothing until its timeout. */
   loss?: number;
-  /** A dead member's host answers that nobody listens; otherwise it is silent. */
+  /** If true, a dead member's host refuses connections. Otherwise it stays silent. */
   refuses?: boolean;
   coordinates?: boolean;
 }
 
-/** What happens next: a member's deadline, or a thing on its way. */
+/** A scheduled event: a member's deadline, or a message in flight. */
 type Happening =
   | { type: "wake"; host: Host; deadline: number }
   | { type: "request"; from: Host; id: number; to: string; message: Request }
@@ -73,7 +73,7 @@ export class Host {
   isBlocked = false;
   /** Nothing happens at all. */
   isFrozen = false;
-  /** What waits until it goes on. */
+  /** Events held until the member resumes. */
   readonly held: Happening[] = [];
   /** Calls that have not ended. */
   readonly calls: Set<number> = new Set<number>();
@@ -96,7 +96,7 @@ export class Network {
   #requests: { from: Host; call: number }[] = [];
   messages = 0;
   bytes = 0;
-  /** What may not reach what: names `a>b`. */
+  /** Blocked links, as `a>b`. */
   readonly cuts: Set<string> = new Set<string>();
   /** Called with every effect of every member. */
   onEffect: (host: Host, effect: GossipEffect) => void = () => undefined;
@@ -149,7 +149,7 @@ export class Network {
     host.isFrozen = true;
   }
 
-  /** A blocked or frozen member goes on: with its late timer first, then with what has come in. */
+  /** Resumes a blocked or frozen member. Its overdue timer fires first, then the held events. */
   resume(host: Host): void {
     const wasFrozen = host.isFrozen;
     host.isBlocked = false;
@@ -163,7 +163,7 @@ export class Network {
     this.cuts.add(`${a}>${b}`).add(`${b}>${a}`);
   }
 
-  /** Lets so much time pass. */
+  /** Advances time by `ms`. */
   run(ms: number): void {
     this.runUntil(this.now + ms);
   }
@@ -196,7 +196,7 @@ export class Network {
       case "answer":
       case "failed": {
         const { to, id } = happening;
-        // The caller's timer of a call runs while its network is blocked; nothing runs when it is frozen.
+        // A call can time out while the caller is blocked, but not while it is frozen.
         if (to.isFrozen || (to.isBlocked && happening.type === "answer")) return void to.held.push(happening);
         if (!to.isUp || !to.calls.delete(id)) return;
         if (happening.type === "answer") return this.step(to, { type: "reply", id, message: happening.message });
@@ -207,7 +207,7 @@ export class Network {
 
   #deliver(happening: Happening & { type: "request" }): void {
     const { from, id, to, message } = happening;
-    // Given up while it waited to go out: an aborted request is not sent.
+    // A request that was aborted while queued is not sent.
     if (!from.calls.has(id)) return;
     if (from.isBlocked || from.isFrozen) return void from.held.push(happening);
     const host = this.byAddress.get(to);
@@ -264,7 +264,7 @@ export class Network {
   }
 }
 
-/** A pool of `count` members m0, m1 …, of which all but the first join through it, a little after one another, until they have. */
+/** Starts `count` members named m0, m1 … They join through m0 at short intervals, and retry until they succeed. */
 export function startPool(count: number, options: NetworkOptions): Network {
   const network = new Network(options);
   for (let at = 0; at < count; at += 1) {

@@ -1,4 +1,4 @@
-// The run of a seed as one hash: the same on every engine, or something in the machine is not decided by its inputs.
+// Hashes a seed's run. The hash must be the same on every engine, or else the machine is not deterministic.
 //
 //   node test/gossip/trace.ts [seed=1]     (or bun, or deno run -A)
 import { fnv1a64 } from "../../src/util/fnv.ts";
@@ -6,14 +6,14 @@ import { utf8 } from "../../src/util/bytes.ts";
 import { startPool } from "./network.ts";
 import { printEffect } from "./print.ts";
 
-/** A pool in which everything happens: loss, deaths, stalls, leaves, events, leaves of an anchor, coordinates. */
+/** The run covers loss, crashes, stalls, departures, events, an anchor's leaves and coordinates. */
 export function traceHash(seed: number): string {
   const network = startPool(24, { seed, loss: 0.05, latencyMs: 3, timings: { reconnectIntervalMs: 5000 } });
   let hash = 0n;
   let lines = 0;
   network.onEffect = (host, effect) => {
     lines += 1;
-    // The coordinate of an ack, in full: its last bit counts.
+    // Hash an ack's coordinate at full precision, because every bit must match.
     const point = effect.type === "respond" && effect.message.type === "ack" ? effect.message.coordinate : null;
     hash = fnv1a64(utf8(`${hash} ${network.now} ${host.name} ${printEffect(effect)} ${point?.Vec.join() ?? ""}`));
   };

@@ -1,5 +1,6 @@
-// The interpreter of transcripts (testdata/*.txt): one machine, called `me`, among members that the transcript plays. A command,
-// a line of dashes, and the exact output. `GOSSIP_REWRITE=1` writes the output anew; the difference is then to be read like code.
+// Runs transcripts (testdata/*.txt). One real machine, called `me`, talks to members that the transcript scripts. Each
+// block has a command, a line of dashes and the exact output. `GOSSIP_REWRITE=1` regenerates the output. Review that
+// diff as you would code.
 import { Gossip } from "../../src/gossip/gossip.ts";
 import { LAN_TIMINGS } from "../../src/gossip/options.ts";
 import type {
@@ -55,11 +56,11 @@ class Transcript {
     const [name, ...words] = line.split(/\s+/) as [string, ...string[]];
     switch (name) {
       case "quiet":
-        // quiet <command>: for what leads up to the scene
+        // quiet <command>: runs a setup command and hides its output
         this.run(words.join(" "));
         return "ok";
       case "pool": {
-        // pool b c d [probeTimeoutMs=500 …]: a machine that knows these members, and has nothing left to tell
+        // pool b c d [probeTimeoutMs=500 …]: creates a machine that knows these members and has no queued updates
         const change = words.filter((word) => word.includes("=")).map((word) => word.split("="));
         const timings = {
           ...LAN_TIMINGS,
@@ -79,10 +80,10 @@ class Transcript {
         return "ok";
       }
       case "drain":
-        // drain: members acknowledge all that there is to tell, at no cost of time
+        // drain: members instantly acknowledge all queued updates
         return this.#drain();
       case "timeout": {
-        // timeout [late=5000]: time goes on to the deadline (and beyond it), or to that of a call that nobody answers
+        // timeout [late=5000]: advances to the machine's deadline (plus `late`), or to an earlier call timeout
         const late = Number(words[0]?.split("=")[1] ?? 0);
         const [id, atMs] = [...this.#calls].reduce((first, call) => (call[1] < first[1] ? call : first), [0, Infinity]);
         if (atMs < (this.#gossip.deadline ?? Infinity)) {
@@ -93,7 +94,7 @@ class Transcript {
         return this.#step({ type: "timeout" });
       }
       case "until": {
-        // until call ping: timeouts until one prints this
+        // until call ping: repeats `timeout` until the output contains this text
         for (let tries = 0; tries < 1000; tries += 1) {
           const printed = this.run("timeout");
           if (printed.includes(words.join(" "))) return printed;
@@ -101,7 +102,7 @@ class Transcript {
         throw new Error(`never: ${line}`);
       }
       case "advance": {
-        // advance 1000: time passes, with every timeout in it
+        // advance 1000: advances time and fires every timeout on the way
         const end = this.#now + Number(words[0]);
         const lines: string[] = [];
         const nextMs = (): number => Math.min(this.#gossip.deadline ?? Infinity, ...this.#calls.values());
@@ -127,10 +128,10 @@ class Transcript {
       case "ping":
       case "rumours":
       case "push-pull":
-        // ping b [updates]: b asks
+        // ping b [updates]: a request from b
         return this.#request1(name, words[0]!, words.slice(1));
       case "stray-ping":
-        // stray-ping b: b asks for somebody who is not here
+        // stray-ping b: a ping from b that is meant for another member
         return this.#receive({ type: "ping", from: words[0]!, target: "other", updates: [], received: 0 });
       case "indirect-ping":
         // indirect-ping b c: b asks about c
@@ -183,7 +184,7 @@ class Transcript {
     const updates = updatesOf(words);
     if (type === "ping") return this.#receive({ type, from, target: "me", updates, received: 0 });
     if (type === "rumours") return this.#receive({ type, from, updates });
-    // push-pull b alive:b@1 suspect:c@1:b: of a state only rows of what is said
+    // push-pull b alive:b@1 suspect:c@1:b: the state contains only the listed members
     const members = updates.flatMap((update) =>
       update.type === "alive" || update.type === "suspect" || update.type === "dead"
         ? [
@@ -206,7 +207,7 @@ class Transcript {
   }
 
   #drain(): string {
-    // Every call is answered at once by whom it goes to.
+    // Each call gets an immediate reply from its target.
     for (let tries = 0; tries < 1000; tries += 1) {
       const { members, intents, events } = this.#gossip.queueDepths;
       if (members + intents + events === 0) return "ok";
@@ -216,14 +217,14 @@ class Transcript {
         const from = effect.to.split(":")[0]!;
         this.#step({ type: "reply", id: effect.id, message: this.#answer("ack", from, []) });
       }
-      // What was under way before is answered too.
+      // Also answer the calls that were already pending.
       for (const id of this.#calls.keys()) this.#step({ type: "reply", id, message: this.#answer("ack", "b", []) });
     }
     throw new Error("never quiet");
   }
 }
 
-/** Runs a transcript and returns it with the output that it really has. */
+/** Runs a transcript and returns it with its actual output. */
 export function runTranscript(text: string): string {
   const transcript = new Transcript();
   const blocks: string[] = [];

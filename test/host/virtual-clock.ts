@@ -1,8 +1,8 @@
-// A clock that a test moves: what `Timers` needs of a platform.
+// A manual clock, with the part of a platform that `Timers` needs.
 
 export class VirtualClock {
   at = 0;
-  /** When the one timer is set for. */
+  /** When the single timer is due. */
   wakeTime: number | null = null;
   wake: () => void = () => {};
 
@@ -11,7 +11,7 @@ export class VirtualClock {
     this.wakeTime = at;
   };
 
-  /** Moves time forward, waking whoever asked for it on the way. */
+  /** Advances time, firing the timer whenever it is due. */
   advance(ms: number): void {
     const end = this.at + ms;
     while (this.wakeTime !== null && this.wakeTime <= end) {

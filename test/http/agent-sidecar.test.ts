@@ -23,7 +23,7 @@ async function withAgent(
   }
 }
 
-// oxlint-disable-next-line typescript/no-explicit-any -- tests look into it as they like
+// oxlint-disable-next-line typescript/no-explicit-any -- tests read arbitrary fields
 const get = async (path: string, from = agent): Promise<any> => (await from.fetch("GET", path)).json();
 const register = (body: object, at = agent) => at.fetch("PUT", "/v1/agent/service/register", body);
 

@@ -1,11 +1,11 @@
-// Bodies that are too large, and lengths that lie about them.
+// Oversized bodies, and declared lengths that do not match the body.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { AgentProcess, RuntimeName } from "../support/process.ts";
 import { RawConnection, requestBytes } from "../support/raw-http.ts";
 
 const KIB_512 = 512 * 1024;
-/** What each kind of route takes at most. */
+/** The body limit of each kind of route. */
 const ROUTES: readonly (readonly [method: string, path: string, bytesMax: number])[] = [
   ["PUT", "/v1/kv/input/large", KIB_512],
   ["PUT", "/v1/catalog/register", KIB_512],
@@ -21,7 +21,7 @@ const ROUTES: readonly (readonly [method: string, path: string, bytesMax: number
   ["PUT", "/v1/event/fire/e", 300],
 ];
 
-/** Declares the tests; `agent` is asked for when they run. */
+/** Declares the tests. `agent` is not called until they run. */
 export function bodyTests(agent: () => AgentProcess, runtime: RuntimeName): void {
   const connection = (): RawConnection => new RawConnection(agent().ports.http);
 
@@ -70,7 +70,7 @@ export function bodyTests(agent: () => AgentProcess, runtime: RuntimeName): void
       );
       client.write(body.subarray(0, 1_000_000));
       assert.equal((await client.next())?.status, 413);
-      // A connection that is closed already would break here: many clients read no answer before they have sent everything.
+      // The connection must stay open, because many clients read the reply only after sending the whole body.
       await agent().send("GET", "/v1/status/leader");
       assert.equal(client.closed, false);
       client.write(body.subarray(1_000_000));
@@ -111,7 +111,7 @@ export function bodyTests(agent: () => AgentProcess, runtime: RuntimeName): void
       declared.write(`PUT ${path} HTTP/1.1\r\nHost: h\r\nContent-Length: 100\r\n\r\nhalf`);
       const chunked = connection();
       chunked.write(`PUT ${path} HTTP/1.1\r\nHost: h\r\nTransfer-Encoding: chunked\r\n\r\n4\r\nhalf\r\n`);
-      // Both have certainly arrived when a request after them is answered.
+      // The reply to a later request shows that both have arrived.
       await agent().send("GET", "/v1/status/leader");
       declared.close();
       chunked.close();

@@ -5,11 +5,11 @@ import { type AgentProcess, eventually, type RuntimeName, startAgent } from "../
 import { RawConnection, requestBytes } from "../support/raw-http.ts";
 import { runtimeStats } from "./live-suite.ts";
 
-/** `limits.http_max_conns_per_client`, unless somebody sets it. */
+/** The default of `limits.http_max_conns_per_client`. */
 const LIMIT = 200;
 const BUSY = /^Your IP is issuing too many concurrent connections, please rate limit your calls\n$/;
 
-/** Declares the tests; `agent` is asked for when they run. */
+/** Declares the tests. `agent` is not called until they run. */
 export function connectionTests(agent: () => AgentProcess, runtime: RuntimeName): void {
   const blocked = async (): Promise<number> => (await runtimeStats(agent())).blocked_queries;
   const indexOf = async (key: string): Promise<string> =>
@@ -51,11 +51,11 @@ export function connectionTests(agent: () => AgentProcess, runtime: RuntimeName)
     };
     const clients = Array.from({ length: 300 }, open);
     await eventually("a hundred are refused", () => clients.filter(({ pending }) => !pending).length >= 300 - LIMIT);
-    // Who comes last is refused last: no other refusal is on its way any more.
+    // Refusals are sent in order, so none is still in flight after this one.
     const last = open();
     assert.equal((await last.next())?.status, 429);
     last.close();
-    // Of the two hundred, the agent may count connections that this process keeps for its own questions.
+    // This process's own keep-alive connections may count towards the limit.
     const refused = clients.filter(({ pending }) => !pending);
     assert.ok(refused.length >= 300 - LIMIT && refused.length <= 300 - LIMIT + 10, `${refused.length} refused`);
     for (const client of refused) {
@@ -77,7 +77,7 @@ export function connectionTests(agent: () => AgentProcess, runtime: RuntimeName)
     await eventually("the agent counts down again", async () => (await blocked()) === 0);
   });
 
-  // Deno's own server can do neither: it serves the loopback interface only.
+  // Deno's own server can enforce neither limit, so it is used only on loopback.
   test(
     "connections: an address that others can reach has its limits on Deno, too",
     { skip: runtime === "deno" ? false : "only Deno has two listeners" },

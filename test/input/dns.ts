@@ -1,4 +1,4 @@
-// DNS packets that are none, to a live agent over UDP and TCP.
+// Sends malformed DNS packets to a live agent over UDP and TCP.
 import assert from "node:assert/strict";
 import { createSocket } from "node:dgram";
 import { connect } from "node:net";
@@ -94,7 +94,7 @@ const PACKETS: readonly (readonly [what: string, bytes: readonly number[]])[] = 
   ],
 ];
 
-/** Declares the tests; `agent` is asked for when they run. */
+/** Declares the tests. `agent` is not called until they run. */
 export function dnsTests(agent: () => AgentProcess): void {
   test("dns: broken packets over UDP are dropped or told what is wrong, and a good one after them is answered", async () => {
     const socket = createSocket("udp4");
@@ -104,7 +104,7 @@ export function dnsTests(agent: () => AgentProcess): void {
     try {
       for (const [at, [, bytes]] of PACKETS.entries()) {
         socket.send(withId(bytes, at), agent().ports.dns, "127.0.0.1");
-        // What is dropped has no answer; the good question behind it has.
+        // A dropped packet gets no answer, so wait for the answer to a valid question sent after it.
         await eventuallyAnswered(() => {
           socket.send(QUESTION, agent().ports.dns, "127.0.0.1");
           return answers.delete(77);
@@ -117,7 +117,7 @@ export function dnsTests(agent: () => AgentProcess): void {
           assert.equal(answer, undefined, "a response is never answered: two servers would go on for ever");
         if (answer !== undefined) assertAnswer(answer, withId(bytes, at), what);
       }
-      // Some of them are questions, if odd ones.
+      // Some of the packets are odd but valid questions.
       assert.ok(answers.size > 5, `${answers.size} answers`);
     } finally {
       socket.close();
@@ -191,7 +191,7 @@ export function dnsTests(agent: () => AgentProcess): void {
   });
 }
 
-/** IDs of the packets, which tell their answers apart; another one is the good question's. */
+/** Each packet has its own ID, distinct from the valid question's, so that the answers can be matched. */
 const FIRST_ID = 1000;
 function withId(bytes: readonly number[], at: number): Uint8Array {
   const packet = Uint8Array.from(bytes);
@@ -204,12 +204,12 @@ function withId(bytes: readonly number[], at: number): Uint8Array {
 function mutated(random: Random): Uint8Array {
   const packet = Uint8Array.from(QUESTION);
   for (let n = 1 + random.below(4); n > 0; n--) packet[random.below(packet.length)] = random.below(256);
-  // The answer to the good question is told from others by its ID.
+  // Keep the ID different from the valid question's.
   packet[0] = 1;
   return packet.subarray(0, random.below(8) === 0 ? random.below(packet.length) : packet.length);
 }
 
-/** An answer to what was sent: marked as one, with its ID, and whole. */
+/** Asserts that a message is a complete response with the ID of the packet that was sent. */
 function assertAnswer(answer: Buffer, sent: ArrayLike<number>, what: string): void {
   assert.ok(answer.length >= 12, what);
   assert.deepEqual([answer[0], answer[1]], [sent[0], sent[1]], what);

@@ -1,5 +1,5 @@
-// Requests whose parts do not fit together: what one reader takes for a body, another may take for a request
-// (RFC 9112 §11.2). None of them may do anything.
+// Requests with ambiguous framing, where one parser sees a body and another sees a second request (RFC 9112 §11.2).
+// None of them may have any effect.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { AgentProcess, RuntimeName } from "../support/process.ts";
@@ -49,7 +49,7 @@ const REFUSED: readonly (readonly [what: string, bytes: string])[] = [
   ["TLS", "\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03 and so on, long enough to look like a line\r\n\r\n"],
 ];
 
-/** Declares the tests; `agent` is asked for when they run. */
+/** Declares the tests. `agent` is not called until they run. */
 export function framingTests(agent: () => AgentProcess, runtime: RuntimeName): void {
   const absent = async (key: string): Promise<boolean> =>
     (await agent().send("GET", `/v1/kv/input/${key}`)).status === 404;
@@ -60,7 +60,7 @@ export function framingTests(agent: () => AgentProcess, runtime: RuntimeName): v
       const client = new RawConnection(agent().ports.http);
       client.write(bytes);
       const answer = await client.next(2000);
-      // Of a body that breaks off, some runtimes say nothing and close.
+      // After a truncated body, some runtimes close without a reply.
       const refused = answer === null ? client.closed : [400, 431, 501, 505].includes(answer.status);
       if (!refused) wrong.push(`${what}: ${answer === null ? "neither answered nor closed" : answer.status}`);
       else if (!(await client.ended(2000))) wrong.push(`${what}: the connection stays open`);
@@ -115,7 +115,7 @@ export function framingTests(agent: () => AgentProcess, runtime: RuntimeName): v
         requestBytes("GET", "/v1/kv/input/behind?raw"),
     );
     assert.equal(await client.next(200), null);
-    // Bun's server takes nothing behind a request that it has not answered.
+    // Bun's server accepts no pipelined request while an earlier one is unanswered.
     if (runtime === "bun") assert.equal(await client.ended(), true);
     else {
       assert.equal((await agent().send("GET", "/v1/kv/input/behind")).status, 404);
@@ -131,7 +131,8 @@ export function framingTests(agent: () => AgentProcess, runtime: RuntimeName): v
     const withHeader = (bytes: number): string =>
       requestBytes("GET", "/v1/status/leader", "", [`X-Long: ${"x".repeat(bytes)}`]);
     const refused = await exchange(agent().ports.http, withHeader(2 * 1024 * 1024));
-    // Deno has one status for all that its parser does not take, and closes while the rest of the header comes: that may take the answer away.
+    // Deno returns 400 for every parse error. It also closes while the header is still arriving, which can discard the
+    // reply.
     if (runtime === "deno") assert.equal(refused?.status ?? 400, 400);
     else assert.equal(refused?.status, 431);
     assert.equal((await exchange(agent().ports.http, withHeader(50 * 1024)))?.status, 200);

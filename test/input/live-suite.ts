@@ -1,4 +1,4 @@
-// Bad input to real agents, over sockets: the same for each runtime, and the same results.
+// Sends bad input to real agents over sockets. Every runtime gets the same input and must give the same results.
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
 import { type AgentProcess, eventually, type RuntimeName, startAgent } from "../support/process.ts";
@@ -11,8 +11,8 @@ import { slowClientTests } from "./slow-clients.ts";
 
 const MIB = 1024 * 1024;
 /**
- * Growth of memory that the whole suite may leave behind, generously: what leaks, leaks more. Deno's node:dgram, which
- * answers DNS where Deno.listenDatagram is not allowed, takes 64 KiB for a packet and some 350 MiB in all.
+ * A generous limit on memory growth over the whole suite. A real leak would exceed it. Where Deno.listenDatagram is not
+ * allowed, Deno serves DNS with node:dgram, which uses 64 KiB per packet and about 350 MiB in total.
  */
 const GROWTH_BYTES_MAX = { node: 200 * MIB, bun: 200 * MIB, deno: 600 * MIB };
 
@@ -51,7 +51,7 @@ export function liveInputSuite(runtime: RuntimeName): void {
   });
 }
 
-/** What /v1/agent/self says of the process. */
+/** The process statistics from /v1/agent/self. */
 export async function runtimeStats(agent: AgentProcess): Promise<{ rss: number; blocked_queries: number }> {
   const { rss, blocked_queries } = (await agent.send("GET", "/v1/agent/self")).json().Stats.runtime;
   return { rss: Number(rss), blocked_queries: Number(blocked_queries) };

@@ -1,8 +1,8 @@
-// What must hold whatever was sent: the agent answers, calls nothing a bug, and its own objects are untouched.
+// Invariants for any input: the agent replies, logs no bug, and its prototypes are not polluted.
 import assert from "node:assert/strict";
 import type { TestAgent, TestReply } from "../support/agent.ts";
 
-/** Own names of the prototypes that a careless `object[key] = value` would change. */
+/** The prototypes that a careless `object[key] = value` could change. */
 const PROTOTYPES = [Object.prototype, Array.prototype, Function.prototype, String.prototype, Map.prototype];
 const before = PROTOTYPES.map((prototype) => Reflect.ownKeys(prototype).map(String).sort().join());
 
@@ -29,7 +29,7 @@ export async function assertSound(agent: TestAgent): Promise<void> {
   assert.equal((await agent.fetch("GET", "/v1/kv/still-there?raw")).text, "yes");
 }
 
-/** @throws AssertionError unless the answer says in words what is wrong. */
+/** @throws AssertionError unless the reply is a refusal that explains the problem. */
 export function assertRefused(
   reply: TestReply,
   status: number | readonly number[],

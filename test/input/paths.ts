@@ -1,10 +1,10 @@
-// Targets as bytes: one path for routing, permissions and keys, the same on every runtime.
+// Raw request targets. Routing, permissions and keys must all see the same path, on every runtime.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { AgentProcess } from "../support/process.ts";
 import { exchange, type RawAnswer, RawConnection, requestBytes } from "../support/raw-http.ts";
 
-/** What a PUT to a target does: it writes this key, or is answered with this status and writes nothing. */
+/** The result of a PUT to each target: the key that is written, or the status of a reply that writes nothing. */
 const TARGETS: readonly (readonly [target: string, result: string | number])[] = [
   ["/v1/kv/paths/plain", "paths/plain"],
   ["/v1/kv/paths/x/../dots", "paths/dots"],
@@ -60,7 +60,7 @@ const TARGETS: readonly (readonly [target: string, result: string | number])[] =
   ["/v1/agent/self/../../kv/..%2f..%2fagent/leave", 500],
 ];
 
-/** Declares the tests; `agent` is asked for when they run. */
+/** Declares the tests. `agent` is not called until they run. */
 export function pathTests(agent: () => AgentProcess): void {
   const put = async (target: string, headers: string[] = []): Promise<RawAnswer | null> =>
     exchange(agent().ports.http, requestBytes("PUT", target, "x", headers));
@@ -106,7 +106,7 @@ export function pathTests(agent: () => AgentProcess): void {
     const first = request.indexOf("\u00c3");
     for (const cut of [0, 1, first, first + 1, first + 2, request.length - 1]) {
       const connection = new RawConnection(agent().ports.http);
-      // The second time on a connection that has had one in pieces already.
+      // Repeat, to test a connection that has already carried a split request.
       for (const _ of [1, 2]) {
         connection.write(request.slice(0, cut));
         await new Promise((resolve) => setTimeout(resolve, 5));
@@ -116,7 +116,7 @@ export function pathTests(agent: () => AgentProcess): void {
       }
       connection.close();
     }
-    // What is no UTF-8 Bun replaces before anybody sees it.
+    // Bun replaces invalid UTF-8 before our code sees it.
     assert.equal((await put("/v1/kv/paths/\xff"))?.status, agent().runtime === "bun" ? 200 : 400);
   });
 

@@ -6,12 +6,12 @@ import type { AgentProcess, RuntimeName } from "../support/process.ts";
 import { RawConnection, requestBytes } from "../support/raw-http.ts";
 import { runtimeStats } from "./live-suite.ts";
 
-/** Bun ends a connection without a whole header after some ten seconds, whatever was asked for. */
+/** Bun closes a connection with an incomplete header after about ten seconds, regardless of the setting. */
 const HEADER_MS_MAX = 25_000;
 
 /**
- * Declares the tests; `agent` is asked for when they run. Some clients need long: they begin at once, and what is given
- * back declares the test of how they ended.
+ * Declares the tests. `agent` is not called until they run. The slowest clients start right away, and the returned
+ * function declares the test that checks how they ended.
  */
 export function slowClientTests(agent: () => AgentProcess, runtime: RuntimeName): () => void {
   const slow: { what: string; client: RawConnection }[] = [];
@@ -65,7 +65,7 @@ export function slowClientTests(agent: () => AgentProcess, runtime: RuntimeName)
     assert.equal((await agent().send("GET", "/v1/status/leader")).status, 200);
     assert.ok(performance.now() - from < 2000);
     for (const [at, reader] of readers.entries()) {
-      // Half of them go away without having read.
+      // Half of them disconnect without reading.
       if (at % 2 === 0) {
         reader.close();
         continue;

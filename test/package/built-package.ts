@@ -1,5 +1,5 @@
-// The built package, installed in a folder of its own as a user has it: `npm run build`, `npm pack`, `npm install`. Nothing is
-// fetched: the packages it depends on are packed from what the project has installed.
+// Installs the built package in its own folder, as a user would: `npm run build`, `npm pack`, `npm install`. Nothing is
+// downloaded, because dependencies are packed from the project's node_modules.
 import { execFile } from "node:child_process";
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -26,13 +26,13 @@ export interface Ran {
   err: string;
 }
 
-/** Runs a program to its end. @param words the program and its arguments */
+/** Runs a program to completion. @param words the program and its arguments */
 export async function runProgram(
   words: readonly string[],
   cwd: string,
   more: Record<string, string> = {},
 ): Promise<Ran> {
-  // The Node that is installed with the project, whatever the machine has.
+  // Use the project's Node rather than the system's.
   const PATH = join(root, "node_modules/.bin") + delimiter + process.env.PATH;
   const env = { ...process.env, PATH, ...more };
   try {
@@ -50,7 +50,7 @@ export async function runProgram(
   }
 }
 
-/** Runs a program that must not fail. @returns what it wrote @throws Error with all that it wrote */
+/** Runs a program that must succeed. @returns its output @throws Error with its output if it fails */
 export async function succeed(
   words: readonly string[],
   cwd: string,
@@ -74,7 +74,7 @@ async function pack(folder: string, into: string): Promise<Packed & { archive: s
   return { ...packed, archive: existing(join(into, packed.filename.replaceAll("/", "-").replace("@", ""))) };
 }
 
-/** Packs what the package depends on, as the project has it installed. @returns by name where they are, as package.json says it */
+/** Packs the installed dependencies. @returns their locations by name, in package.json format */
 export async function packDependencies(into: string): Promise<Record<string, string>> {
   const { dependencies } = JSON.parse(readFileSync(join(root, "package.json"), "utf8")) as {
     dependencies: Record<string, string>;
@@ -85,7 +85,7 @@ export async function packDependencies(into: string): Promise<Record<string, str
   return archives;
 }
 
-/** Builds, packs and installs. @throws Error with what the step that failed has written. */
+/** Builds, packs and installs. @throws Error with the output of the step that failed. */
 export async function installBuiltPackage(): Promise<BuiltPackage> {
   const temporary = mkdtempSync(join(tmpdir(), "proconsul-package-"));
   const packs = join(temporary, "packs");

@@ -41,7 +41,7 @@ export function tour(page: string): Line[] {
   return lines;
 }
 
-/** Types the commands into one shell; gives what each printed. */
+/** Runs the commands in one shell and returns the output of each. */
 export async function type(commands: readonly string[], http: string, place = CLONE): Promise<string[]> {
   const script = commands.map((command) => `${command}\necho; echo '${END}'`).join("\n");
   const environment = childEnvironment({

@@ -22,8 +22,8 @@ const git = (...words: string[]): string[] => [
 ];
 
 /**
- * Makes a repository of the files as they are now. Nothing is fetched when it is installed: what it depends on is in archives, and the tools
- * for building are the project's own, by links.
+ * Creates a repository from the working tree. Installing it downloads nothing: dependencies come from local archives,
+ * and build tools are linked from this project.
  */
 async function makeRepository(path: string, dependencies: Record<string, string>): Promise<void> {
   const files = await succeed(["git", "ls-files", "-co", "--exclude-standard", "--deduplicate"], root);

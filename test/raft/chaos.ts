@@ -1,5 +1,5 @@
-// A group under faults drawn from a seed, watched from outside: every step of every machine is checked against what Raft
-// promises (thesis Figure 3.2) and against what reads promise. The same seed gives the same run.
+// Runs a group under random faults. Every step of every machine is checked against Raft's safety properties (thesis
+// Figure 3.2) and the guarantees for reads. The same seed gives the same run.
 import assert from "node:assert/strict";
 import type { ConfigurationChange, Entry, Message, RaftEffect, RaftInput } from "../../src/raft/types.ts";
 import { Random } from "../../src/util/random.ts";
@@ -7,11 +7,11 @@ import type { GroupOptions, Member, Wire } from "./group.ts";
 import { bytes, emptyDisk, Group, hashEntry, isWitnessId } from "./group.ts";
 import { printEffect, printInput } from "./print.ts";
 
-/** Chances are per mille, of a message or of a millisecond. */
+/** Probabilities are in thousandths, per message or per millisecond. */
 export interface Faults {
   loss: number;
   duplicate: number;
-  /** A message takes up to this many milliseconds more. */
+  /** The maximum extra delay of a message. */
   delayMs: number;
   /** A write takes up to this many milliseconds. */
   diskMs: number;
@@ -24,11 +24,11 @@ export interface Faults {
   change: number;
   transfer: number;
   wipe: number;
-  /** Clocks run up to this much per mille too fast or too slow. */
+  /** The maximum clock drift, in thousandths. */
   drift: number;
 }
 
-/** Each fault is on or off, and as strong as it may be, by the seed. */
+/** Randomly turns each fault on or off, and picks its strength. */
 export function drawFaults(random: Random): Faults {
   const draw = (max: number): number => (random.below(3) === 0 ? 0 : random.below(max + 1));
   return {
@@ -76,9 +76,9 @@ export class Chaos extends Group {
   /** What is committed: term and hash of state, by index. */
   readonly #committed = new Map<number, { term: number; state: number; inTerm: number }>();
   #committedMax = 0;
-  /** The last index that a leader has committed, so that a client may know of it. */
+  /** The last index that a leader has committed, which a client may therefore have seen. */
   #known = 0;
-  /** Every entry ever written or sent: what it holds and what term is before it. */
+  /** The hash and the preceding term of every entry ever written or sent. */
   readonly #written = new Map<string, { hash: number; before: number }>();
   readonly #reads = new Map<number, number>();
   #ref = 0;
@@ -154,7 +154,7 @@ export class Chaos extends Group {
     for (const machine of this.machines.values()) this.#tickMachine(machine);
     for (const wire of this.wires.slice() as DueWire[]) {
       const machine = this.machines.get(wire.to);
-      // A frozen process takes nothing in, and gets it all when it thaws.
+      // Messages for a frozen process wait until it resumes.
       if (wire.dueMs <= this.now && !(machine !== undefined && machine.frozenUntilMs > this.now)) this.deliver(wire);
     }
     for (const snapshot of this.snapshots.slice()) {
@@ -200,7 +200,7 @@ export class Chaos extends Group {
     const { member } = machine;
     if (this.#happens(faults.partition)) this.#partition();
     if (this.#happens(faults.heal)) this.heal();
-    // A crash hurts most while something is being written, and when the server is back at once.
+    // The most dangerous crashes happen during a write and are followed by an immediate restart.
     if (member.isUp && this.#happens(member.writes.length > 0 ? 5 * faults.crash : faults.crash)) {
       this.#count("crash");
       this.#crash(machine, random.below(3) === 0 ? 1 : random.below(200));
@@ -224,7 +224,7 @@ export class Chaos extends Group {
     this.#count("partition");
     const ids = [...this.members.keys()];
     if (this.random.below(2) === 0) {
-      // One link only: two servers that do not hear each other, while all others hear both.
+      // Cut a single link. All other servers can still reach both ends.
       const [a, b] = [this.leader?.id ?? this.#pick(ids)!, this.#pick(ids)!];
       if (a !== b) this.cut(a, b);
       return;
@@ -246,7 +246,7 @@ export class Chaos extends Group {
     }
   }
 
-  /** The disk is lost and the server comes back with its old id. Only one at a time: more would be more than Raft survives. */
+  /** Wipes the disk and restarts the server with its old id. Raft survives only one such loss at a time. */
   #wipe(machine: Machine): void {
     const { member } = machine;
     const voters = [...this.members.values()].flatMap(({ raft }) => {
@@ -278,10 +278,10 @@ export class Chaos extends Group {
       this.add(id);
       return { kind: "add", id, address: id };
     }
-    // A witness that was taken out comes back.
+    // Add the witness back if it was removed.
     if (!servers.some(({ id }) => id === "w") && this.members.has("w") && !this.machines.get("w")!.isWiped)
       return { kind: "add", id: "w", address: "w", witness: true };
-    // A wiped server has to go first, since no other may be lost meanwhile.
+    // Remove a wiped server first, because the group cannot afford to lose another one until then.
     const wiped = voters.find((server) => this.machines.get(server.id)!.isWiped);
     const id = (wiped ?? this.#pick(voters))!.id;
     if (voters.length <= 3 && wiped === undefined) return { kind: "promote", id };
@@ -309,7 +309,7 @@ export class Chaos extends Group {
     leader.step({ type: "propose", entries });
   }
 
-  /** A read must see what any client could know of when it began. */
+  /** A read must see every write that any client could have seen when the read began. */
   read(member: Member): void {
     const ref = this.#nextRef();
     this.#reads.set(ref, this.#known);
@@ -368,7 +368,7 @@ export class Chaos extends Group {
     this.#leaders.set(term, member.id);
     for (let index = Math.max(1, raft.baseIndex); index <= this.#committedMax; index += 1) {
       const committed = this.#committed.get(index)!;
-      // One that was elected long ago may only now learn of it.
+      // A server may learn late that it won an old election, so only commits from earlier terms count.
       if (committed.inTerm < term)
         assert.equal(
           raft.termAt(index),
@@ -378,7 +378,7 @@ export class Chaos extends Group {
     }
   }
 
-  /** Log matching: an index and a term name one entry, and what is before it. */
+  /** Log matching: an index and a term identify one entry and all entries before it. */
   #checkLogMatching(entries: readonly Entry[], beforeTerm: number): void {
     let before = beforeTerm;
     for (const entry of entries) {
@@ -412,10 +412,10 @@ export class Chaos extends Group {
 
   // ------------------------------------------------------------------------------------------------ a run
 
-  /** Faults for a while, then none, and then the group must agree and go on. */
+  /** Injects faults for a while, then stops. The group must then converge and make progress. */
   play(faultyMs: number): void {
     const voters = 1 + this.random.below(5);
-    // Two servers are joined by a witness, and now and then four.
+    // A group of two always gets a witness, and a group of four sometimes does.
     const withWitness = voters % 2 === 0 && (voters === 2 || this.random.below(2) === 0);
     const ids = Array.from({ length: voters }, (_, i) => String.fromCharCode(97 + i));
     this.bootstrap(withWitness ? [...ids, "w"] : ids);
@@ -445,7 +445,7 @@ export class Chaos extends Group {
       const { leader } = this;
       if (leader === undefined || leader.raft.commitIndex !== leader.raft.lastIndex) return false;
       if (!leader.raft.canReadLocally(this.clockOf(leader)) && leader.raft.configuration.servers.length > 1) {
-        // After a transfer that failed only read index is left: a read must get through.
+        // After a failed transfer, reads can only use ReadIndex. They must still succeed.
         this.read(leader);
       }
       return leader.raft.progress.every(({ id }) => {
@@ -470,7 +470,7 @@ export class Chaos extends Group {
   }
 }
 
-/** Runs a seed; a failure says which, and shows the last of its trace. */
+/** Runs a seed. A failure names the seed and shows the end of its trace. */
 export function playSeed(seed: number, faultyMs: number): Chaos {
   const chaos = new Chaos(seed);
   try {

@@ -1,5 +1,5 @@
-// A group of Raft machines in memory: each with a disk that is as slow as the test likes, and with wires between them that
-// deliver what the test likes. The host's duties (src/raft/DESIGN.md) are carried out here in their plainest form.
+// A group of in-memory Raft machines. The test controls when disks write and which messages are delivered. This is a
+// minimal implementation of the host's duties (src/raft/DESIGN.md).
 import { Raft } from "../../src/raft/raft.ts";
 import { encodeConfiguration, makeConfiguration } from "../../src/raft/configuration.ts";
 import { RAFT_DEFAULTS, reconcileLog } from "../../src/raft/options.ts";
@@ -40,7 +40,7 @@ export function bootstrapEntry(configuration: Configuration): Entry {
   return { index: 1, term: 1, kind: "config", data: encodeConfiguration(configuration) };
 }
 
-/** What begins with a `w` is a witness. */
+/** Ids that start with `w` are witnesses. */
 export const isWitnessId = (id: string): boolean => id.startsWith("w");
 
 export function configurationOf(voters: readonly string[], nonVoters: readonly string[] = []): Configuration {
@@ -89,13 +89,13 @@ export class Member {
   disk: Disk;
   raft: Raft;
   isUp = true;
-  /** Writes that the disk has not done yet. */
+  /** Pending disk writes. */
   writes: Write[] = [];
   /** The last entry applied, and the hash of everything applied. */
   applied = 0;
   state = 0;
   boots = 0;
-  /** What the machine said that nobody has looked at. */
+  /** Effects that the test has not read yet. */
   readonly events: RaftEffect[] = [];
 
   constructor(group: Group, id: string, disk: Disk) {
@@ -168,10 +168,10 @@ export class Member {
     this.group.onApply(this, entry);
   }
 
-  /** Snapshots that have come, by index. */
+  /** Received snapshots, by index. */
   readonly received: Map<number, StoredSnapshot> = new Map();
 
-  /** The disk does the oldest write. */
+  /** Completes the oldest pending write. */
   write(): void {
     const write = this.writes.shift();
     if (write === undefined) return;
@@ -208,14 +208,14 @@ export class Member {
     for (const { to, message } of then) this.group.post(this.id, to, message);
   }
 
-  /** The disk is full: it does none of the writes under way. Compaction needs no room. */
+  /** Simulates a full disk: all pending writes fail, except compactions, which need no space. */
   refuseWrites(): void {
     const first = this.writes.find((write) => write.type !== "compact");
     this.writes = this.writes.filter((write) => write.type === "compact");
     if (first !== undefined) this.step({ type: "persist-refused", token: first.token });
   }
 
-  /** Stops without notice: what the disk has not done is lost. */
+  /** Crashes the server. Pending writes are lost. */
   crash(): void {
     this.isUp = false;
     this.writes = [];
@@ -253,10 +253,10 @@ export function hashEntry(state: number, entry: Entry): number {
 export class Group {
   now = 0;
   readonly members: Map<string, Member> = new Map();
-  /** Messages under way, oldest first. */
+  /** Messages in flight, oldest first. */
   wires: Wire[] = [];
   snapshots: SnapshotUnderWay[] = [];
-  /** Pairs `from>to` that nothing passes. */
+  /** Blocked links, as `from>to`. */
   readonly cuts: Set<string> = new Set();
   readonly timings: RaftTimings;
   readonly limits: RaftLimits;
@@ -272,7 +272,7 @@ export class Group {
     this.limits = { ...RAFT_DEFAULTS.limits, ...options.limits };
   }
 
-  /** Overridden by tests that watch. */
+  /** Hooks for tests to override. */
   onStep(_member: Member, _input: RaftInput, _effects: readonly RaftEffect[]): void {}
   onApply(_member: Member, _entry: Entry): void {}
   onStore(_member: Member, _entries: readonly Entry[], _beforeTerm: number): void {}
@@ -297,7 +297,7 @@ export class Group {
     return [...this.members.values()].filter((member) => member.isUp);
   }
 
-  /** The leader of the latest term that is up, if there is one. */
+  /** The running leader with the highest term, if any. */
   get leader(): Member | undefined {
     const leaders = this.up.filter((member) => member.raft.role === "leader");
     return leaders.sort((a, b) => b.raft.term - a.raft.term)[0];
@@ -325,7 +325,7 @@ export class Group {
     }
   }
 
-  /** Carries a snapshot over, or says that it could not. */
+  /** Delivers a snapshot, or reports that the transfer failed. */
   ship(snapshot: SnapshotUnderWay, ok = true): void {
     this.snapshots.splice(this.snapshots.indexOf(snapshot), 1);
     const { from, to, term, stored } = snapshot;
@@ -339,7 +339,7 @@ export class Group {
     if (sender.isUp) sender.step({ type: "snapshot-sent", peer: to, index: stored.point.index, ok: arrives });
   }
 
-  /** Writes, delivers and ships among these servers until nothing is left to do. Time stands still. */
+  /** Completes writes, messages and snapshots among these servers until they are idle. Time does not advance. */
   settle(ids: readonly string[] = [...this.members.keys()]): void {
     for (let turn = 0; turn < 10_000; turn += 1) {
       const writer = ids.map((id) => this.member(id)).find((member) => member.isUp && member.writes.length > 0);
@@ -359,7 +359,7 @@ export class Group {
     throw new Error("the group does not settle");
   }
 
-  /** Moves time to the next deadline of a server that is up, and gives it its timeout. False when nobody waits for time. */
+  /** Advances to the earliest deadline of a running server and fires it. Returns false if none is due by `untilMs`. */
   nextTimeout(untilMs: number): boolean {
     let next: Member | undefined;
     for (const member of this.up) {

@@ -1,4 +1,4 @@
-// One machine alone, for tests that play all the others by hand.
+// A single Raft machine, for tests that script all the other servers.
 import { RAFT_DEFAULTS } from "../../src/raft/options.ts";
 import { Raft } from "../../src/raft/raft.ts";
 import type {
@@ -21,23 +21,26 @@ export interface Alone {
   id?: string;
   /** Defaults to the voters a, b and c. */
   configuration?: Configuration;
-  /** The log: a configuration entry, then commands; empty: none at all. Defaults to one entry of term 1. */
+  /**
+   * The terms of the log's entries: a configuration entry, then commands. The default is one entry of term 1. An empty
+   * list gives an empty log.
+   */
   terms?: readonly number[];
   hardState?: HardState | null;
   snapshot?: SnapshotPoint;
   timings?: Partial<RaftTimings>;
   limits?: Partial<RaftLimits>;
-  /** False: its disk does nothing by itself, from the start. */
+  /** If false, writes wait for `write()`, including those at start-up. */
   writes?: boolean;
   seed?: number;
 }
 
-/** A machine, its clock, and what it has said. Its disk writes at once, unless `writes` is false. */
+/** A machine with its clock and its output. Writes complete immediately unless `writes` is false. */
 export class Machine {
   readonly raft: Raft;
   now = 1000;
   writes = true;
-  /** Tokens of writes that were not done at once. */
+  /** Pending writes. */
   readonly pending: Extract<RaftEffect, { type: "persist" | "install-snapshot" }>[] = [];
 
   constructor(options: Alone = {}) {
@@ -60,7 +63,7 @@ export class Machine {
     this.step({ type: "start" });
   }
 
-  /** Takes an input and returns all that follows from it, writes and what comes after them included. */
+  /** Applies an input and returns all its effects, including those that follow completed writes. */
   step(input: RaftInput): RaftEffect[] {
     const effects = this.raft.step(this.now, input);
     for (const effect of effects.slice()) {
@@ -76,7 +79,7 @@ export class Machine {
     return [...effects, ...effect.then.map(({ to, message }): RaftEffect => ({ type: "send", to, message }))];
   }
 
-  /** Does the oldest write that waits. */
+  /** Completes the oldest pending write. */
   write(): RaftEffect[] {
     return this.#done(this.pending.shift()!);
   }
@@ -95,7 +98,7 @@ export class Machine {
     return this.step({ type: "propose", entries });
   }
 
-  /** Makes it the leader of the next term by the votes of others; nobody has answered it yet. */
+  /** Elects the machine for the next term with these votes. No follower has replied to its entries yet. */
   lead(...voters: string[]): RaftEffect[] {
     this.now += 50;
     this.step({ type: "campaign" });
@@ -153,7 +156,7 @@ export function ok(index: number, fields: Partial<AppendResponse> = {}): AppendR
   };
 }
 
-/** Commands of these terms, from an index on. */
+/** Builds command entries with these terms, starting at index `from`. */
 export function commands(from: number, ...terms: number[]): Entry[] {
   return terms.map((term, i) => ({
     index: from + i,

@@ -1,8 +1,8 @@
-// The interpreter of transcripts (testdata/*.txt), after etcd's interaction tests: a command, a line of dashes, and the exact
-// output. `RAFT_REWRITE=1` writes the output anew; the difference is then to be read like code.
+// Runs transcripts (testdata/*.txt), modelled on etcd's interaction tests. Each block has a command, a line of dashes
+// and the exact output. `RAFT_REWRITE=1` regenerates the output. Review that diff as you would code.
 //
-// Servers live in a `Group`. Nothing happens by itself: time stands still but for `advance` and `timeout`, messages wait
-// until they are delivered, writes until the disk does them.
+// The servers form a `Group`, and nothing happens automatically. Commands such as `advance` and `timeout` move the
+// clock. Messages and writes wait until a command completes them.
 import type { ConfigurationChange, Entry, RaftEffect, RaftInput } from "../../src/raft/types.ts";
 import type { Member, Wire } from "./group.ts";
 import { bytes, configurationOf, diskOf, Group } from "./group.ts";
@@ -30,7 +30,7 @@ export class Transcript {
     const args = words.slice(1).filter((word) => !word.includes("="));
     this.#group.lines = [];
     if (name === "quiet") {
-      // quiet <command>: for what leads up to the scene
+      // quiet <command>: runs a setup command and hides its output
       this.run(words.slice(1).join(" "));
       return "ok";
     }
@@ -52,7 +52,8 @@ export class Transcript {
         return;
       }
       case "server": {
-        // server d voters=a,b,c terms=1,1,4 [term=7] [vote=a]: another server, with this log; without terms: with nothing
+        // server d voters=a,b,c terms=1,1,4 [term=7] [vote=a]: adds a server with this log, or without terms an empty
+        // one
         const terms = list(named.get("terms")).map(Number);
         const term = Number(named.get("term") ?? Math.max(...terms));
         const configuration = configurationOf(list(named.get("voters")));
@@ -70,7 +71,7 @@ export class Transcript {
         member().step({ type: "campaign" });
         return;
       case "timeout":
-        // timeout a [late=30]: time goes on to the server's deadline (and beyond it)
+        // timeout a [late=30]: advances to the server's deadline, plus `late`
         group.now = Math.max(group.now, member().raft.deadline!) + Number(named.get("late") ?? 0);
         this.#timeout(member(), named.has("late"));
         return;
@@ -92,7 +93,7 @@ export class Transcript {
         group.settle(args.length === 0 ? undefined : args);
         return;
       case "write":
-        // write a [count=1]: the disk does what is under way
+        // write a [count=1]: completes pending writes
         for (let left = Number(named.get("count") ?? member().writes.length); left > 0; left -= 1) member().write();
         return;
       case "disk-full":
@@ -137,7 +138,7 @@ export class Transcript {
         member().takeSnapshot();
         return;
       case "ship":
-        // ship [fail | twice]: the snapshots under way arrive, or do not, or arrive and are sent once more
+        // ship [fail | twice]: delivers the pending snapshots, fails them, or delivers them and queues a duplicate
         for (const snapshot of group.snapshots.slice()) {
           group.ship(snapshot, args[0] !== "fail");
           if (args[0] === "twice") group.snapshots.push(snapshot);
@@ -221,7 +222,7 @@ export class Transcript {
     return nth === undefined ? found : [found.at(Number(nth))!];
   }
 
-  /** A follower listens for a moment after its first timeout; that is skipped, but for one that comes late. */
+  /** A follower waits briefly after its first timeout. This skips that wait, unless the timeout is late. */
   #timeout(member: Member, isLate: boolean): void {
     const { role } = member.raft;
     member.step({ type: "timeout" });
@@ -280,7 +281,7 @@ function limitsOf(
   return numbers(named, { entries: "maxEntriesPerMessage", inflight: "maxInflight", trailing: "trailingEntries" });
 }
 
-/** Runs a transcript and returns it with the output that it really has. */
+/** Runs a transcript and returns it with its actual output. */
 export function runTranscript(text: string): string {
   const transcript = new Transcript();
   const blocks: string[] = [];

@@ -7,11 +7,11 @@ export const RECORDING: string = fileURLToPath(new URL("0.1.0-data.json.br", imp
 export interface Recording {
   /** By path in the data directory, in base64. */
   files: Record<string, string>;
-  /** By path of the request, as they came. */
+  /** The raw replies, by request path. */
   answers: Record<string, string>;
 }
 
-/** What the agent is started with: a snapshot after few entries, and a key for gossip, which is kept in a file. */
+/** The agent's settings: a low snapshot threshold, and a gossip key so that it writes a keyring file. */
 export const RECORDED_CONFIG: Record<string, unknown> = {
   node_id: "11111111-2222-3333-4444-555555555555",
   encrypt: "pUqJrVyVRj5jsiYEkM/tFQYfWyJIv4s3XkvDwy7Cu5s=",
@@ -19,7 +19,7 @@ export const RECORDED_CONFIG: Record<string, unknown> = {
   raft_snapshot_interval: "1s",
 };
 
-/** What is asked of it, and must be answered in the same way by every later version. */
+/** The recorded requests. Every later version must give the same answers. */
 export const ASKED: readonly string[] = [
   "/v1/kv/?recurse",
   "/v1/catalog/nodes",

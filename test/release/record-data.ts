@@ -1,8 +1,8 @@
-// Records what version 0.1.0 leaves in a data directory, and what it answers about it:
+// Records a data directory of version 0.1.0, and that version's answers about it:
 //
 //   node test/release/record-data.ts
 //
-// It was run once. The recording stays as it is: every later version must open it whole (data.node.test.ts).
+// This was run once. Do not change the recording: every later version must load all of it (data.node.test.ts).
 import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -70,7 +70,7 @@ await put("/v1/txn", [
   { KV: { Verb: "set", Key: "txn/a", Value: "YQ==" } },
   { Node: { Verb: "set", Node: { Node: "by-txn", Address: "192.0.2.8" } } },
 ]);
-// As after a power cut, and once more as after an orderly end.
+// Restart after a crash, then shut down cleanly, so that the data covers both.
 await agent.kill9();
 agent = await start();
 await put("/v1/kv/after", "a restart");

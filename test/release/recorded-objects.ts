@@ -1,5 +1,5 @@
-// What version 0.1.0 has written into the Durable Objects of a Worker, and what it answered then (0.1.0.objects.json.br, made by
-// scripts/record-objects.ts).
+// The Durable Object data that version 0.1.0 wrote, and its answers at the time. scripts/record-objects.ts recorded
+// them in 0.1.0.objects.json.br.
 import { readFileSync } from "node:fs";
 import { brotliDecompressSync } from "node:zlib";
 import type { SqlValue } from "../../runtimes/cloudflare/object-state.ts";
@@ -10,12 +10,12 @@ import type { Answer } from "./worker-data.ts";
 /** A column; bytes are base64. */
 export type RecordedValue = string | number | null | { readonly bytes: string };
 
-/** The tables of one object: how each was made, and its rows. */
+/** One object's tables, each with its CREATE statement and rows. */
 export type RecordedObject = Readonly<
   Record<string, { readonly sql: string; readonly rows: readonly (readonly RecordedValue[])[] }>
 >;
 
-/** The whole of it. */
+/** The complete recording. */
 export interface Recording {
   /** When the answers were given, epoch milliseconds. */
   readonly atMs: number;
@@ -30,7 +30,7 @@ export function recordedObjects(): Recording {
   return parseJson(brotliDecompressSync(file).toString()) as Recording;
 }
 
-/** An object's storage with what was recorded in it. */
+/** Creates a storage with an object's recorded data. */
 export function storageOf(object: RecordedObject): FakeStorage {
   const storage = new FakeStorage();
   for (const [name, { sql, rows }] of Object.entries(object)) {

@@ -1,5 +1,5 @@
-// Version 0.1.0 as it was released (commit 6d2ec94), for tests of both versions side by side: as a module, and as the `proconsul` command in
-// a process of its own. scripts/keep-release.ts made the file.
+// The released version 0.1.0 (commit 6d2ec94), as a module and as the `proconsul` command, for tests that run both
+// versions together. scripts/keep-release.ts created the file.
 import { createHash } from "node:crypto";
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -10,7 +10,7 @@ import type { decode, encode } from "../../src/codec/value.ts";
 import type { createAgent, OperationalError } from "../../src/index.ts";
 import type { StateStore } from "../../src/state/store.ts";
 
-/** What the module gives. Its classes are its own: an `OperationalError` of today's code is none of its. */
+/** The module's exports. It has its own classes, so `instanceof OperationalError` fails across versions. */
 export interface Release {
   readonly createAgent: typeof createAgent;
   readonly OperationalError: typeof OperationalError;
@@ -28,7 +28,7 @@ export function releasedTool(): string {
   const dir = join(tmpdir(), `proconsul-0.1.0-${name}`);
   const tool = join(dir, "cli.mjs");
   if (existsSync(tool)) return tool;
-  // Other test files may do the same at this moment: the folder appears whole, or not at all.
+  // Create the folder atomically, because other test files may be doing the same.
   const made = mkdtempSync(`${dir}-`);
   mkdirSync(made, { recursive: true });
   writeFileSync(join(made, "module.mjs"), brotliDecompressSync(compressed));

@@ -1,10 +1,10 @@
-// What the datacenters of a Worker can hold, a record of every kind, and the questions that show it: written by one version, and asked of
-// another.
+// Fills a Worker's datacenters with one record of every kind, and reads them back. Tests write with one version and
+// read with another.
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseJson } from "../../src/util/json.ts";
 
-/** A Worker, as its clients have it. */
+/** A Worker as its clients see it. */
 export interface Asked {
   fetch(path: string, init?: RequestInit): Promise<Response>;
 }
@@ -17,7 +17,7 @@ export const VARIABLES: Readonly<Record<string, string>> = {
     primary_datacenter: "dc1",
     limits: { txn_max_req_len: 4_000_000 },
     services: [{ name: "configured", port: 1, check: { id: "configured", ttl: "24h", status: "passing" } }],
-    // Nobody of that name is there: it makes the keys carry stamps.
+    // dc9 does not exist. The setting only makes the keys carry replication stamps.
     kv_replication: [{ from: "dc9", prefix: "both/", mode: "two-way" }],
   }),
 };
@@ -55,7 +55,7 @@ const CONFIG_ENTRIES: readonly object[] = [
   { Kind: "jwt-provider", Name: "j", JSONWebKeySet: { Local: { Filename: "/jwks" } } },
 ];
 
-/** A node that no agent speaks for, with all that a registration may say. */
+/** A node without an agent, with every registration field set. */
 const EXTERNAL = {
   Node: "external",
   ID: "40e4a748-2192-161a-0510-9bf59fe950b5",
@@ -146,7 +146,7 @@ export async function fill(worker: Asked, checked: string): Promise<void> {
   const template = { Type: "name_prefix_match", Regexp: "^any-(.*)$" };
   await put("/v1/query", { Name: "any-", Template: template, Service: { Service: "${match(1)}" } }, "POST");
   await put("/v1/operator/autopilot/configuration", { CleanupDeadServers: false, MaxTrailingLogs: 300 });
-  // Of several entries of the log, one is larger than a row of SQLite may be in production.
+  // This makes one log entry larger than production's SQLite row limit.
   const part = Buffer.from("x".repeat(400_000)).toString("base64");
   const parts = ["a", "b", "c"].map((key) => ({ KV: { Verb: "set", Key: `txn/${key}`, Value: part } }));
   await put("/v1/txn", parts);
@@ -154,7 +154,7 @@ export async function fill(worker: Asked, checked: string): Promise<void> {
   const shows = async (path: string, what: RegExp): Promise<void> => {
     const until = performance.now() + 60_000;
     for (let said = ""; !what.test(said); await sleep(100)) {
-      // Who federates and sleeps asks others when somebody wants to know how that stands.
+      // A sleeping federated datacenter contacts the others only when its status is requested.
       await (await worker.fetch("/v1/operator/replication?dc=dc2")).text();
       said = await (await worker.fetch(path)).text();
       assert.ok(performance.now() < until, `${path}: ${said}`);
@@ -168,7 +168,7 @@ export async function fill(worker: Asked, checked: string): Promise<void> {
 const SERVICES = ["consul", "web", "web-sidecar-proxy", "db", "mending", "configured", "leaf"];
 const KINDS = CONFIG_ENTRIES.map((entry) => (entry as { Kind: string }).Kind);
 
-/** What shows all of it. None of the answers changes by itself. */
+/** Requests that cover all the data. Their answers do not change over time. */
 const QUESTIONS: readonly string[] = [
   "/v1/kv/?keys",
   "/v1/kv/app/?recurse",
@@ -198,7 +198,7 @@ const QUESTIONS: readonly string[] = [
   "/dns-query?name=external.node.consul&type=TXT",
 ];
 
-/** What was asked, the status of the answer, and its body as it is read. */
+/** A request, with the status and parsed body of its reply. */
 export type Answer = readonly [question: string, status: number, body: unknown];
 
 /** The answers to these questions. */
@@ -212,7 +212,7 @@ export async function answers(worker: Asked, questions: readonly string[] = QUES
   return all;
 }
 
-/** What a version answered, another one answers too. */
+/** Asserts that this version gives the answers that another version gave. */
 export async function assertAnswers(worker: Asked, before: readonly Answer[]): Promise<void> {
   const now = await answers(
     worker,
@@ -221,7 +221,7 @@ export async function assertAnswers(worker: Asked, before: readonly Answer[]): P
   for (const [at, answer] of before.entries()) assertHolds(now[at], answer, answer[0]);
 }
 
-/** What was there is there, as it was. A later version may say more. */
+/** Asserts that all earlier values are unchanged. A later version may add fields. */
 function assertHolds(now: unknown, before: unknown, where: string): void {
   if (typeof before !== "object" || before === null) return assert.deepEqual(now, before, where);
   assert.ok(typeof now === "object" && now !== null, `${where}: ${String(now)}`);

@@ -1,5 +1,5 @@
-// Version 0.1.0 and this one on Cloudflare, in its local runtime: a Worker that is upgraded and taken back under its data, agents of either
-// version as clients of the other's datacenter, and objects of both versions in one Worker, as after a deployment.
+// Runs version 0.1.0 and this version together in workerd. Covers upgrading and rolling back a Worker with data, client
+// agents of one version in the other's datacenter, and mixed-version objects in one Worker, as after a deployment.
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync } from "node:fs";
 import { createServer } from "node:http";
@@ -133,7 +133,7 @@ test("the witness of two servers of 0.1.0 is upgraded on its data and taken back
   const words = ["-hcl", witness, "-hcl", 'autopilot { server_stabilization_time = "1s" }'];
   const group = await GroupProcesses.start(["node", "node"], { tool: releasedTool(), words });
   t.after(() => group.stop());
-  /** Waits until the loss of any one of the three would do no harm, and gives the id of the witness. */
+  /** Waits until the group can survive the loss of any of its three members. Returns the witness's id. */
   const whole = async (): Promise<string> => {
     let id = "";
     await until(

@@ -1,5 +1,4 @@
-// Two agents, or more, that call each other through sealed doors in one process, with a hand on their clocks and on every
-// message between them.
+// Agents that exchange sealed calls in one process. The test controls their clocks and can alter every message.
 import { cipher } from "../../runtimes/node/cipher.ts";
 import type { Peers } from "../../src/platform.ts";
 import { RefusalLog } from "../../src/rpc/refusal-log.ts";
@@ -13,10 +12,10 @@ export const KEY: Uint8Array = Uint8Array.from({ length: 32 }, (_, i) => i);
 export const OTHER_KEY: Uint8Array = Uint8Array.from({ length: 16 }, (_, i) => 200 - i);
 
 export type Door = (path: string, bytes: Uint8Array, from: string) => Promise<Uint8Array>;
-/** A message on its way; what comes back goes on. */
+/** Intercepts a message and returns the bytes to deliver. */
 export type Tamper = (message: Uint8Array) => Uint8Array;
 
-/** Clocks that only tests turn. */
+/** A manual clock. */
 export const clock: { nowMs: number } = { nowMs: 0 };
 
 export class SealedAgent {
@@ -62,14 +61,14 @@ export class SealedAgent {
   }
 }
 
-/** Carries calls to doors by name, and keeps what it carried. */
+/** Delivers calls to each `Door` by name, and records them. */
 export class Network {
   readonly doors: Map<string, Door> = new Map();
   readonly requests: Uint8Array[] = [];
   readonly replies: Uint8Array[] = [];
   onRequest: Tamper = (bytes) => bytes;
   onReply: Tamper = (bytes) => bytes;
-  /** What calls fail with on their way. */
+  /** If set, calls fail in transit with this error. */
   failure: OperationalError | null = null;
 
   readonly peers: Peers = {

@@ -1,4 +1,4 @@
-// Several whole agents in one process on one virtual clock, with a network between them that delays, loses and cuts. The
+// Runs several complete agents in one process on a virtual clock, over a network with delays, loss and partitions. The
 // same seed gives the same run. Time passes only in `advance`, `until` and `run`.
 //
 //   const cluster = await Cluster.start(3);
@@ -13,11 +13,11 @@
 //   const client = await cluster.join("client", "dc2");
 //   await cluster.run(first.fetch("GET", "/v1/kv/a?dc=dc2"));
 //   cluster.leaderOf("dc2"); await cluster.untilLeaders();
-//   cluster.cutLink("dc1", "dc2"); cluster.heal();                         // no word between any of their agents
+//   cluster.cutLink("dc1", "dc2"); cluster.heal();                         // no traffic between their agents
 //   cluster.linkMs.set("dc1 dc3", [40, 45]);                               // one way, in either direction
 //
-// A datacenter that is reached by one address alone: `cluster.gateways.set("https://edge.example", server)` has requests to that
-// address come in at the gateway of that server. `configOf` gives each agent settings of its own.
+// To reach a datacenter through one address, `cluster.gateways.set("https://edge.example", server)` routes requests for
+// that address to the gateway of that server. `configOf` gives each agent its own settings.
 import assert from "node:assert/strict";
 import { setImmediate } from "node:timers/promises";
 import type { AgentConfig } from "../../src/config/agent-config.ts";
@@ -32,21 +32,21 @@ import { readReply, type TestBody, testConfig, type TestReply, TestRequest } fro
 
 export interface ClusterOptions {
   seed?: number;
-  /** How long a call takes one way: from and to. */
+  /** The minimum and maximum one-way latency. */
   latencyMs?: readonly [number, number];
-  /** Further settings of every agent. */
+  /** Extra settings for all agents. */
   config?: Partial<AgentConfig>;
-  /** And of each. */
+  /** Extra settings for each agent. */
   configOf?: (node: Node) => Partial<AgentConfig>;
   raft?: Partial<AgentConfig["raft"]>;
-  /** What agents with an `encrypt` key seal with; another one for each node, such as none. */
+  /** Overrides the cipher that each node with an `encrypt` key uses, for example to remove it. */
   cipherOf?: (node: Node) => Platform["cipher"];
   migration?: AgentOptions["migration"];
   /** The archive of a server with a `backup` block. */
   archiveOf?: (node: Node) => ArchivePlace;
   /** Further parts of each agent's platform. */
   platformOf?: (node: Node) => Partial<Platform>;
-  /** How long the pool remembers who has failed. */
+  /** How long the pool remembers failed members. */
   reconnectTimeoutMs?: number;
 }
 
@@ -55,7 +55,7 @@ const PORT = 8300;
 const SERF_PORT = 8301;
 const WAN_PORT = 8302;
 const DATACENTER = "dc1";
-/** A leaf is a client that nobody can call. */
+/** A leaf is a client agent that accepts no incoming calls. */
 export type NodeKind = "server" | "client" | "leaf";
 
 const RETRY_JOIN_MS = 1000;
@@ -70,11 +70,11 @@ export class Cluster {
   /** The share of calls that arrive twice, the second time a while later. */
   doubling = 0;
   latencyMs: readonly [number, number];
-  /** How fast the bytes of a call go over, beside that. */
+  /** The bandwidth. Transfer time adds to the latency. */
   bytesPerMs: number = Number.POSITIVE_INFINITY;
-  /** How long a call takes one way between two datacenters, by their names in order with a blank between. */
+  /** The one-way latency between two datacenters. The key is their sorted names, separated by a space. */
   readonly linkMs: Map<string, readonly [number, number]> = new Map<string, readonly [number, number]>();
-  /** Who answers at an origin. */
+  /** The server behind each origin. */
   readonly gateways: Map<string, Node> = new Map();
   nowMs = 0;
   /** How many servers are to form a group (`bootstrap_expect`). */
@@ -82,7 +82,7 @@ export class Cluster {
   /** Calls delivered so far. */
   calls = 0;
   readonly #events = new Heap<() => void>();
-  /** Pairs of hosts that hear nothing of each other, `from>to`. */
+  /** Blocked links between hosts, as `from>to`. */
   readonly #cut = new Set<string>();
 
   constructor(options: ClusterOptions) {
@@ -100,7 +100,7 @@ export class Cluster {
     return cluster;
   }
 
-  /** Starts datacenters of `size` servers each, every one a group of its own, and waits until all know all. */
+  /** Starts one group of `size` servers per datacenter, and waits until all servers know each other. */
   static async federate(datacenters: readonly string[], size: number, options: ClusterOptions = {}): Promise<Cluster> {
     const cluster = new Cluster(options);
     for (const datacenter of datacenters) await cluster.start(datacenter, size);
@@ -137,7 +137,7 @@ export class Cluster {
     return node;
   }
 
-  /** Calls `event` at a time, events of one time in the order they were asked for. */
+  /** Schedules `event`. Events with the same time run in the order in which they were scheduled. */
   at(ms: number, event: () => void): void {
     this.#events.push(Math.max(ms, this.nowMs), event);
   }
@@ -146,7 +146,7 @@ export class Cluster {
     await this.#pass(this.nowMs + ms, () => false);
   }
 
-  /** Lets time pass until it holds. @throws after `maxMs` of virtual time. */
+  /** Advances time until the condition holds. @throws after `maxMs` of virtual time. */
   async until(condition: () => boolean, what: string, maxMs = 30_000): Promise<void> {
     await this.#pass(this.nowMs + maxMs, condition);
     assert.ok(condition(), `${what}: not within ${maxMs} ms`);
@@ -163,7 +163,7 @@ export class Cluster {
     return promise;
   }
 
-  /** Lets time pass until work on threads (gzip streams) has ended, which runs beside virtual time. */
+  /** Advances time until work on other threads, such as gzip streams, has finished in real time. */
   async beside<T>(work: Promise<T>): Promise<T> {
     const state = { ended: false };
     const end = (): void => {
@@ -179,7 +179,7 @@ export class Cluster {
     return this.nodes.filter(({ kind }) => kind === "server");
   }
 
-  /** The server that leads, if there is exactly one that says so and works. */
+  /** The leader, if exactly one server claims to lead and can serve reads. */
   get leader(): Node | null {
     const leaders = this.servers.filter(
       (node) => node.running?.agent.server.leading === true && node.running.agent.server.readable,
@@ -202,7 +202,7 @@ export class Cluster {
     return [...new Set(this.nodes.map(({ datacenter }) => datacenter))];
   }
 
-  /** The server that leads a datacenter, if there is exactly one that says so and works. */
+  /** A datacenter's leader, if exactly one of its servers claims to lead and can serve reads. */
   leaderOf(datacenter: string): Node | null {
     const leaders = this.serversOf(datacenter).filter(
       (node) => node.running?.agent.server.leading === true && node.running.agent.server.readable,
@@ -210,12 +210,12 @@ export class Cluster {
     return leaders.length === 1 ? (leaders[0] as Node) : null;
   }
 
-  /** Every datacenter has a leader. */
+  /** Waits until every datacenter has a leader. */
   async untilLeaders(): Promise<void> {
     await this.until(() => this.datacenters.every((name) => this.leaderOf(name) !== null), "a leader everywhere");
   }
 
-  /** Every running server holds every running server of all datacenters for alive. */
+  /** Waits until the running servers of all datacenters see each other as alive. */
   async untilFederated(maxMs = 120_000): Promise<void> {
     const running = this.servers.filter((node) => node.running !== null);
     const wanted = running
@@ -230,7 +230,7 @@ export class Cluster {
     await this.until(() => running.every((node) => known(node) === wanted), `all know ${wanted}`, maxMs);
   }
 
-  /** Every running server has applied all that any of them has, and holds the same. */
+  /** Waits until all running servers have the same applied index, and checks that their state matches. */
   async untilEqual(): Promise<void> {
     const running = (): Node[] => this.servers.filter((node) => node.running !== null);
     await this.until(
@@ -273,12 +273,12 @@ export class Cluster {
     for (const node of this.nodes) await node.crash();
   }
 
-  /** Carries a call to a host and port and its reply back, or loses either. */
+  /** Delivers a call to a host and port, and returns its reply. Either may be lost. */
   carry(sender: Node, address: string, path: string, bytes: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
     return new Promise((resolve, reject) => {
       const { life, host: from } = sender;
       const to = address.slice(0, address.lastIndexOf(":"));
-      // The answer to who crashed meanwhile goes nowhere.
+      // Drop the reply if the sender has crashed in the meantime.
       const alive = (then: () => void) => (): void => {
         if (sender.life === life) then();
       };
@@ -304,7 +304,7 @@ export class Cluster {
             void still?.peer(path, again, from);
           });
         }
-        // What is sent is what arrives, whatever the sender does with its bytes.
+        // Copy the bytes, because the sender may reuse its buffer.
         void target.peer(path, bytes.slice(), from).then((reply) => {
           if (this.#node(to)?.running !== target || this.#isLost(to, from)) return;
           this.at(
@@ -316,7 +316,7 @@ export class Cluster {
     });
   }
 
-  /** Carries a web request to a gateway and its answer back, or loses either. */
+  /** Delivers an HTTP request to a gateway, and returns its reply. Either may be lost. */
   async fetch(sender: Node, request: Request): Promise<Response> {
     const { origin, pathname } = new URL(request.url);
     const target = this.gateways.get(origin);
@@ -373,14 +373,14 @@ export class Cluster {
       this.#events.pop();
       this.nowMs = next.at;
       next.value();
-      // Promises run to rest before time goes on.
+      // Let promises settle before time advances.
       await setImmediate();
     }
     this.nowMs = untilMs;
   }
 }
 
-/** One agent: what survives a crash, and its present life. */
+/** One agent: the state that survives a crash, and its current run. */
 export class Node {
   readonly cluster: Cluster;
   readonly kind: NodeKind;
@@ -391,9 +391,9 @@ export class Node {
   readonly logs: LogEvent[] = [];
   log: MemoryLogStore = new MemoryLogStore();
   blobs: MemoryBlobs = new MemoryBlobs();
-  /** What an operator puts beside the log. */
+  /** Files that an operator places next to the log. */
   raftFiles: MemoryBlobs = new MemoryBlobs();
-  /** It may stop by itself; then with this exit code. */
+  /** Allows the agent to stop by itself. `stoppedWith` then holds its exit code. */
   mayStop = false;
   stoppedWith: number | null = null;
   running: RunningAgent | null = null;
@@ -412,7 +412,7 @@ export class Node {
     this.host = `10.0.${network}.${at + 1}`;
   }
 
-  /** Where a server takes calls, and where an agent takes those of the pool. */
+  /** The server's RPC address. The gossip address follows. */
   get address(): string {
     return `${this.host}:${PORT}`;
   }
@@ -434,7 +434,7 @@ export class Node {
     return this.datacenter !== this.cluster.datacenters[0] && this.cluster.serversOf(this.datacenter)[0] === this;
   }
 
-  /** @param group the first configuration of a new group; null joins later, or goes on with what is stored. */
+  /** @param group a new group's first configuration, or null to join later or resume from stored state. */
   async start(group: Configuration | null): Promise<void> {
     const { cluster } = this;
     const life = new LifePlatform(this, ++this.life);
@@ -465,7 +465,7 @@ export class Node {
           intervalMs: RETRY_JOIN_MS,
         },
         gossipWan: base.gossipWan === null ? null : { ...base.gossipWan, advertiseAddress: this.host, port: WAN_PORT },
-        // One server of each datacenter joins the first; the others are brought in by those that know them.
+        // One server per datacenter joins the first datacenter. Servers that know the others then bring them in.
         retryJoinWan: {
           ...base.retryJoinWan,
           addresses: this.#joinsWan
@@ -490,7 +490,7 @@ export class Node {
     running.wake();
   }
 
-  /** Ends the process at once: what is on disk stays. */
+  /** Simulates a crash. Data on disk survives. */
   async crash(): Promise<void> {
     const { running } = this;
     this.running = null;
@@ -498,14 +498,14 @@ export class Node {
     await running?.stop();
   }
 
-  /** Its disk is replaced by an empty one. */
+  /** Replaces the disk with an empty one. */
   wipe(): void {
     this.log = new MemoryLogStore();
     this.blobs = new MemoryBlobs();
     this.raftFiles = new MemoryBlobs();
   }
 
-  /** It gets another node id, as a server does whose data directory is new. */
+  /** Assigns a new node id, as a new data directory would. */
   renew(): void {
     this.id = `${this.id.slice(0, 9)}${String(Number(this.id.slice(9, 13)) + 1).padStart(4, "0")}${this.id.slice(13)}`;
   }
@@ -514,7 +514,7 @@ export class Node {
     return this.start(null);
   }
 
-  /** It is at another address from its next start on, as containers are. */
+  /** Changes the address for the next start, as happens with containers. */
   move(): void {
     this.host = this.host.replace(/^10\.0/, "10.1");
   }
@@ -523,12 +523,12 @@ export class Node {
     const { running } = this;
     if (running === null) return Promise.reject(new OperationalError("unreachable", `${this.name} is down`));
     const reply = readReply(running, new TestRequest(method, path, body, headers));
-    // Who crashed answers nothing.
+    // A crashed agent never replies.
     return reply.then((answer) => (this.running === running ? answer : NEVER));
   }
 }
 
-/** The platform of one life of a node: when that is over, nothing comes out of it any more. */
+/** The platform for one run of a node. It goes silent when that run ends. */
 class LifePlatform implements Platform {
   readonly log: MemoryLogStore;
   readonly blobs: MemoryBlobs;

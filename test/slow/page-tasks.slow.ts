@@ -78,7 +78,7 @@ test("page: the top bar marks a reading token, and keeps counting keys and locks
   await visitor.sees("Keys 10Locks 2", "header");
   await put(`session/destroy/${ID}`);
   await visitor.sees("Keys 9Locks 1", "header");
-  // One writable folder is enough not to be a reader.
+  // A token with one writable folder does not count as read-only.
   const reply = await fetch(`${scene.client.base}/v1/internal/ui/self?rights`, {
     headers: { "X-Consul-Token": scene.team.SecretID },
   });

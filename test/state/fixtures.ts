@@ -1,4 +1,4 @@
-// Builders of records and commands with everything at its default, for the tests of the store.
+// Builds records and commands with default values, for tests of the store.
 
 import type {
   CatalogRegister,
@@ -181,20 +181,20 @@ export const op = {
   }),
 };
 
-/** A store whose log the test writes: each command at the next index. */
+/** A store that applies each command at the next index. */
 export class Log {
   readonly store: StateStore = new StateStore();
   index = 1;
   apply(command: Command): Applied {
     return this.store.apply(++this.index, command);
   }
-  /** Applies, and gives the value; throws the refusal's message. */
+  /** Applies a command and returns its value. Throws if it is refused. */
   value(command: Command): CommandValue {
     const { result } = this.apply(command);
     if (!result.ok) throw new Error(`${result.error.code}: ${result.error.message}`);
     return result.value;
   }
-  /** Applies what must be refused, and gives the message. */
+  /** Applies a command that must be refused, and returns the message. */
   refusal(command: Command): string {
     const { result, changes, topics } = this.apply(command) as Applied & { result: CommandResult };
     if (result.ok) throw new Error("it was not refused");
@@ -215,7 +215,7 @@ export function random(seed: number): (n: number) => number {
   };
 }
 
-/** Freezes plain data all through, so that a write to it throws. Byte arrays cannot be frozen. */
+/** Deep-freezes plain data, so that a write to it throws. Byte arrays cannot be frozen. */
 export function freeze<T>(value: T): T {
   if (typeof value === "object" && value !== null && !(value instanceof Uint8Array) && !Object.isFrozen(value)) {
     Object.freeze(value);
@@ -224,7 +224,7 @@ export function freeze<T>(value: T): T {
   return value;
 }
 
-/** Text of any value, for comparing: sorted fields, bigints and bytes readable. */
+/** Serialises any value for comparison, with sorted fields and readable bigints and bytes. */
 export function canonical(value: unknown): string {
   return JSON.stringify(value, (_, inner: unknown) => {
     if (typeof inner === "bigint") return `${inner}n`;

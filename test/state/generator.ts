@@ -1,4 +1,4 @@
-// Random commands that a store may be given, of few names, so that they meet.
+// Generates random store commands. They use only a few names, so that they often affect the same records.
 import type { Command, TxnCatalogVerb, TxnKVVerb, TxnOperation } from "../../src/state/command.ts";
 import type { StateStore } from "../../src/state/store.ts";
 import { check, deregister, kv, node, op, query, register, service, session } from "./fixtures.ts";
@@ -33,12 +33,12 @@ export function pick<T>(next: Next, from: readonly T[]): T {
   return from[next(from.length)]!;
 }
 
-/** The name as somebody else would spell it. */
+/** Sometimes returns the name in upper case. */
 export function respelled(next: Next, name: string): string {
   return next(4) === 0 ? name.toUpperCase() : name;
 }
 
-/** Makes them, some to fit what the store holds. */
+/** Generates commands, some of them based on the store's current contents. */
 export class Generator {
   readonly next: Next;
   store: StateStore;
@@ -125,7 +125,7 @@ export class Generator {
     }
   }
 
-  /** A ModifyIndex that often fits. */
+  /** Returns a ModifyIndex that usually matches the record's. */
   index(existing: { ModifyIndex: number } | null): number {
     return this.next(3) === 0 ? this.next(4) : (existing?.ModifyIndex ?? 0);
   }
@@ -143,7 +143,7 @@ export class Generator {
   node(name: string): ReturnType<typeof node> {
     const { next } = this;
     return node(name, {
-      // Now and then an ID that another node has: a renaming, or a clash.
+      // Occasionally use another node's ID, which causes a rename or a conflict.
       ID: next(3) === 0 ? "" : `id-${next(8) === 0 ? pick(next, NODES) : name}`,
       Address: `10.0.0.${next(2)}`,
       Meta: next(3) === 0 ? { rack: String(next(2)) } : null,

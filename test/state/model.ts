@@ -1,5 +1,5 @@
-// The store told as simply as possible: plain maps, whole copies to take back, and full scans for every answer. It has no
-// index but the records' own. The random test holds the store against it.
+// The simplest possible model of the store: plain maps, full copies for rollback, and a full scan for every answer. It
+// tracks only the records' own indexes. The random test compares the store with it.
 
 import type { Command, TxnOperation, TxnOutcome, TxnResult, Unindexed } from "../../src/state/command.ts";
 import type {
@@ -36,13 +36,13 @@ function byId<T>(table: Map<string, T>): T[] {
   return [...table].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, record]) => record);
 }
 
-/** True when two records say the same but for their indexes. */
+/** True if two records are equal apart from their indexes. */
 function same(a: object, b: object): boolean {
   const bare = (record: object): string => canonical({ ...record, CreateIndex: 0, ModifyIndex: 0 });
   return bare(a) === bare(b);
 }
 
-/** The checks that a session hangs on. */
+/** The checks that a session depends on. */
 function bindings(session: Unindexed<Session>): string[] {
   return [...(session.Checks ?? []), ...(session.NodeChecks ?? [])];
 }
@@ -86,7 +86,7 @@ export class Model {
     return copy;
   }
 
-  /** Puts a record with its indexes, unless it says what is there. */
+  /** Stores a record and sets its indexes, unless it is unchanged. */
   #put<T extends { CreateIndex: number; ModifyIndex: number }>(
     table: Map<string, T>,
     at: string,
@@ -308,7 +308,7 @@ export class Model {
   #dropCheck(name: string, id: string): void {
     if (this.state.checks.delete(key(name, id))) this.#unbind(name, id);
   }
-  /** Ends the sessions that a check carried. */
+  /** Ends the sessions that depend on a check. */
   #unbind(name: string, id: string): void {
     for (const session of byId(this.state.sessions)) {
       if (low(session.Node) === low(name) && bindings(session).some((check) => low(check) === low(id))) {
@@ -347,7 +347,7 @@ export class Model {
   #endSession(id: string): void {
     this.#doomed.push(id);
   }
-  /** In the order of doom. */
+  /** Ends the marked sessions, in the order in which they were marked. */
   #endDoomed(): void {
     for (let id = this.#doomed.shift(); id !== undefined; id = this.#doomed.shift()) this.#end(id);
   }

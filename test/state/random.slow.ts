@@ -1,4 +1,4 @@
-// The store under random commands, held against the naive model: results, answers, indexes, wake-ups, changes,
+// Runs random commands on the store and on a naive model, and compares results, answers, indexes, wake-ups, changes,
 // snapshots and hashes. A failure names its seed and step.
 
 import assert from "node:assert/strict";
@@ -309,7 +309,7 @@ function questions(): Question[] {
   return list;
 }
 
-/** What each question's waiter knows. */
+/** The state of a blocking query on one question. */
 interface Waiting {
   question: Question;
   text: string;
@@ -325,7 +325,7 @@ class Shadow {
       const records = this.tables.get(table) ?? new Map<string, unknown>();
       this.tables.set(table, records);
       const known = records.get(key) ?? null;
-      // Derived rows are made anew by a restore: equal, not the same.
+      // A restore rebuilds derived rows, so they are equal but not identical.
       if (table === "service-names") assert.deepEqual(known, before, `${table} ${key}`);
       else assert.equal(known, before, `what was before is what the last change left: ${table} ${key}`);
       if (after === null) records.delete(key);
@@ -378,7 +378,7 @@ function run(seed: number, steps: number): void {
       for (const topic of topicsOf(change)) assert.ok(topics.includes(topic), `${where}: ${topic}`);
     }
     shadow.apply(changes);
-    // More changes than one may undo each other in a transaction.
+    // In a transaction, several changes may cancel each other out.
     const records = changes.filter(({ table }) => table !== "service-names").length;
     if (records < 2) assert.equal(store.hash() === hashBefore, records === 0, where);
     watches.notify(topics, index);
@@ -443,7 +443,7 @@ function run(seed: number, steps: number): void {
         `${where}: ${question.name}`,
       );
     }
-    // Go on with the restored one: it must behave as the first, and its records are others.
+    // Continue with the restored store. It must behave like the original, but its records are new objects.
     store = restored;
     generator.store = restored;
     shadow.tables.clear();

@@ -66,7 +66,7 @@ export interface TestReply {
   /** The value of a header, by its name in any case; null when absent. */
   header(name: string): string | null;
   /** The body; integers past 2^53 are bigints. */
-  // oxlint-disable-next-line typescript/no-explicit-any -- tests look into it as they like
+  // oxlint-disable-next-line typescript/no-explicit-any -- tests read arbitrary fields
   json(): any;
 }
 

@@ -45,7 +45,7 @@ export interface Answer {
   readonly headers: Headers;
   readonly text: string;
   /** The body; integers past 2^53 are bigints. */
-  // oxlint-disable-next-line typescript/no-explicit-any -- tests look into it as they like
+  // oxlint-disable-next-line typescript/no-explicit-any -- tests read arbitrary fields
   json(): any;
 }
 

@@ -1,11 +1,11 @@
-// Every route that takes `?index=`, with a path that can be asked for: made from the table of routes, so that a new route
-// is held to the wire rules from its first day.
+// A sample path for every route that accepts `?index=`. The list comes from the route table, so new routes are checked
+// against the wire rules automatically.
 import type { TestAgent } from "../support/agent.ts";
 import { routes } from "../../src/http/routes.ts";
 
 const NO_SUCH_ID = "00000000-0000-0000-0000-000000000000";
 
-/** What stands for `/*` where not just any name will do, by the whole path. */
+/** The value for `/*` in routes that do not accept an arbitrary name. */
 const TAILS = new Map([
   ["/v1/health/state/*", "any"],
   ["/v1/session/info/*", NO_SUCH_ID],
@@ -13,10 +13,10 @@ const TAILS = new Map([
   ["/v1/config/*", "service-defaults"],
 ]);
 
-/** Where Consul's blocking queries are documented. The routes of its web page have a contract of their own. */
+/** The areas for which Consul documents blocking queries. Its web UI routes follow different rules. */
 const AREAS = /^\/v1\/(?:kv|catalog|health|session|coordinate|query|config)(?:\/|$)/;
 
-/** Paths that read replicated state; names in them exist in no test. */
+/** Paths that read replicated state. No test creates the names in them. */
 export const blockingPaths: readonly string[] = [
   ...routes
     .filter(({ method, params, path }) => method === "GET" && params.includes("index") && AREAS.test(path))

@@ -1,4 +1,4 @@
-// A server that never comes to lead: its disk never says that what it must remember is durable.
+// A server that never becomes leader, because its disk never confirms a write.
 import { MemoryLogStore } from "../../src/host/memory-store.ts";
 import { startTestAgent, type TestAgent } from "../support/agent.ts";
 

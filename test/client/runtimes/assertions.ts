@@ -81,5 +81,5 @@ const assert = {
   },
 };
 
-// oxlint-disable-next-line import/no-default-export -- as the module that it stands for
+// oxlint-disable-next-line import/no-default-export -- matches the module that it replaces
 export default assert;

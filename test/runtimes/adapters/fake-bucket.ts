@@ -1,5 +1,5 @@
-// An object store on loopback that takes only what is signed as S3 wants it (Signature Version 4, in headers or in the URL), and says no as
-// S3 does. It reads requests as they come, and shares no code with what signs them.
+// An object store on loopback. It requires S3's Signature Version 4, in headers or in the URL, and returns S3's errors.
+// It checks the raw requests and shares no code with the signer.
 import { createHash, createHmac } from "node:crypto";
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
@@ -10,7 +10,7 @@ const SERVICE = `${REGION}/s3/aws4_request`;
 const AUTO = "auto/s3/aws4_request";
 const sha256 = (data: string | Buffer): string => createHash("sha256").update(data).digest("hex");
 
-/** Byte by byte, as Amazon's documentation has it. */
+/** Encodes byte by byte, as Amazon's documentation specifies. */
 const uriEncoded = (text: string, slashes: boolean): string =>
   Array.from(Buffer.from(text), (byte) => {
     const character = String.fromCharCode(byte);
@@ -18,14 +18,14 @@ const uriEncoded = (text: string, slashes: boolean): string =>
     return stays ? character : `%${byte.toString(16).toUpperCase().padStart(2, "0")}`;
   }).join("");
 
-/** Who may ask. */
+/** The accepted credentials. */
 export const KEYS = { id: "AKIDEXAMPLE", secret: "a/secret+key", token: "temporary/token==" };
 
 /** One bucket, `b`. */
 export class FakeBucket {
-  /** By their whole keys. */
+  /** Objects by full key. */
   readonly objects: Map<string, Buffer> = new Map();
-  /** Who may not list the bucket is told 403 of what is not there. */
+  /** Returns 403 for missing objects, as S3 does for callers that may not list the bucket. */
   hidesWhatIsMissing = false;
   readonly #server = createServer((request, response) => void this.#answer(request, response));
 
@@ -38,7 +38,7 @@ export class FakeBucket {
     return `http://127.0.0.1:${(this.#server.address() as AddressInfo).port}`;
   }
 
-  /** As a process has it that uses the bucket. */
+  /** The environment variables for a process that uses the bucket. */
   get environment(): Record<string, string> {
     return {
       AWS_ACCESS_KEY_ID: KEYS.id,
@@ -54,7 +54,7 @@ export class FakeBucket {
     this.#server.close();
   }
 
-  /** A URL that allows one method on one key to whoever has it. */
+  /** Returns a presigned URL for one method and key. */
   presigned(method: string, key: string): string {
     const time = new Date().toISOString().replaceAll(/[-:]|\.\d+/g, "");
     const query = new Map([
@@ -106,7 +106,7 @@ function signature(time: string, asked: string, service = SERVICE): string {
   return (key as Buffer).toString("hex");
 }
 
-/** Why a request is not let in; null when it is. */
+/** Returns the reason to refuse a request, or null if it is valid. */
 function refusal({ method = "", url = "", headers }: IncomingMessage, body: Buffer): string | null {
   const [path = "", search = ""] = url.split("?");
   const canonicalPath = uriEncoded(decodeURIComponent(path), true);

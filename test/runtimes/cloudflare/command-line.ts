@@ -1,5 +1,5 @@
-// The command line within the test's process. What an area of it asks of a Worker are answers, and a process for each of its 160 commands takes
-// half a minute of processor time; that the program starts is tested elsewhere.
+// Runs the command line inside the test process. Only the Worker's answers matter here, and a process for each of an
+// area's 160 commands would cost 30 s of CPU time. Other tests check that the program starts.
 import { spawn } from "node:child_process";
 import { resolve } from "node:path";
 import { type Ended } from "../../conformance/cli-step.ts";
@@ -11,7 +11,7 @@ import { VERSION } from "../../../src/version.ts";
 
 const io = nodeCliIo([], { version: VERSION, revision: "", buildDate: "" }, async () => 1);
 
-/** @param base the address of who is asked. @param dir where the command's files are. */
+/** @param base the agent's URL. @param dir the folder with the command's files. */
 export async function runHere(args: readonly string[], step: Step, base: string, dir: string): Promise<Ended> {
   const ended: Ended = { code: null, out: "", err: "" };
   const write = (chunk: string | Uint8Array): void => void (ended.out += Buffer.from(chunk).toString());
@@ -26,7 +26,7 @@ export async function runHere(args: readonly string[], step: Step, base: string,
     writeFile: (path, ...rest) => io.writeFile(resolve(dir, path), ...rest),
     stat: (path) => io.stat(resolve(dir, path)),
     spawn: (words, options) => spawnHeard(words, options, write),
-    // As a process of its own would: the next command has another connection.
+    // Do not reuse connections between commands, since separate processes would not.
     fetch: (url, init) => {
       const headers = new Headers(init?.headers);
       headers.set("connection", "close");

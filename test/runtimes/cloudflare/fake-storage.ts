@@ -1,11 +1,11 @@
-// An object's storage on `node:sqlite`, which all three runtimes have: what is written to it is tested without workerd.
+// Durable Object storage on `node:sqlite`, which all three runtimes have, for testing storage code without workerd.
 import { DatabaseSync, type SQLInputValue } from "node:sqlite";
 import type { ObjectStorage, SqlCursor, SqlStorage, SqlValue } from "../../../runtimes/cloudflare/object-state.ts";
 
-/** What production holds a row's value to; the local runtime lets twice as much pass. */
+/** The size limit of a value in production. The local runtime allows twice as much. */
 const VALUE_BYTES_MAX = 2_000_000;
 
-/** One object's storage, in memory: `reopened` is what a next instance finds. */
+/** One object's storage, in memory. */
 export class FakeStorage implements ObjectStorage {
   readonly database: DatabaseSync = new DatabaseSync(":memory:");
   readonly sql: SqlStorage;
@@ -75,7 +75,7 @@ export class FakeStorage implements ObjectStorage {
   }
 }
 
-/** BLOBs come as `ArrayBuffer`s there. */
+/** Cloudflare returns BLOBs as `ArrayBuffer`s. */
 function shownValue(value: unknown): SqlValue {
   return value instanceof Uint8Array ? (value.slice().buffer as ArrayBuffer) : (value as SqlValue);
 }

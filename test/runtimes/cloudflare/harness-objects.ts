@@ -1,4 +1,4 @@
-// Objects that can be told to end: what a test does to a datacenter from outside, and what in production the platform does.
+// Durable Objects that a test can evict or crash, as the platform does in production.
 import { CheckerObject as Checker } from "../../../runtimes/cloudflare/checker/checker-object.ts";
 import { DatacenterObject as Product } from "../../../runtimes/cloudflare/datacenter/datacenter-object.ts";
 import type { ObjectState, SqlStorage } from "../../../runtimes/cloudflare/object-state.ts";
@@ -7,11 +7,11 @@ import type { Environment } from "../../../runtimes/cloudflare/settings.ts";
 import { attach, attachmentOf, type SocketPurpose } from "../../../runtimes/cloudflare/datacenter/sockets.ts";
 import { ACL_MARK } from "../../../runtimes/cloudflare/acl-mark.ts";
 
-/** How often the classes below were made, and what the last one is to do, by datacenter: outlasts an instance, not the process. */
+/** The instance count of each datacenter, and the crash countdown. Both outlive an instance, but not the process. */
 const instances = new Map<string, number>();
 let crashAfter = Number.POSITIVE_INFINITY;
 
-/** Ends itself at `/test/evict`, and at the n-th statement after `/test/crash?after=n`. */
+/** Aborts on `/test/evict`, or at the n-th SQL statement after `/test/crash?after=n`. */
 export class DatacenterObject extends Product {
   readonly #state: ObjectState;
   readonly #made: number;
@@ -59,7 +59,7 @@ export class DatacenterObject extends Product {
   }
 }
 
-/** Says what it hears, how often that was, and what became of the other sockets of `?room=`. */
+/** Echoes messages with a count, and reports what happens to the other sockets in the same `?room=`. */
 const echo: SocketPurpose = {
   name: "echo",
   serves: (path) => path === "/test/echo",
@@ -80,7 +80,7 @@ const echo: SocketPurpose = {
   },
 };
 
-/** How often an alarm has gone off and was dealt with, by object. */
+/** The number of handled alarms, by object. */
 const rung = new Map<string, number>();
 
 function facade(state: ObjectState): ObjectState {
@@ -96,7 +96,7 @@ function facade(state: ObjectState): ObjectState {
   };
 }
 
-/** The storage, with the power cut in the middle of what is written. */
+/** Wraps the storage so that it can simulate a power cut in the middle of a write. */
 function watched(state: ObjectState): ObjectState["storage"] {
   const { storage } = state;
   const sql: SqlStorage = {
@@ -120,7 +120,7 @@ function watched(state: ObjectState): ObjectState["storage"] {
   };
 }
 
-/** A checker that can be ended, and rung when it is not due: what is asked of it comes with `x-test`. */
+/** A checker that tests can abort, or whose alarm they can fire early. The `x-test` header selects the action. */
 export class CheckerObject extends Checker {
   readonly #state: ObjectState;
 

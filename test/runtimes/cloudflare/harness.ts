@@ -1,4 +1,4 @@
-// The Worker with objects that tests can end (harness-objects.ts), loaded as the product's are.
+// The Worker with objects that tests can abort (harness-objects.ts). They are loaded like the real ones.
 import { checkerName } from "../../../runtimes/cloudflare/checker/checkers.ts";
 import worker from "../../../runtimes/cloudflare/index.ts";
 import { loadedObject, type ObjectClass } from "../../../runtimes/cloudflare/worker/lazy-object.ts";
@@ -10,7 +10,7 @@ const objects = (): Promise<typeof import("./harness-objects.ts")> => import("./
 export const DatacenterObject: ObjectClass = loadedObject(async () => (await objects()).DatacenterObject);
 export const CheckerObject: ObjectClass = loadedObject(async () => (await objects()).CheckerObject);
 
-/** `/test/checker?region=…&shard=…&do=…` is for a checker, all else for the product. */
+/** Routes `/test/checker?region=…&shard=…&do=…` to a checker, and everything else to the real Worker. */
 export default {
   fetch(request: Request, environment: Environment): Promise<Response> {
     const { pathname, searchParams } = new URL(request.url);

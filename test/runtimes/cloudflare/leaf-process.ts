@@ -1,5 +1,4 @@
-// An agent on a machine, in a process of its own, as a client of a Worker's datacenter: one that can be killed and started again
-// as the same node.
+// A client agent of a Worker's datacenter, in its own process. It can be killed and restarted as the same node.
 import { type ChildProcess, spawn } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -7,7 +6,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { childEnvironment, freePorts, type RuntimeName, toolCommand } from "../../conformance/agent-process.ts";
 
-/** What it is started with. */
+/** How to start the agent. */
 export interface LeafOptions {
   /** The Worker's address. */
   anchor: string;
@@ -15,12 +14,12 @@ export interface LeafOptions {
   node: string;
   dc: string;
   runtime?: RuntimeName;
-  /** The words that run the command of another version; that of this one when absent. */
+  /** The command that runs another version. The default is this version. */
   program?: readonly string[];
   config?: Record<string, unknown>;
 }
 
-/** Waits until `condition` holds. @throws Error that says what did not come about. */
+/** Waits until `condition` holds. @throws Error that names `what`, on timeout. */
 export async function until(what: string, condition: () => Promise<boolean>, forMs = 30_000): Promise<void> {
   const deadline = performance.now() + forMs;
   while (!(await condition().catch(() => false))) {
@@ -29,7 +28,7 @@ export async function until(what: string, condition: () => Promise<boolean>, for
   }
 }
 
-/** One node, whatever its process. */
+/** One node, across restarts of its process. */
 export class Leaf {
   readonly base: string;
   readonly dnsPort: number;
@@ -71,7 +70,7 @@ export class Leaf {
     return this.#log;
   }
 
-  /** Starts its process, and does not wait for anything. */
+  /** Starts the process without waiting for it. */
   launch(): void {
     const [program, ...words] = this.#words as [string, ...string[]];
     const child = spawn(program, words, { env: childEnvironment(), stdio: ["ignore", "pipe", "pipe"] });
@@ -81,7 +80,7 @@ export class Leaf {
     this.#child = child;
   }
 
-  /** Starts it, and waits until its interface answers what the datacenter knows. */
+  /** Starts the process and waits until its API reports the datacenter's leader. */
   async start(): Promise<void> {
     this.launch();
     await until("the agent is in", async () => (await this.json<string>("/v1/status/leader")) !== "").catch(
@@ -91,7 +90,7 @@ export class Leaf {
     );
   }
 
-  /** Ends its process, and gives the exit code. */
+  /** Stops the process and returns its exit code. */
   async end(signal: "SIGKILL" | "SIGTERM" | null = "SIGKILL"): Promise<number | null> {
     const child = this.#child;
     if (child === null) return null;

@@ -1,4 +1,4 @@
-// A Worker in workerd, made as wrangler would deploy it, for tests that ask it over HTTP.
+// Runs a Worker in workerd, built as wrangler would deploy it, for tests that call it over HTTP.
 import assert from "node:assert/strict";
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { createRequire } from "node:module";
@@ -12,7 +12,7 @@ import { madeOnce } from "../../support/built.ts";
 
 /** The Worker as it is deployed. */
 export const PRODUCT = "runtimes/cloudflare/index.ts";
-/** The same with an object that can be ended. */
+/** The same Worker, with objects that tests can abort. */
 export const HARNESS = "test/runtimes/cloudflare/harness.ts";
 
 /** The modules of a Worker by their names: index.js, and what it imports. */
@@ -37,7 +37,7 @@ export function codeIn(dir: string): WorkerCode {
   return Object.fromEntries(names.map((name) => [name, readFileSync(join(dir, name), "utf8")]));
 }
 
-/** The workerd that `wrangler dev` runs: miniflare by itself takes one that does not know all of wrangler.toml's flags yet. */
+/** Returns the workerd that `wrangler dev` uses. Miniflare's default does not support all flags in wrangler.toml. */
 export function workerd(): string {
   const ofWrangler = createRequire(createRequire(import.meta.url).resolve("wrangler/package.json"));
   return (ofWrangler("workerd") as { default: string }).default;
@@ -48,9 +48,9 @@ export interface LocalWorkerOptions {
   code: WorkerCode;
   /** Variables and secrets. */
   bindings?: Record<string, string>;
-  /** A folder that outlives it; one of its own, when absent. */
+  /** A storage folder that outlives the Worker. The default is a temporary one. */
   dir?: string;
-  /** One of its own, when absent. */
+  /** The default is a free port. */
   port?: number;
   /** Objects of these classes (`ReplicaObject`) run another version, as they may for minutes after a deployment. */
   others?: { code: WorkerCode; classes: readonly string[]; bindings?: Record<string, string> };
@@ -63,7 +63,7 @@ const CLASSES = {
   WITNESS: "WitnessObject",
 };
 
-/** One version of the Worker; objects of the classes that are elsewhere are those of "others". */
+/** Describes one version of the Worker. The classes in `elsewhere` are served by the script "others". */
 function workerOf(
   name: string,
   { "index.js": main = "", ...modules }: WorkerCode,
@@ -114,7 +114,7 @@ export class LocalWorker {
       workers.push(workerOf("others", others.code, { ...variables, ...others.bindings }, others.classes));
     const miniflare = new Miniflare({
       workers: workers as [WorkerOptions, ...WorkerOptions[]],
-      // Nothing is asked of Cloudflare: what its edge says of who asks is made up.
+      // Use fake `request.cf` data instead of fetching it from Cloudflare.
       cf: false,
       host: "127.0.0.1",
       port,
@@ -124,7 +124,10 @@ export class LocalWorker {
     return new LocalWorker(miniflare, url.origin, ownDir);
   }
 
-  /** Each request has a connection of its own: workerd closes one whose request it did not read whole, just as the next one takes it. */
+  /**
+   * Uses a new connection for each request. workerd closes a connection after a partly read request, and that can race
+   * with the next one.
+   */
   fetch(path: string, init: RequestInit = {}): Promise<Response> {
     const headers = new Headers(init.headers);
     headers.set("connection", "close");
@@ -148,12 +151,12 @@ export class LocalWorker {
     return (await this.#miniflare.getR2Bucket("BACKUP")) as unknown as BoundBucket;
   }
 
-  /** Ends the object at once, as an eviction does: the next request makes another one. */
+  /** Aborts the object, like an eviction. The next request creates a new instance. */
   async evict(): Promise<void> {
     await this.text("/test/evict").catch(() => "");
   }
 
-  /** Ends workerd; once, however often it is called. */
+  /** Stops workerd. It is safe to call this twice. */
   async stop(): Promise<void> {
     if (this.#isStopped) return;
     this.#isStopped = true;
@@ -162,14 +165,14 @@ export class LocalWorker {
   }
 }
 
-/** An object that nobody asks is put out of memory after ten seconds, by a look that comes when the machine has time for it. */
+/** An idle object is evicted after ten seconds, or later on a busy machine. */
 const ASLEEP_MS = 14_000;
 const LOOKS = 5;
 
 /**
- * Waits until an object has slept, and has woken for the look alone. Whoever looks keeps it awake, so looks are far apart.
- * @param instances how many there were of it, asked of itself
- * @param between what happens from one look to the next
+ * Waits until an object has slept and only this check has woken it. Each check keeps it awake, so they are far apart.
+ * @param instances asks the object for its instance count
+ * @param between runs between checks
  */
 export async function sleptThrough(
   instances: () => Promise<number>,

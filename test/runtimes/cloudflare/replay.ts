@@ -1,5 +1,5 @@
-// Replays the scenarios of the conformance suite against a Worker, an area a fresh datacenter, and says where its answers differ from
-// those of a real Consul beyond the differences that every runtime has.
+// Replays the conformance scenarios against a Worker, with a fresh datacenter for each area. Reports differences from a
+// real Consul's answers, other than those that all runtimes share.
 //
 //   node test/runtimes/cloudflare/replay.ts [--area kv,session] [--verbose]
 import { mkdtempSync, rmSync } from "node:fs";
@@ -14,10 +14,10 @@ import { areaNames, loadArea } from "../../conformance/scenario.ts";
 import { runHere } from "./command-line.ts";
 import { bundle, LocalWorker, type WorkerCode } from "./local-worker.ts";
 
-/** All but what waits for ACLs. DNS there is DNS over HTTPS, and the command has the Worker's address. */
+/** All areas except ACLs. DNS steps use DNS over HTTPS, and commands use the Worker's address. */
 export const AREAS: readonly string[] = areaNames().filter((name) => !isAclArea(name));
 
-/** What stands for ports that a Worker lacks: numbers that no answer has, since they are looked for in all of them. */
+/** Placeholders for ports that a Worker lacks. Ports are replaced in every answer, so these must not occur in any. */
 const NO_DNS = 64_998;
 const NO_WAN = 64_999;
 
@@ -47,7 +47,7 @@ export async function startWorker(code: WorkerCode, options: AgentProcessOptions
   };
 }
 
-/** The steps of an area; `code` is the Worker's. */
+/** Replays an area against a Worker that runs `code`. */
 export async function replayWorker(area: string, code: WorkerCode): Promise<Outcome[]> {
   return replayArea(await loadArea(area), [], (_command, options) => startWorker(code, options));
 }

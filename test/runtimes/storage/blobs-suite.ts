@@ -1,4 +1,4 @@
-// What every `Blobs` has to do, as tests: call `blobsSuite` with a way to open some. The contract is in `src/platform.ts`.
+// Contract tests for every `Blobs` implementation. The contract is in `src/platform.ts`.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Blobs } from "../../../src/platform.ts";
@@ -6,7 +6,7 @@ import { OperationalError } from "../../../src/types/error.ts";
 import { AssertionError } from "../../../src/util/assert.ts";
 
 export interface BlobsPlace {
-  /** The blobs that were left by those before. */
+  /** Opens the blobs, with any data that earlier instances left. */
   open(): Promise<Blobs>;
   remove(): Promise<void>;
 }
@@ -24,7 +24,7 @@ async function collect(pieces: AsyncIterable<Uint8Array>): Promise<Uint8Array> {
   return Buffer.concat(all);
 }
 
-/** Adds the tests, each with a place of its own. */
+/** Declares the tests, each with its own storage. */
 export function blobsSuite(name: string, makePlace: () => Promise<BlobsPlace>): void {
   const suiteTest = (title: string, run: (blobs: Blobs, place: BlobsPlace) => Promise<void>): void => {
     test(`${name}: ${title}`, async () => {
@@ -74,7 +74,7 @@ export function blobsSuite(name: string, makePlace: () => Promise<BlobsPlace>): 
     const reused = new Uint8Array(20_000);
     const all: Promise<void>[] = [];
     for (let i = 1; i <= 20; i += 1) {
-      // Earlier ones are the larger, so they would be the later ones to end.
+      // Earlier writes are larger, so they would finish last if writes were not ordered.
       const own = i === 20 ? bytes("last") : reused.subarray(0, 20_000 - i * 900);
       all.push(i % 7 === 0 ? blobs.delete("a") : blobs.write("a", own));
     }

@@ -1,8 +1,8 @@
-// A disk in memory that can lose power, fail, fill up and tear writes. It keeps apart what was written and what a sync
-// made durable: after `powerCut` there is what was durable and any part of the rest that one asks for.
+// An in-memory disk that can lose power, fail, fill up and tear writes. It tracks synced and unsynced data separately.
+// `powerCut` keeps the synced data, plus any unsynced changes that the test chooses.
 import type { FileSystem, OpenFile } from "../../../runtimes/node/storage/file-system.ts";
 
-/** One thing that was done and is not durable yet. Name changes are durable by their directory's sync. */
+/** An unsynced change. A name change becomes durable when its directory is synced. */
 export type Pending =
   | { kind: "write"; inode: number; position: number; bytes: Uint8Array }
   | { kind: "names"; directory: string; changes: [path: string, inode: number | null][] };
@@ -18,7 +18,7 @@ export type OperationKind =
   | "unlink"
   | "sync-directory";
 
-/** Told of every operation before it is done. It may throw, and for a write say how many bytes are taken. */
+/** Called before each operation. It may throw, or return how many bytes of a write succeed. */
 export type Interference = (kind: OperationKind, path: string, bytes: number) => number | void;
 
 export function diskError(code: string): Error {
@@ -32,7 +32,7 @@ export class FaultDisk implements FileSystem {
   after: ((kind: OperationKind, path: string) => void) | null = null;
   /** Syncs take a turn of the event loop. */
   isSlow: boolean = false;
-  /** The most bytes that all files may have. */
+  /** The limit on the total size of all files, in bytes. */
   capacity: number = Infinity;
   #files = new Map<number, Uint8Array<ArrayBuffer>>();
   #names = new Map<string, number>();
@@ -67,7 +67,7 @@ export class FaultDisk implements FileSystem {
     return this.powerCut(this.#pending);
   }
 
-  /** The disk as a killed process leaves it: everything that was written, durable or not as it is. */
+  /** The disk after the process is killed: all writes are visible, but unsynced ones are still not durable. */
   killed(): FaultDisk {
     const disk = new FaultDisk();
     disk.#nextInode = this.#nextInode;
@@ -79,7 +79,7 @@ export class FaultDisk implements FileSystem {
     return disk;
   }
 
-  /** The same after syncs that failed: the kernel shows what was written, and takes it for synced. */
+  /** The disk after a failed sync: the writes are visible, and the kernel wrongly treats them as synced. */
   forgetful(): FaultDisk {
     this.#pending = [];
     return this;
@@ -89,7 +89,7 @@ export class FaultDisk implements FileSystem {
     return [...this.#names.keys()].sort();
   }
 
-  /** A file's bytes, to be changed at will, or undefined. */
+  /** Returns a file's bytes, which the caller may modify, or undefined. */
   file(path: string): Uint8Array<ArrayBuffer> | undefined {
     const inode = this.#names.get(path);
     return inode === undefined ? undefined : this.#files.get(inode);
@@ -106,7 +106,7 @@ export class FaultDisk implements FileSystem {
     this.#settle();
   }
 
-  /** Makes all that there is durable. */
+  /** Makes everything durable. */
   #settle(): void {
     this.#durableNames = new Map(this.#names);
     this.#durableFiles = new Map();
@@ -127,7 +127,7 @@ export class FaultDisk implements FileSystem {
     this.#begin(mode === "create" ? "create" : "open", path);
     let inode = this.#names.get(path);
     if (mode === "create") {
-      // A new inode, also for a file that is there: the old content is of no interest to what is tested here.
+      // Use a new inode even if the file exists. Its old content does not matter to these tests.
       inode = this.#nextInode++;
       this.#files.set(inode, new Uint8Array(0));
       this.#rename([[path, inode]]);

@@ -1,5 +1,5 @@
-// The process that `kill-rounds.ts` kills: makes random calls on a log, from a given one on, and prints the number of each
-// when it is durable.
+// The process that `kill-rounds.ts` kills. It makes random calls on a log, starting at a given call number, and prints
+// each call's number once it is durable.
 import fs from "node:fs";
 import { openLogStore } from "../../../runtimes/node/storage/log-store.ts";
 import { callStore, RandomCalls, seeded } from "./log-model.ts";

@@ -1,5 +1,6 @@
-// Kills a process that writes a log, at random moments, and looks at what it left: every call that it had said was durable is
-// there, the others whole or not at all, in their order. `node test/runtimes/storage/kill-rounds.ts --rounds 1000`
+// Kills a process at random moments while it writes a log, then checks the log. Every acknowledged call must be there.
+// Later calls must be in order, and either complete or absent.
+// Run it with `node test/runtimes/storage/kill-rounds.ts --rounds 1000`.
 import { spawn } from "node:child_process";
 import fs from "node:fs";
 import { tmpdir } from "node:os";
@@ -15,20 +16,20 @@ export const KILL_OPTIONS: { segmentBytes: number; allocateBytes: number } = {
   segmentBytes: 65536,
   allocateBytes: 16384,
 };
-/** A log and its calls begin anew after so many rounds, since every process has to make up all calls from the first. */
+/** Start a new log after this many rounds, because each process must regenerate all calls from the first. */
 const ROUNDS_PER_LOG = 10;
-/** The most calls that a killed process can have made after the last that it spoke of. */
+/** The most calls that a killed process can have made after its last acknowledgement. */
 const AHEAD_MAX = 200;
 
 export interface KillCounts {
   rounds: number;
-  /** Calls that had been acknowledged, calls beyond them that were there all the same, and torn writes that were cut. */
+  /** Acknowledged calls, unacknowledged calls that survived anyway, and torn writes that were truncated. */
   acknowledged: number;
   beyond: number;
   torn: number;
 }
 
-/** @throws Error, with what is needed to see it again, at the first round that breaks the contract. */
+/** @throws Error at the first round that breaks the contract, with the details needed to reproduce it. */
 export async function runKillRounds(rounds: number, seed: number): Promise<KillCounts> {
   const random = seeded(seed);
   const counts: KillCounts = { rounds: 0, acknowledged: 0, beyond: 0, torn: 0 };
@@ -74,13 +75,13 @@ async function runLog(
   }
 }
 
-/** Runs a process until it has acknowledged so many calls, kills it at once, and returns the last that it acknowledged. */
+/** Kills a process as soon as it has acknowledged `count` calls. Returns the number of its last acknowledged call. */
 async function killAfter(dir: string, seed: number, done: number, count: number): Promise<number> {
   const file = fileURLToPath(new URL("kill-child.ts", import.meta.url));
   const runtime = "Deno" in globalThis ? ["run", "-A", "--no-check"] : [];
   const child = spawn(process.execPath, [...runtime, file, dir, String(seed), String(done)], {
     stdio: ["ignore", "pipe", "inherit"],
-    // Node starts four times as fast with what it compiled before.
+    // The compile cache makes Node start four times as fast.
     env: { ...process.env, NODE_COMPILE_CACHE: join(dir, "..", "compiled") },
   });
   let output = "";
@@ -93,7 +94,7 @@ async function killAfter(dir: string, seed: number, done: number, count: number)
   });
   const signal = await new Promise((resolve) => child.on("close", (_code, by) => resolve(by)));
   if (signal !== "SIGKILL") throw new Error(`the process ended by itself: seed ${seed}, after call ${done}, in ${dir}`);
-  // The kill may have come within a line.
+  // The kill may have cut off the last line.
   return Math.max(
     0,
     ...output

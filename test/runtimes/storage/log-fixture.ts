@@ -1,4 +1,4 @@
-// A log on a `FaultDisk`, small enough to try everything that can happen to it.
+// A log on a `FaultDisk`, small enough to test every possible fault.
 import assert from "node:assert/strict";
 import { type LogStoreOptions, openLogStore } from "../../../runtimes/node/storage/log-store.ts";
 import type { LoadedLog, LogStore } from "../../../src/platform.ts";
@@ -23,7 +23,7 @@ export async function openOn(
   }
 }
 
-/** Loads what is on the disk and, when that works, sees that one can write on: a log that was repaired has to be whole. */
+/** Loads the log and checks that it accepts a new entry, because a repaired log must be fully usable. */
 export async function loadAndGoOn(disk: FaultDisk, options: LogStoreOptions = {}): Promise<LoadedLog> {
   const { store, loaded } = await openOn(disk, options);
   const next = entry(loaded.base.index + loaded.entries.length + 1, 99, "goes on");
@@ -44,7 +44,7 @@ export async function makeCalls(disk: FaultDisk, calls: readonly Call[], options
   await store.close();
 }
 
-/** Text of that length that no part of is zero, and no two are alike. */
+/** Returns non-zero bytes in a pattern that depends on the seed. */
 export function filler(length: number, seed: number): Uint8Array<ArrayBuffer> {
   return Uint8Array.from({ length }, (_, i) => 1 + ((i * 31 + seed * 17 + ((i * seed) >> 3)) % 255));
 }

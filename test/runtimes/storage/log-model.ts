@@ -1,5 +1,5 @@
-// What a log store has to hold: a model to compare with, and a stream of random calls that follows from a seed alone, so
-// that a killed process and its judge agree on what was called.
+// A reference model of a log store, and a generator of random calls. The calls depend only on the seed, so the test
+// knows which calls a killed process made.
 import type { LoadedLog, LogBatch, LogStore } from "../../../src/platform.ts";
 import type { Entry, EntryKind } from "../../../src/raft/types.ts";
 
@@ -47,7 +47,7 @@ export function callStore(store: LogStore, call: Call): void | Promise<void> {
   return call.type === "compact" ? store.compact(call.index, call.term) : store.reset(call.index, call.term);
 }
 
-/** The whole of it as one string, for comparing. */
+/** Formats a whole log as one string, for comparison. */
 export function printLog({ hardState, base, entries }: LoadedLog): string {
   const lines = entries.map(
     ({ index, term, kind, data }) => `${index} ${term} ${kind} ${Buffer.from(data).toString("base64")}`,
@@ -84,7 +84,7 @@ export function seeded(seed: number): (below: number) => number {
 export interface CallOptions {
   /** The most bytes in an entry. */
   dataBytesMax: number;
-  /** One call in so many compacts, and one in so many resets. */
+  /** The average number of calls per compaction and per reset. */
   compactEvery: number;
   resetEvery: number;
 }
@@ -132,7 +132,7 @@ export class RandomCalls {
   #entry(index: number): Entry {
     const random = this.#random;
     const data = new Uint8Array(random(this.#options.dataBytesMax + 1));
-    // Often with long runs of zeros, which look like what was never written.
+    // Often leave the data as zeros, which look like unwritten space.
     if (random(3) > 0) {
       let x = random(2 ** 32);
       for (let i = 0; i < data.length; i += 1) {

@@ -1,18 +1,18 @@
-// What every `LogStore` has to do, as tests: call `logStoreSuite` with a way to open one. The contract is in `src/platform.ts`.
+// Contract tests for every `LogStore` implementation. The contract is in `src/platform.ts`.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { LoadedLog, LogStore } from "../../../src/platform.ts";
 import { AssertionError } from "../../../src/util/assert.ts";
 import { append, callStore, entry, LogModel, printLog, RandomCalls, seeded } from "./log-model.ts";
 
-/** One place where a log can be. */
+/** The storage for one log. */
 export interface LogPlace {
-  /** The store on what was left by the one before, which was closed. */
+  /** Opens a store on the data of the previous one, which has been closed. */
   open(): Promise<LogStore>;
   remove(): Promise<void>;
 }
 
-/** Adds the tests, each with a place of its own. */
+/** Declares the tests, each with its own storage. */
 export function logStoreSuite(name: string, makePlace: () => Promise<LogPlace>): void {
   const suiteTest = (title: string, run: (session: Session) => Promise<void>): void => {
     test(`${name}: ${title}`, { timeout: 60_000 }, async () => {
