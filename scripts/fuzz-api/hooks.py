@@ -23,7 +23,7 @@ def explained_errors(ctx, response, case):
 
 
 RANDOM = random.Random(0)
-COMMON_PARAMETERS = ("dc", "consistent", "index", "wait", "max_stale", "cas", "filter", "peer", "node-meta")
+COMMON_PARAMETERS = {"dc", "consistent", "index", "wait", "max_stale", "cas", "filter", "peer", "node-meta"}
 FIXED_NAMES = {"proxy-defaults": "global", "mesh": "mesh", "exported-services": "default"}
 
 
@@ -40,7 +40,11 @@ def graft(valid, generated):
 def make_plausible(case):
     """A wholly random request fails at its first check. This lets it reach the code behind that."""
     definition = case.operation.definition.raw
-    case.query = {name: value for name, value in (case.query or {}).items() if name not in COMMON_PARAMETERS}
+    dropped = COMMON_PARAMETERS - {each["name"] for each in definition["parameters"] if each.get("required")}
+    case.query = {name: value for name, value in (case.query or {}).items() if name not in dropped}
+    for name in ("at", "since", "until"):
+        if case.query.pop(name, None) is not None and case.path != "/v1/watch" and RANDOM.random() < 0.3:
+            case.query[name] = RANDOM.choice(["0s", "5s", "20"])
     for parameter in definition["parameters"]:
         if parameter["in"] == "path" and "example" in parameter and RANDOM.random() < 0.7:
             case.path_parameters[parameter["name"]] = parameter["example"]
@@ -54,7 +58,8 @@ def make_plausible(case):
 
 @schemathesis.hook
 def before_call(ctx, case, kwargs):
-    if RANDOM.random() < 0.7:
+    # The coverage phase varies one value at a time, and that value must arrive.
+    if case.meta.phase.name != "coverage" and RANDOM.random() < 0.7:
         make_plausible(case)
     if case.path == "/v1/watch":
         case.query = {**(case.query or {}), "once": "true"}

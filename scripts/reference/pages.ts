@@ -1,4 +1,5 @@
 // The generated pages of the manual.
+import { compatibilityPage } from "../compatibility/page.ts";
 import { openApiText } from "../openapi/document.ts";
 import { commandsPage } from "./commands.ts";
 import { configurationPage } from "./configuration.ts";
@@ -12,4 +13,5 @@ export const referencePages: Record<string, () => string | Promise<string>> = {
   "docs/reference/http.md": httpPage,
   "docs/reference/metrics.md": metricsPage,
   "src/http/openapi.json": openApiText,
+  "docs/compatibility.md": compatibilityPage,
 };
