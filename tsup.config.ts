@@ -27,10 +27,19 @@ export const libraryEntries: Record<string, string> = {
 /** The `proconsul` command, bundled with its dependencies. */
 export const commandEntry: Record<string, string> = { cli: "runtimes/cli.ts" };
 
+/** yaml's build for Node calls `require`, which fails inside an ES module bundle. */
+export const commandAliases: Record<string, string> = { yaml: "./node_modules/yaml/browser/index.js" };
+
 const builds: Options[] = [
   // The API uses `await using`. The banner supplies its types to programs whose tsconfig lacks them.
   { ...shared, entry: libraryEntries, dts: { banner: '/// <reference lib="esnext.disposable" />' } },
-  { ...shared, entry: commandEntry, noExternal: [/./], dts: false },
+  {
+    ...shared,
+    entry: commandEntry,
+    noExternal: [/./],
+    dts: false,
+    esbuildOptions: (options) => void (options.alias = commandAliases),
+  },
 ];
 
 export default builds;

@@ -35,7 +35,10 @@ export async function buildBinary(folder: string = join(root, "build")): Promise
     `--metafile=${metafile}`,
     `--outfile=${binary.executable}`,
   ];
-  execFileSync(BUN, ["build", "--compile", ...flags, "runtimes/cli.ts"], { cwd: root });
+  execFileSync(BUN, ["build", "--compile", ...flags, "runtimes/cli.ts"], {
+    cwd: root,
+    stdio: ["ignore", "ignore", "inherit"],
+  });
   const { inputs } = JSON.parse(readFileSync(metafile, "utf8")) as { inputs: object };
   rmSync(metafile);
   // The executable has its own copy of the source maps.

@@ -44,6 +44,14 @@ describe("package", () => {
     assert.ok(built.unpackedBytes < UNPACKED_BYTES_MAX, `${built.unpackedBytes} bytes`);
   });
 
+  test("package: every lazily loaded file can be imported", async () => {
+    const chunks = built.files.filter((path) => /-[A-Z\d]{8}\.js$/.test(path));
+    assert.ok(chunks.some((path) => path.startsWith("dist/k8s-")));
+    const program = chunks.map((path) => `await import("./node_modules/proconsul/${path}");`).join("");
+    const { code, err } = await runProgram(["node", "--input-type=module", "-e", program], built.dir);
+    assert.equal(code, 0, err);
+  });
+
   test("package: the installed command runs by its name", async () => {
     const { code, out } = await runProgram([join(built.dir, "node_modules/.bin/proconsul"), "version"], built.dir);
     assert.equal(code, 0);

@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { buildPage } from "../../scripts/page.ts";
+import { commandAliases } from "../../tsup.config.ts";
 
 const root = fileURLToPath(new URL("../../", import.meta.url));
 /** Names the folder to all processes of the run. */
@@ -17,6 +18,8 @@ export async function buildForAll(dir: string): Promise<void> {
   await buildPage();
   await build({
     entryPoints: [join(root, "runtimes/cli.ts")],
+    absWorkingDir: root,
+    alias: commandAliases,
     outdir: dir,
     outExtension: { ".js": ".mjs" },
     bundle: true,
