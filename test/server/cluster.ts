@@ -412,7 +412,7 @@ export class Node {
     this.host = `10.0.${network}.${at + 1}`;
   }
 
-  /** The server's RPC address. The gossip address follows. */
+  /** The server's RPC address. */
   get address(): string {
     return `${this.host}:${PORT}`;
   }

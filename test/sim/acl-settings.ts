@@ -6,7 +6,7 @@ import { pick } from "./streams.ts";
 /** Sent with every request. A `?token=` takes precedence. */
 export const MANAGEMENT_TOKEN = "11111111-2222-3333-4444-555555555555";
 
-/** What the seed chooses. */
+/** The settings that the seed chooses. */
 export interface AclSettings {
   /** For tokens, roles and policies. */
   ttlMs: number;

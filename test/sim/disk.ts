@@ -1,6 +1,6 @@
-// The simulated disk of one machine: a log and blobs that survive the process, as `LogStore` and `Blobs` of platform.ts
-// promise and no better. What was not synced may be gone after a crash, in whole batches from the end; a sync takes a
-// while, sometimes a long one; the disk may be full, or fail; and what is stored may turn out damaged when it is read.
+// A simulated disk, with a log and blobs that outlive the process. It gives only the guarantees of `LogStore` and
+// `Blobs` in platform.ts. A crash may drop unsynced batches from the end of the log. Syncs take time and may stall. The
+// disk may fill up or fail, and stored data may be corrupt when read.
 import { MemoryBlobs, MemoryLogStore } from "../../src/host/memory-store.ts";
 import type { BlobWriter, Blobs, LoadedLog, LogBatch, LogStore } from "../../src/platform.ts";
 import type { HardState } from "../../src/raft/types.ts";
@@ -10,7 +10,7 @@ import type { Random } from "../../src/util/random.ts";
 import type { EventQueue } from "./event-queue.ts";
 import { between, chance } from "./streams.ts";
 
-/** A log that can be looked into without a promise: what would survive a power cut now. */
+/** The part of the log that would survive a power cut now. It can be inspected synchronously. */
 export class DurableLog extends MemoryLogStore {
   hardState: HardState | null = null;
   baseIndex = 0;
@@ -50,42 +50,42 @@ export class DurableLog extends MemoryLogStore {
   }
 }
 
-/** One call of the log that is not durable yet. */
+/** A log operation that is not durable yet. */
 interface Operation {
   readonly hasEntries: boolean;
-  /** Entries and records in it: more than one can be torn. */
+  /** The number of entries and records. A batch with more than one can be torn. */
   readonly size: number;
   apply(store: MemoryLogStore): void;
   resolve(): void;
   reject(error: OperationalError): void;
 }
 
-/** What the disk is made with. */
+/** The disk's dependencies and settings. */
 export interface DiskOptions {
   readonly events: EventQueue;
   readonly random: Random;
-  /** How long a sync takes: from and to. */
+  /** The minimum and maximum sync time. */
   readonly syncMs: readonly [number, number];
   fired(kind: string): void;
 }
 
-/** How long blobs take. */
+/** The minimum and maximum time of a blob operation. */
 const BLOB_MS: readonly [number, number] = [0.1, 2];
-/** How soon a sync that was held up goes on when the stall is over. */
+/** How often a stalled sync checks whether it can continue. */
 const STALL_LOOK_MS = 50;
 
-/** What the disk does wrong at the moment. */
+/** The disk's active faults. */
 interface DiskFaults {
   /** Every sync takes this much longer. */
   slowMs: number;
-  /** No sync ends before. */
+  /** No sync completes before this time. */
   stallUntilMs: number;
   full: boolean;
   /** The next sync fails. */
   failsNextSync: boolean;
   /** Snapshots cannot be written. */
   refusesBlobs: boolean;
-  /** What was not synced is lost at a crash; else the crash leaves it. */
+  /** Whether a crash can lose unsynced writes. */
   loses: boolean;
 }
 
@@ -100,9 +100,9 @@ const healthy = (): DiskFaults => ({
 
 export class SimDisk {
   faults: DiskFaults = healthy();
-  /** What `load` says when the log is read; null when it is whole. */
+  /** The corruption that `load` reports, or null if the log is intact. */
   damage: string | null = null;
-  /** A blob was lost or damaged: that may or may not be in the way of the next start. */
+  /** A blob was lost or damaged, which may prevent the next start. */
   isSuspect = false;
   /** Everything is gone, and the server does not know. */
   isWiped = false;
@@ -111,23 +111,23 @@ export class SimDisk {
   readonly #options: DiskOptions;
   #log = new DurableLog();
   #blobs = new MemoryBlobs();
-  /** Under way: synced together, and what waits for the next sync. */
+  /** The operations in the current sync, and those waiting for the next. */
   #flight: Operation[] = [];
   #waiting: Operation[] = [];
-  /** After a failed sync nothing more is written in this life. */
+  /** After a failed sync, all writes fail until the process restarts. */
   #failure: OperationalError | null = null;
 
   constructor(options: DiskOptions) {
     this.#options = options;
   }
 
-  /** The stores of one life; `run` lets something happen in it, if it is not over. */
+  /** Opens the stores for one run of the process. `run` invokes a callback unless that run has ended. */
   open(run: (then: () => void) => void): { log: LogStore; blobs: Blobs } {
     this.#failure = null;
     return { log: new LifeLog(this, run), blobs: new LifeBlobs(this, run) };
   }
 
-  /** What is durable of the log. */
+  /** The durable part of the log. */
   get durable(): DurableLog {
     return this.#log;
   }
@@ -137,17 +137,17 @@ export class SimDisk {
     return this.#flight.length > 0;
   }
 
-  /** An error of the storage is no surprise in this life. */
+  /** True if a storage error is expected in this run. */
   get isExcused(): boolean {
     return this.#failure !== null || this.isLost;
   }
 
-  /** Something that was durable is gone: only a new beginning helps. */
+  /** True if durable data was lost, so that the server must be replaced. */
   get isLost(): boolean {
     return this.damage !== null || this.isSuspect || this.isWiped;
   }
 
-  /** The process dies, or the power goes: what was not synced is lost from some batch on. */
+  /** Simulates a crash or power cut. Unsynced batches are lost from a random point onwards. */
   crash(): void {
     const { random, fired } = this.#options;
     const unsynced = [...this.#flight, ...this.#waiting];
@@ -159,11 +159,11 @@ export class SimDisk {
     for (const operation of unsynced.slice(0, kept)) operation.apply(this.#log);
     if (kept === unsynced.length) return;
     fired("disk-lost-writes");
-    // A batch of several records of which only some were written: none of it is there.
+    // A partly written batch is discarded entirely.
     if ((unsynced[kept] as Operation).size > 1) fired("disk-torn-batch");
   }
 
-  /** Everything is gone. */
+  /** Erases the disk. */
   wipe(): void {
     this.crash();
     this.#log = new DurableLog();
@@ -182,7 +182,7 @@ export class SimDisk {
     return this.#blobs.list("snapshots/");
   }
 
-  /** A blob is found to hold something else, or nothing. */
+  /** Corrupts or truncates a blob. */
   async misdirect(name: string, random: Random): Promise<void> {
     const bytes = await this.#blobs.read(name);
     if (bytes === null) return;
@@ -232,7 +232,7 @@ export class SimDisk {
     const { events, random, syncMs } = this.#options;
     this.#flight = this.#waiting;
     this.#waiting = [];
-    // A stall that is ended lets go what it holds up.
+    // Poll, so that the sync resumes if the stall is lifted early.
     const end = (): void => {
       if (events.now < this.faults.stallUntilMs) events.after(STALL_LOOK_MS, end);
       else run(() => this.#synced(run));
@@ -253,7 +253,7 @@ export class SimDisk {
       this.#rejectAll([...flight, ...this.#waiting], this.#failure);
       return;
     }
-    // What is no entry takes from the reserve.
+    // Writes without entries use the reserved space.
     if (this.faults.full && flight.some(({ hasEntries }) => hasEntries)) {
       fired("disk-full");
       const rejected = [...flight, ...this.#waiting];
@@ -270,7 +270,7 @@ export class SimDisk {
     for (const operation of operations) operation.reject(error);
   }
 
-  /** Does something with the blobs after a while. */
+  /** Runs a blob operation after a delay. */
   blob<T>(run: (then: () => void) => void, isWrite: boolean, use: (blobs: MemoryBlobs) => Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => {
       this.#options.events.after(between(this.#options.random, ...BLOB_MS), () =>

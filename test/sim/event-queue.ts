@@ -1,5 +1,5 @@
-// The virtual time of a simulation: events ordered by time, and of one time in the order in which they were asked for.
-// Nothing happens but events, and between two of them promises run to rest, so a run is a function of its events alone.
+// The simulation's virtual time. Events run in time order, and ties run in the order in which they were scheduled.
+// Promises settle between events and nothing else happens, so the events alone determine a run.
 import process from "node:process";
 import { Heap, type HeapEntry } from "../../src/util/heap.ts";
 
@@ -8,16 +8,14 @@ export type EventHandle = HeapEntry<() => void>;
 
 const { nextTick } = process;
 
-/**
- * Calls `then` when every promise that can go on without an event has done so: as `rest`, without promises of its own.
- */
+/** The callback form of `rest`, which creates no promises. */
 export function whenRested(then: () => void): void {
   queueMicrotask(() => nextTick(then));
 }
 
 /**
- * Resolves when every promise that can go on without an event has done so. The queue of `nextTick` is looked at when that of
- * the microtasks is empty, on Node, Bun and Deno alike, and costs a fifth of a turn of the event loop.
+ * Resolves once all pending microtasks have run. Node, Bun and Deno all process `nextTick` after the microtask queue is
+ * empty, at a fifth of the cost of an event loop turn.
  */
 export function rest(): Promise<void> {
   return new Promise((resolve) => nextTick(resolve));
@@ -30,7 +28,7 @@ export class EventQueue {
   count = 0;
   readonly #heap = new Heap<() => void>();
 
-  /** Calls `event` at a time; one that has passed means now. */
+  /** Schedules `event`. A time in the past means now. */
   at(ms: number, event: () => void): EventHandle {
     return this.#heap.push(ms > this.now ? ms : this.now, event);
   }
@@ -52,7 +50,7 @@ export class EventQueue {
     return this.#heap.peek()?.at ?? Number.POSITIVE_INFINITY;
   }
 
-  /** Turns the clock to the next event and lets it happen. False when there is none until `untilMs`. */
+  /** Advances to the next event and runs it. Returns false if none is due by `untilMs`. */
   step(untilMs: number): boolean {
     const next = this.#heap.peek();
     if (next === undefined || next.at > untilMs) return false;

@@ -35,7 +35,7 @@ function placesToGuard(): { owner: Owner; name: string; what: string }[] {
 
 const RealDate = Date;
 
-/** `new Date(ms)` and its like stay; `new Date()` reads the clock. */
+/** Allows `new Date(ms)` and similar, but not `new Date()`, which reads the clock. */
 class GuardedDate extends RealDate {
   constructor(...of: unknown[]) {
     if (of.length === 0) refuse("new Date()")();
@@ -44,8 +44,8 @@ class GuardedDate extends RealDate {
 }
 
 /**
- * Guards the globals until the returned function is called. Errors have no stack meanwhile unless it is asked for: faults make thousands of
- * them, and a stack is most of what one costs.
+ * Guards the globals until the returned function is called. Stack traces are off unless requested, because faults
+ * create thousands of errors and the stack is most of their cost.
  */
 export function guardGlobals(hasStacks = false): () => void {
   const guarded: Guarded[] = [];

@@ -220,7 +220,7 @@ test("linearizability: small histories of a lock", () => {
 const add = (element: string): ListOperation => ({ kind: "append", element });
 const all = (...elements: string[]): ListOperation => ({ kind: "read", elements });
 
-/** What a list and a set say of the same history. */
+/** Histories, with their expected verdicts as a list and as a set. */
 const lists: readonly [string, boolean, boolean, readonly Call<ListOperation>[]][] = [
   ["added, then read", true, true, [call(0, 1, add("a")), call(2, 3, all("a"))]],
   ["an acknowledged element is lost", false, false, [call(0, 1, add("a")), call(2, 3, all())]],
@@ -267,7 +267,7 @@ test("linearizability: small histories of lists and sets", () => {
   }
 });
 
-/** A history of a right register: each operation takes effect at a moment between its call and its return. */
+/** Generates a valid register history: each operation takes effect between its call and its return. */
 function rightHistory(random: Random, length: number, unknownIn = 12): Call[] {
   const moments = Array.from({ length }, (_, i) => i * 10).map((at) => ({
     at,
@@ -318,7 +318,7 @@ test("linearizability: long right histories with operations that were never answ
   }
 });
 
-/** Tries every order of every choice of the operations that were never answered. */
+/** Tries every order, with every subset of the unanswered operations. */
 function bruteForce<S, O>(model: Model<S, O>, history: readonly Call<O>[]): boolean {
   const extend = (state: S, rest: readonly Call<O>[]): boolean => {
     if (rest.every(({ returnedMs }) => returnedMs === null)) return true;
@@ -341,14 +341,14 @@ function randomHistory<O>(random: Random, length: number, operation: () => O): C
   });
 }
 
-/** Compares with the oracle and tells how many of the histories were right. */
+/** Compares the search with the oracle, and returns how many histories were linearizable. */
 function compare<S, O>(model: Model<S, O>, count: number, operation: (random: Random) => () => O): number {
   let right = 0;
   for (let seed = 1; seed <= count; seed += 1) {
     const random = new Random(seed);
     const history = randomHistory(random, 2 + random.below(5), operation(random));
     const expected = bruteForce(model, history);
-    // In small portions, so that the search is interrupted everywhere.
+    // Run one step at a time, to test resuming at every point.
     const search = new Search(model, history);
     let verdict = search.run(1);
     while (verdict === null) verdict = search.run(1);
@@ -433,7 +433,7 @@ test("linearizability: lists and sets as every order tells", () => {
   }
 });
 
-/** Reads now and then see the value before the present one; a history in which one did so too late is wrong. */
+/** Reads occasionally return the previous value, which makes the history invalid. */
 test("linearizability: a register that gives old values is found out", () => {
   let wrong = 0;
   for (let seed = 1; seed <= 300; seed += 1) {
@@ -441,7 +441,7 @@ test("linearizability: a register that gives old values is found out", () => {
     let [value, before]: [string | null, string | null] = [null, null];
     let isWrong = false;
     const history = Array.from({ length: 60 }, (_, i): Call => {
-      // One after the other, so that every old value is one too late.
+      // The operations do not overlap, so every stale value is a violation.
       const at = i * 10;
       if (random.below(3) === 0) {
         [value, before] = [`v${i}`, value];
@@ -458,7 +458,7 @@ test("linearizability: a register that gives old values is found out", () => {
 });
 
 test("linearizability: one wrong key is found though another one takes for ever", () => {
-  // A value that cannot be, after many writes of which any order is possible and none was answered.
+  // An impossible read after many unanswered writes, which could have happened in any order.
   const endless: Call[] = Array.from({ length: 40 }, (_, i) => call(i, null, put(`v${i}`)));
   endless.push(call(100, 101, get("never")));
   const wrong: Call[] = [

@@ -1,34 +1,34 @@
-// Is a history of operations linearizable? The search of Wing and Gong ("Testing and Verifying Concurrent Objects", 1993)
-// with Lowe's memory of what was seen ("Testing for linearizability", 2017): find an order in which each operation takes
-// effect between its call and its return. An operation whose outcome is unknown may take effect at any time after its
-// call, or never. What is remembered is the set of operations done together with the state that they left.
+// Checks whether a history is linearizable. It uses the search of Wing and Gong ("Testing and Verifying Concurrent
+// Objects", 1993) with Lowe's memoisation ("Testing for linearizability", 2017) to find an order in which each
+// operation takes effect between its call and its return. An operation with an unknown outcome may take effect at any
+// time after its call, or never. The memo key is the set of placed operations and the resulting state.
 //
-// Independent objects (keys) are searches of their own, and `checkAll` gives them growing budgets in turn, so that one
-// wrong key is found although another one would take for ever. More models are in models.ts.
+// Each independent object (key) has its own search. `checkAll` runs them in turn with growing budgets, so that an
+// endless search for one key cannot hide a violation in another. More models are in models.ts.
 
-/** What a kind of object does. */
+/** The sequential behaviour of one kind of object. */
 export interface Model<S, O> {
   readonly initial: S;
   /**
-   * The states that the operation may leave behind: none when it cannot have gone as it was answered. With `isKnown`
-   * false no answer came, and what the operation says of its result counts for nothing.
+   * Returns the possible states after the operation, or none if its result is impossible. If `isKnown` is false, no
+   * reply came and the result must be ignored.
    */
   step(state: S, operation: O, isKnown: boolean): readonly S[];
-  /** True when the operation, answered as it was, changed nothing whenever it took effect. */
+  /** True if the operation, given its result, cannot have changed the state. */
   isRead(operation: O): boolean;
-  /** Equal for equal states, different for others. */
+  /** A string that uniquely identifies a state. */
   key(state: S): string;
 }
 
 /** One operation of a history. */
 export interface Call<O = Operation> {
   operation: O;
-  /** When it was called, and when its answer came, in any count that orders; null when none did: its outcome is unknown. */
+  /** The call and return times, in any increasing unit. A null return time means that the outcome is unknown. */
   calledMs: number;
   returnedMs: number | null;
 }
 
-/** What was asked of a register: absent is null. `cas` replaces `expected` by `value`; `ok` says whether it did. */
+/** A register operation. Null means absent. `cas` replaces `expected` with `value`, and `ok` says whether it did. */
 export type Operation =
   | { kind: "put"; value: string }
   | { kind: "delete" }
@@ -37,27 +37,27 @@ export type Operation =
   /** Deletes `expected`; `ok` also when there is nothing to delete. */
   | { kind: "delete-cas"; expected: string; ok: boolean };
 
-/** Null: the budget was not enough to tell. */
+/** Null means that the budget ran out. */
 export type Verdict = "linearizable" | "violation" | null;
 
-/** A step of the search that may have to be taken back. */
+/** A search step that can be undone when backtracking. */
 interface Frame<S> {
-  /** Where in `#calls` the operation is that was put next. */
+  /** The position in `#calls` of the operation that this step placed. */
   readonly at: number;
   readonly before: S;
-  /** The states that it can have left, and which one is being tried. */
+  /** Its possible resulting states, and the one being tried. */
   readonly outcomes: readonly S[];
   outcome: number;
-  /** The first operation that was not done, before. */
+  /** The first unplaced operation before this step. */
   readonly first: number;
-  /** A read that may come now: nothing is lost when it does, so nothing else is tried in its place. */
+  /** True for a read that is valid here. Placing it is always safe, so no alternatives are tried. */
   readonly isForced: boolean;
 }
 
-/** The search through one history; it can be interrupted and goes on where it was. */
+/** A resumable search through one history. */
 export class Search<S, O> {
   readonly #model: Model<S, O>;
-  /** The operations with a known outcome by their call, then the others by theirs. */
+  /** Operations with a known outcome, then the others. Each part is sorted by call time. */
   readonly #calls: readonly Call<O>[];
   readonly #known: number;
   readonly #done: Uint8Array;
@@ -68,7 +68,7 @@ export class Search<S, O> {
   #first = 0;
   /** Where to look for the next operation to try. */
   #from = 0;
-  /** Whatever has not been called before the first return of those left comes after it. */
+  /** The earliest return among the unplaced operations. Nothing that was called later can come next. */
   #bound: number;
   #verdict: Verdict = null;
   /** Operations tried so far. */
@@ -86,7 +86,7 @@ export class Search<S, O> {
     this.#bound = this.#boundNow();
   }
 
-  /** Goes on for at most `budget` steps. */
+  /** Continues for at most `budget` steps. */
   run(budget: number): Verdict {
     const until = this.steps + budget;
     while (this.#verdict === null && this.steps < until) this.#advance();
@@ -112,7 +112,7 @@ export class Search<S, O> {
     this.#try({ at, before, outcomes: news, outcome: 0, first: this.#first, isForced: read >= 0 });
   }
 
-  /** A read that may come now; -1: none. */
+  /** Finds a read that can come next, or returns -1. */
   #read(): number {
     const calls = this.#calls;
     for (let at = this.#first; at < this.#known && calls[at]!.calledMs <= this.#bound; at += 1) {
@@ -123,7 +123,7 @@ export class Search<S, O> {
     return -1;
   }
 
-  /** The next operation that may come now; -1: none is left to try. */
+  /** Finds the next candidate operation, or returns -1. */
   #candidate(): number {
     const calls = this.#calls;
     let at = this.#from;
@@ -134,7 +134,7 @@ export class Search<S, O> {
       }
       if (this.#done[at] === 0) return at;
     }
-    // What may never have happened is tried last: mostly it is not needed.
+    // Try operations with an unknown outcome last, because they are rarely needed.
     for (; at < calls.length; at += 1) {
       if (calls[at]!.calledMs > this.#bound) return -1;
       if (this.#done[at] === 0) return at;
@@ -142,7 +142,7 @@ export class Search<S, O> {
     return -1;
   }
 
-  /** Puts the operation next, with the first of its outcomes from which it was not tried to go on before. */
+  /** Places the operation next, using its first outcome that has not been explored. */
   #try(frame: Frame<S>): void {
     const { at, outcomes, first } = frame;
     this.#done[at] = 1;
@@ -166,7 +166,7 @@ export class Search<S, O> {
     this.#from = frame.isForced ? this.#calls.length : at + 1;
   }
 
-  /** Takes the last operation back and tries its other outcomes, or what may come in its place. False: nothing is left. */
+  /** Undoes the last step, and tries another outcome or operation. Returns false if the search is exhausted. */
   #back(): boolean {
     const frame = this.#stack.pop();
     if (frame === undefined) return false;
@@ -194,12 +194,12 @@ export class Search<S, O> {
     return bound;
   }
 
-  /** The set of what is done: all before the first that is not, and those after it one by one. */
+  /** Encodes the placed operations as the first unplaced position, followed by each placed position after it. */
   #key(state: S): string {
     let key = `${this.#first}`;
     for (let at = this.#first; at < this.#calls.length; at += 1) {
       if (this.#done[at] === 1) key += `,${at}`;
-      // Nothing that is known can be done beyond the first return of what is left.
+      // No operation with a known outcome can have been placed beyond the bound.
       else if (at < this.#known && this.#calls[at]!.calledMs > this.#bound) at = this.#known - 1;
     }
     return `${key}:${this.#model.key(state)}`;
@@ -244,8 +244,8 @@ const BUDGETS_FROM = 1000;
 const BUDGETS_GROW = 10;
 
 /**
- * Searches several independent histories with growing budgets in turn. Gives those that are not linearizable, and those
- * of which `stepsMax` steps each could not tell.
+ * Searches independent histories in turn, with growing budgets. Returns those that are not linearizable, and those
+ * still undecided after `stepsMax` steps each.
  */
 export function checkAll<K>(
   searches: ReadonlyMap<K, Pick<Search<never, never>, "run" | "steps">>,

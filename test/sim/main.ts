@@ -1,4 +1,4 @@
-// `npm run sim`: runs the simulated cluster from the command line. docs/simulator.md tells how; `--help` in short.
+// `npm run sim`: runs the simulator from the command line. See docs/simulator.md, or `--help` for a summary.
 import { spawn } from "node:child_process";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -45,7 +45,7 @@ const MINUTE_MS = 60_000;
 const MICROSECONDS = 1000;
 const TAIL_LINES = 60;
 const SEED_MAX = 2 ** 32;
-/** Nearly all that a run makes is soon garbage: a nursery of the usual size costs two fifths of the speed, one that grows a tenth. */
+/** Most allocations are short-lived. A nursery of the default size costs 40% of the speed, and a growing one 10%. */
 const NODE_FLAGS = ["--min-semi-space-size=64", "--max-semi-space-size=64"];
 const PROGRAM = fileURLToPath(new URL("program.ts", import.meta.url));
 const FRESH = 10;
@@ -74,20 +74,20 @@ const { values: flags } = parseArgs({
     "no-shrink": { type: "boolean" },
     "shrink-seconds": { type: "string" },
     out: { type: "string" },
-    /** One line of JSON for each run: what a process of `--jobs` says to the one that started it. */
+    /** Prints one line of JSON per run. The child processes of `--jobs` report to their parent this way. */
     report: { type: "boolean" },
     help: { type: "boolean" },
   },
 });
 
-/** What a run says to whoever sums up. */
+/** One run's contribution to the summary. */
 export interface RunReport {
   seed: number;
   text: string;
   failed: boolean;
   simulatedMs: number;
   wallMs: number;
-  /** Of the processor, for all threads of the process. */
+  /** The CPU time of all threads in the process. */
   cpuMs: number;
   operations: number;
   recoveryMs: number;
@@ -99,7 +99,7 @@ else if (flags.faults === "list") for (const { name, what } of faultKinds) conso
 else if (flags.runtime !== undefined || Number(flags.jobs ?? 1) > 1) await delegate();
 else await here();
 
-/** All runs in this process. */
+/** Runs all scenarios in this process. */
 async function here(): Promise<void> {
   const tally = new Tally();
   for (const scenario of scenarios(() => tally.simulatedMs)) {
@@ -112,7 +112,7 @@ async function here(): Promise<void> {
   if (tally.failed > 0) process.exitCode = 1;
 }
 
-/** The same in other processes, one for each job, each with its share. */
+/** Splits the scenarios among child processes, one per job. */
 async function delegate(): Promise<void> {
   const jobs = Number(flags.jobs ?? 1);
   const tally = new Tally();
@@ -152,7 +152,7 @@ function work(given: readonly string[], job: number, jobs: number, tally: Tally)
   return new Promise((resolve) => child.once("close", resolve));
 }
 
-/** The scenarios that were asked for, this job's share of them. */
+/** Yields this job's share of the requested scenarios. */
 function* scenarios(simulatedMs: () => number): Generator<Scenario> {
   if (flags.scenario !== undefined) {
     yield JSON.parse(readFileSync(flags.scenario, "utf8")) as Scenario;
@@ -177,7 +177,7 @@ function* scenarios(simulatedMs: () => number): Generator<Scenario> {
       const left =
         flags.hours === undefined ? "" : `, ${((targetMs - simulatedMs()) / HOUR_MS).toFixed(1)} hours short`;
       console.log(`STOPPED after ${flags.minutes} minutes${left}`);
-      // What was asked for is not done.
+      // The requested hours were not completed.
       if (flags.hours !== undefined) process.exitCode = 1;
       return;
     }
@@ -230,7 +230,7 @@ async function runOne(scenario: Scenario): Promise<RunReport> {
   return { seed: scenario.seed, text, failed, simulatedMs, wallMs, cpuMs, operations, recoveryMs, fired };
 }
 
-/** Says what was found, writes the trace and the shrunk scenario. */
+/** Describes the violation, and writes the trace and the shrunk scenario. */
 async function explain(scenario: Scenario, outcome: Outcome): Promise<string> {
   const { violation } = outcome;
   const dir = flags.out ?? join(tmpdir(), "proconsul-sim");

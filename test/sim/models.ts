@@ -1,15 +1,15 @@
-// The objects whose histories are checked beside the register of linearizability.ts: a table of keys under transactions, a
-// lock with its fence, and lists and sets that only grow.
+// Models in addition to the register in linearizability.ts: a table of keys with transactions, a lock with a fencing
+// token, and grow-only lists and sets.
 import type { Call, Model } from "./linearizability.ts";
 
 const NONE: readonly never[] = [];
 
-/** What a transaction does with one key: absent is null. */
+/** A transaction's step on one key. Null means absent. */
 export type TxnStep =
   | { kind: "get"; key: string; result: string | null }
   | { kind: "set"; key: string; value: string }
   | { kind: "delete"; key: string }
-  /** Holds when the key has this value, else the whole transaction does nothing. */
+  /** Aborts the transaction unless the key has this value. */
   | { kind: "check"; key: string; expected: string | null };
 
 /** All steps or none; `ok` says which. */
@@ -44,11 +44,11 @@ export const TABLE: Model<Table, TxnOperation> = {
       .join("&"),
 };
 
-/** What is done with a lock. Sessions are named once and never come back. */
+/** A lock operation. Session names are never reused. */
 export type LockOperation =
   | { kind: "acquire"; session: string; ok: boolean }
   | { kind: "release"; session: string; ok: boolean }
-  /** The session ends: asked for, or by itself (its time of life is over: then it may end late, or never). */
+  /** The session is destroyed or its TTL expires. An expiry may happen late, or never. */
   | { kind: "end"; session: string }
   | { kind: "read"; session: string | null; fence: number };
 
@@ -77,11 +77,11 @@ export const LOCK: Model<Lock, LockOperation> = {
       case "acquire": {
         const { session, ok } = operation;
         const isFree = holder === null || holder === session;
-        // Who gets it while a delay may be running gets it because that is over, or was forgotten with its leader.
+        // Acquiring during a possible delay is valid: the delay may have expired, or been lost in a leader change.
         const taken = holder === session ? lock : { holder: session, fence: fence + 1, isDelayed: false };
         if (!isKnown) return isFree ? [taken] : NONE;
         if (ok) return isFree ? [taken] : NONE;
-        // A lock that its holder's session lost is refused for a while.
+        // A lock is refused for a while after its holder's session ends.
         return isFree && !(holder === null && lock.isDelayed) ? NONE : [lock];
       }
     }
@@ -90,12 +90,12 @@ export const LOCK: Model<Lock, LockOperation> = {
   key: ({ holder, fence, isDelayed }) => `${holder ?? ""}|${fence}|${isDelayed ? 1 : 0}`,
 };
 
-/** What is done with a list that only grows: an element is added once. */
+/** An operation on a grow-only list. Each element is appended once. */
 export type ListOperation = { kind: "append"; element: string } | { kind: "read"; elements: readonly string[] };
 
 /**
- * What is wrong with the history of a list whose elements keep their order; null when nothing is. Exact, and without a
- * search: every read must be the beginning of every longer one, and time must agree with what they show.
+ * Describes what is wrong with an ordered list's history, or returns null. The check is exact and needs no search: each
+ * read must be a prefix of every longer read, and the order must agree with the call and return times.
  */
 export function listProblem(history: readonly Call<ListOperation>[]): string | null {
   const reads = history.flatMap(({ operation, calledMs, returnedMs }) =>
@@ -125,7 +125,7 @@ export function listProblem(history: readonly Call<ListOperation>[]): string | n
   return orderProblem(events);
 }
 
-/** The same of a set, whose elements have no order: reads give it sorted in any way. */
+/** The same check for a set, whose reads may return the elements in any order. */
 export function setProblem(history: readonly Call<ListOperation>[]): string | null {
   const added = new Map<string, Call<ListOperation>>();
   const reads: { elements: ReadonlySet<string>; calledMs: number; returnedMs: number }[] = [];
@@ -135,7 +135,7 @@ export function setProblem(history: readonly Call<ListOperation>[]): string | nu
     else if (returnedMs !== null) reads.push({ elements: new Set(operation.elements), calledMs, returnedMs });
   }
   reads.sort((a, b) => a.elements.size - b.elements.size);
-  // When each element was first shown, by the place of the read among the sorted ones.
+  // For each element, the position of the first sorted read that contains it.
   const shownFrom = new Map<string, number>();
   for (const [at, { elements }] of reads.entries()) {
     const before = at === 0 ? null : reads[at - 1]!.elements;
@@ -169,10 +169,10 @@ interface Placed {
   what: string;
 }
 
-/** None may have been over before one with an earlier place began; what is in one place can come in any order. */
+/** No operation may return before an earlier-placed one is called. Operations with the same place are unordered. */
 function orderProblem(events: Placed[]): string | null {
   events.sort((a, b) => a.place - b.place);
-  /** Of what has an earlier place, and of that and what has the present one: what began last. */
+  /** The last-called operation among earlier places, and among all places so far. */
   let earlier: Placed | null = null;
   let latest: Placed | null = null;
   let place = -Infinity;
@@ -188,7 +188,7 @@ function orderProblem(events: Placed[]): string | null {
   return null;
 }
 
-/** The place of a read in the order: that of the first one as large. */
+/** A read has the same place as the first read of equal size. */
 function shownPlace(reads: readonly { elements: ReadonlySet<string> }[], at: number): number {
   let first = at;
   while (first > 0 && reads[first - 1]!.elements.size === reads[at]!.elements.size) first -= 1;

@@ -1,6 +1,6 @@
-// The simulated network between agents, and between clients and agents. A call is a message there and one back; each takes
-// a while and may be met by the rules in force. What the rules do not promise to lose arrives once and whole, as over TCP;
-// what arrives where no process listens is refused, and a process that dies breaks the calls it had.
+// The simulated network between agents and clients. A call is a request and a reply, each with latency and subject to
+// the active rules. Unless a rule interferes, messages arrive once and intact, as over TCP. Calls are refused if no
+// process is listening, and break if the process dies.
 import { OperationalError } from "../../src/types/error.ts";
 import type { Random } from "../../src/util/random.ts";
 import { allocate } from "../../src/util/byte-pool.ts";
@@ -13,51 +13,54 @@ import type { SimReply } from "./types.ts";
 /** The pseudo host that all clients are on. */
 export const CLIENT_HOST = "client";
 
-/** Says whether a message from one host to another is within. */
+/** Selects messages by their source and destination hosts. */
 export type Scope = (from: string, to: string) => boolean;
 
-/** What one fault does to messages. Rules add up. Absent members do nothing. */
+/** One fault's effect on messages. Rules combine, and omitted fields have no effect. */
 export interface NetworkRule {
-  /** The kind of fault that it is counted for. */
+  /** The kind of fault that it counts towards. */
   readonly kind: string;
-  /** Where it is in force; absent: everywhere. */
+  /** Where the rule applies. The default is everywhere. */
   scope?: Scope;
-  /** Which messages it is about. */
+  /** Selects the affected messages. */
   applies(from: string, to: string, isReply: boolean, path: string): boolean;
   /** The probability that a message is lost: 1 is a cut. */
   loss?: number;
-  /** Further milliseconds on the way. */
+  /** Extra latency, in milliseconds. */
   delayMs?: (random: Random) => number;
-  /** The probability that a message that may come twice does; and that any call that arrives does, up to so much later. */
+  /**
+   * `duplicate` is the probability that a repeatable message arrives twice. `double` repeats any call, up to `laterMs`
+   * later.
+   */
   duplicate?: number;
   double?: { readonly share: number; readonly laterMs: number };
-  /** The probability that what arrives is not what was sent. */
+  /** The probability that a message is corrupted. */
   garble?: number;
-  /** The probability that a bit of a part of a snapshot flips. */
+  /** The probability of a bit flip in a snapshot chunk. */
   flip?: number;
   /** Messages are kept here until the rule ends, and then come all at once. */
   held?: (() => void)[];
 }
 
-/** What the network is made with. */
+/** The network's dependencies and settings. */
 export interface NetworkOptions {
   readonly events: EventQueue;
   readonly random: Random;
   readonly trace: Trace;
-  /** How long a message takes: from and to. */
+  /** The minimum and maximum message latency. */
   readonly latencyMs: readonly [number, number];
-  /** How much longer between two datacenters: of the first and second, the first and third, the second and third. */
+  /** Extra latency between datacenters, for the pairs 1-2, 1-3 and 2-3. */
   readonly linkMs: readonly number[];
   agentAt(host: string): SimAgent | undefined;
   fired(kind: string): void;
 }
 
-/** Calls to these may be taken twice without harm, and a transport may repeat them. */
+/** Calls to these paths are safe to repeat, so a transport may duplicate them. */
 const REPEATABLE = /^\/(raft|gossip)\//;
 const SNAPSHOT_PATH = "/raft/1/snapshot";
 const GARBAGE = 0x7f;
 
-/** A call under way at an agent: if that dies, it breaks. */
+/** A call that an agent is serving. It breaks if the agent dies. */
 export interface OpenCall {
   broken(): void;
 }
@@ -70,7 +73,7 @@ const ZERO = 48;
 
 const hosts = new Map<string, string>();
 
-/** There are few addresses, and each is called all the time. */
+/** Cached, because the same few addresses are called constantly. */
 function hostOf(address: string): string {
   let host = hosts.get(address);
   if (host === undefined) hosts.set(address, (host = address.slice(0, address.lastIndexOf(":"))));
@@ -79,9 +82,9 @@ function hostOf(address: string): string {
 
 export class Network {
   readonly rules: NetworkRule[] = [];
-  /** Shown every call, and every answer, as its sender hands it over. */
+  /** Observes every call and reply as it is sent. */
   onSaid: ((from: SimAgent, toHost: string, path: string, bytes: Uint8Array, isReply: boolean) => void) | null = null;
-  /** Rules that are added now are in force only there. */
+  /** While set, newly added rules are limited to this scope. */
   scope: Scope | null = null;
   /** Messages sent so far. */
   messages = 0;
@@ -127,7 +130,8 @@ export class Network {
         this.#send(host, from.host, true, path, null, () => settle(() => reject(lost(code, `${address}: ${text}`))));
       this.#send(from.host, host, false, path, sent, (bytes, firstLife) => {
         const target = this.#options.agentAt(host);
-        // Once more: to the life that got the first, or, when that ended without an answer, to who is there now.
+        // A duplicate goes to the run that got the original. If that run ended without replying, it goes to the current
+        // one.
         if (firstLife !== undefined && (target?.listens(address) !== true || (isAnswered && target.life !== firstLife)))
           return;
         if (target === undefined || !target.listens(address)) {
@@ -165,7 +169,7 @@ export class Network {
     });
   }
 
-  /** Sends a message one way, as the rules in force would have it. */
+  /** Sends a message one way, applying the active rules. */
   #send(
     from: string,
     to: string,
@@ -226,7 +230,7 @@ export class Network {
     const { linkMs } = this.#options;
     if (linkMs.length === 0) return 0;
     const [a, b] = [siteOf(from), siteOf(to)];
-    // Of the pairs 0 1, 0 2, 1 2, and so on: that of the greater one's row.
+    // The pairs 0-1, 0-2 and 1-2 map to positions 0, 1 and 2.
     return a === b || a < 0 || b < 0 ? 0 : (linkMs[a + b - 1] ?? 0);
   }
 
@@ -238,7 +242,7 @@ export class Network {
 
 const NOTHING = new Uint8Array(0);
 
-/** Whoever gave the bytes may write to them again. */
+/** Copies the bytes, because the sender may reuse its buffer. */
 export function copyOf(bytes: Uint8Array): Uint8Array<ArrayBuffer> {
   const copy = allocate(bytes.length);
   copy.set(bytes);
@@ -248,13 +252,13 @@ export function copyOf(bytes: Uint8Array): Uint8Array<ArrayBuffer> {
 const lost = (code: "timeout" | "unreachable" | "outcome-unknown", text: string): OperationalError =>
   new OperationalError(code, text);
 
-/** What a transport whose checksums fail might hand over at worst: nothing of it is what was sent. */
+/** The worst case of undetected corruption: the whole message is garbage. */
 function garbled(bytes: Uint8Array, random: Random): Uint8Array {
   const length = chance(random, 0.5) ? bytes.length : random.below(bytes.length + 1);
   return Uint8Array.from({ length }, (_, at) => (at === 0 ? GARBAGE : random.below(256)));
 }
 
-/** One bit of the data, which is at the end of a part. */
+/** Flips one bit in the data at the end of a snapshot chunk. */
 function flipped(bytes: Uint8Array, random: Random): Uint8Array {
   const copy = bytes.slice();
   const at = copy.length - 1 - random.below(Math.max(1, copy.length >> 2));

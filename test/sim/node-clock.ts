@@ -3,7 +3,7 @@
 import type { EventHandle, EventQueue } from "./event-queue.ts";
 
 const START_MS = Date.UTC(2030, 0, 1);
-/** A timer must not go off a rounding error too early: it would be set again for ever. */
+/** If rounding made a timer fire slightly early, it would be rescheduled endlessly. */
 const ROUNDING_MS = 0.001;
 
 export class NodeClock {
@@ -11,7 +11,7 @@ export class NodeClock {
   #baseMs = 0;
   #sinceMs = 0;
   #rate = 1;
-  /** What the wall clock is off by, and how much more with every millisecond. */
+  /** The wall clock's offset, and its drift per millisecond. */
   #wallOffsetMs = 0;
   #wallDrift = 0;
   /** How late timers go off. */

@@ -1,6 +1,5 @@
-// The person who looks after the simulated cluster, through the API like any other: servers that lost their disk are
-// taken out of the group and come back empty under a new id; servers that are to go are removed; faults that would break
-// more than the protocol promises to survive are not allowed to happen.
+// A simulated human operator, who uses the public API. It replaces servers that lost their disk with empty ones under
+// new ids, and removes retired servers. It also vetoes faults that exceed what Raft can survive.
 import type { SimAgent } from "./sim-agent.ts";
 import { pick } from "./streams.ts";
 import type { World } from "./world.ts";
@@ -11,7 +10,7 @@ const UPGRADE_MS = 100;
 
 export class Operator {
   readonly #world: World;
-  /** To be taken out of the group, and whether another is to take their place. */
+  /** The servers to remove, and whether to replace each. */
   readonly #leaving = new Map<SimAgent, { replaced: boolean; asking: boolean }>();
   #sweeping = false;
 
@@ -35,8 +34,8 @@ export class Operator {
   }
 
   /**
-   * True when another voter may lose what it stores, or leave: a majority is whole, and stays so. While the group is changed,
-   * or a voter is away and may be taken out for it, nobody can tell.
+   * True if another voter can lose its data or leave while a majority stays intact. False during a membership change,
+   * or while a voter is down and might be removed.
    */
   get maySpare(): boolean {
     const voters = this.#world.group.servers.filter(({ voter }) => voter);
@@ -47,7 +46,7 @@ export class Operator {
     return this.isIdle && this.#isSettled && whole - 1 > voters.length / 2;
   }
 
-  /** Every server that runs has the same group, and its leader knows that it is committed. */
+  /** True if all running servers have the same configuration, and the leader knows that it is committed. */
   get #isSettled(): boolean {
     const { leader, nodes } = this.#world;
     const led = leader?.server?.raft;
@@ -55,7 +54,7 @@ export class Operator {
     return nodes.every(({ server }) => server === null || server.raft.configurationIndex === led.configurationIndex);
   }
 
-  /** Its disk is lost: it leaves, and a new server comes. */
+  /** Replaces a server that has lost its disk. */
   replace(agent: SimAgent): void {
     if (this.#leaving.has(agent) || !this.#world.nodes.includes(agent)) return;
     agent.retired = true;
@@ -64,7 +63,7 @@ export class Operator {
     this.#world.trace(`the operator replaces ${agent.name}`);
   }
 
-  /** It is to leave the group for good; it runs until it is out. */
+  /** Removes a server permanently. It keeps running until it has left the group. */
   retire(agent: SimAgent): void {
     if (this.#leaving.has(agent)) return;
     agent.retired = true;
@@ -72,7 +71,10 @@ export class Operator {
     this.#world.trace(`the operator retires ${agent.name}`);
   }
 
-  /** Servers that were out of the group when its level rose are told in the leader's log: they can come back with a newer version only. */
+  /**
+   * Upgrades servers that were outside the group when its level rose. As the leader's log says, they cannot rejoin
+   * otherwise.
+   */
   #upgrade(): void {
     const world = this.#world;
     if (world.scenario.upgradeTo === undefined || world.level === 1) return;
@@ -85,7 +87,7 @@ export class Operator {
     }
   }
 
-  /** A removal that its leader knew of was taken back with the leader's log: what is gone for good is removed again. */
+  /** Removes deleted servers again if their removal was rolled back with a leader's log. */
   #sweep(): void {
     const world = this.#world;
     const ghost = world.group.servers.find(({ id, witness }) => witness !== true && world.agentOf(id) === undefined);

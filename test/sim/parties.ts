@@ -1,5 +1,5 @@
-// Who takes part in a run besides the cluster: the clients and the checkers of suite.ts, at the scenario's rate; with several
-// datacenters those of each, and those who look at all of them.
+// A run's clients and checkers, from suite.ts, at the scenario's request rate. With several datacenters, each has its
+// own, and there are cross-datacenter ones too.
 import { Disasters } from "./backup/disasters.ts";
 import { createFederationSuite } from "./federation/suite.ts";
 import type { Scenario } from "./scenario.ts";
@@ -10,7 +10,7 @@ import { Access } from "./check/access.ts";
 import { Past } from "./workload/past.ts";
 import { Tokens } from "./workload/tokens.ts";
 
-/** Makes them anew for a run. */
+/** Creates fresh clients and checkers for a run. */
 export function parties(
   { opsPerSecond, workloads, faults, upgradeTo, acl, backup }: Scenario,
   worlds: readonly World[],

@@ -14,7 +14,7 @@ import { Trace } from "./trace.ts";
 const bytes = new Uint8Array(3);
 const entry = (index: number) => ({ index, term: 1, kind: "command" as const, data: bytes });
 
-/** A disk, and a way to let a time pass. */
+/** Creates a disk on this event queue. */
 function diskOf(events: EventQueue, fired: string[] = []): SimDisk {
   return new SimDisk({ events, random: new Random(1), syncMs: [1, 2], fired: (kind) => fired.push(kind) });
 }
@@ -40,7 +40,7 @@ test("sim: events happen in the order of their times, those of one time in the o
 });
 
 test("sim: rest waits for chains of promises of any length", async () => {
-  // Bun's very first one comes too early.
+  // On Bun, the very first `rest` resolves too early.
   await rest();
   let isDone = false;
   void (async () => {

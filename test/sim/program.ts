@@ -1,12 +1,12 @@
-// The program of `npm run sim`. A bug that is to be planted must be planted before the product is read, so this comes first.
+// The entry point of `npm run sim`. It runs first because a bug must be planted before the source is loaded.
 import module from "node:module";
 import process from "node:process";
 
-// Node then reads the sources as it left them the last time, which is more than half of a start. The others have no such call.
+// The compile cache saves more than half of Node's start-up time. The other runtimes lack this function.
 module.enableCompileCache?.();
 
 process.on("uncaughtException", (error: NodeJS.ErrnoException) => {
-  // A word that is no option, and the like: where in the program that was noticed helps nobody.
+  // Usage errors need no stack trace.
   console.error(error.code?.startsWith("ERR_PARSE_ARGS") === true ? `${error.message}. See --help` : error);
   process.exit(2);
 });

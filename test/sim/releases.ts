@@ -1,12 +1,12 @@
-// What runs on the machines of a simulated upgrade: version 0.1.0 as it was released, and today's code. The released module has classes of its
-// own, so what its platform throws must be an error of its own class.
+// The two versions in a simulated upgrade: the released 0.1.0 and the current code. The released module has its own
+// classes, so its platform must throw that module's error class.
 import { createAgent } from "../../src/index.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import { loadRelease, type Release } from "../release/released.ts";
 
 let released: Release | null = null;
 
-/** To be called before a run in which machines run the released version: nothing real may be waited for while it runs. */
+/** Call this before a run that uses the released version, because a run cannot wait for real I/O. */
 export async function prepareReleased(): Promise<void> {
   released ??= await loadRelease();
 }
@@ -15,7 +15,7 @@ export async function prepareReleased(): Promise<void> {
 export const agentMaker = (isReleased: boolean): typeof createAgent =>
   isReleased ? (released as Release).createAgent : createAgent;
 
-/** The same part of a platform for the released version. */
+/** Wraps part of a platform so that it throws the released version's errors. */
 export function forReleased<T extends object>(part: T): T {
   return new Proxy(part, {
     get(_part, name): unknown {
@@ -33,7 +33,7 @@ export function forReleased<T extends object>(part: T): T {
   });
 }
 
-/** What writes a blob throws too. */
+/** Blob writers can throw too, so they are wrapped as well. */
 const given = (value: unknown): unknown =>
   typeof value === "object" && value !== null && "commit" in value ? forReleased(value) : value;
 

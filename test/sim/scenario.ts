@@ -1,73 +1,74 @@
-// A run as data: what decides it is here and in the code, nothing else. A seed makes one; a shrunk failure is one in a file.
+// A scenario describes a run as data. Together with the code, it fully determines the run. It is generated from a seed,
+// or loaded from a file such as a shrunk failure.
 import type { BackupConfig } from "../../src/config/backup.ts";
 import { Random } from "../../src/util/random.ts";
 import { makeBackupConfig } from "./backup/bucket.ts";
 import { between, chance, exponential, pick, Streams } from "./streams.ts";
 import { type AclSettings, makeAclSettings } from "./acl-settings.ts";
 
-/** One fault that is to happen. */
+/** A scheduled fault. */
 export interface FaultInstance {
   kind: string;
   atMs: number;
-  /** How long it lasts, if it lasts. */
+  /** Its duration, unless it is instantaneous. */
   forMs: number;
-  /** Of its own stream of random numbers: leaving out another fault does not change this one. */
+  /** Each fault has its own random stream, so removing one does not change the others. */
   seed: number;
-  /** Where it happens, when there are several datacenters: the number of one, from 0. */
+  /** The datacenter's number, from 0, if there are several. */
   site?: number;
 }
 
-/** What the seed chooses of the cluster's circumstances. */
+/** The cluster settings that the seed chooses. */
 export interface Settings {
-  /** How long a message takes, and a sync. */
+  /** The ranges of message latency and sync time. */
   latencyMs: readonly [number, number];
   syncMs: readonly [number, number];
-  /** Of the log. */
+  /** Raft settings. */
   snapshotThreshold: number;
   snapshotIntervalMs: number;
   trailingLogs: number;
   electionTimeoutMs: number;
-  /** Gossip goes so many times slower than in a `-dev` agent, which probes ten times a second; absent: not at all. */
+  /** How many times slower gossip runs than in a `-dev` agent, which probes ten times a second. The default is 1. */
   gossipStretch?: number;
-  /** The same for the pool of servers of all datacenters. */
+  /** The same factor for the WAN pool. */
   wanStretch?: number;
   /** Servers find each other by `retry_join` and `bootstrap_expect`; else they are given their group. */
   joining: boolean;
-  /** Between datacenters: how much longer a message takes one way, of the first and second, first and third, second and third. */
+  /** Extra one-way latency between datacenters, for the pairs 1-2, 1-3 and 2-3. */
   linkMs?: readonly number[];
   /** Configuration entries and some keys are replicated. */
   isReplicating?: boolean;
-  /** False: of these only the entries, until a script has it otherwise. */
+  /** If false, only configuration entries are replicated until a script changes this. */
   isCopying?: boolean;
 }
 
 /** A whole run. */
 export interface Scenario {
   seed: number;
-  /** Absent: one. */
+  /** The default is one. */
   datacenters?: number;
-  /** Of each datacenter. */
+  /** Servers per datacenter. */
   servers: number;
-  /** Two servers have a witness besides. */
+  /** Adds a witness to a group of two servers. */
   witness?: true;
-  /** The agents begin with version 0.1.0 and are upgraded, to code that speaks levels up to this. */
+  /** Agents start on version 0.1.0, and are upgraded to code that supports up to this level. */
   upgradeTo?: number;
   /** Absent: ACLs are off. */
   acl?: AclSettings;
   /** Absent: no backups. */
   backup?: BackupConfig;
-  /** Client agents besides. */
+  /** The number of client agents. */
   clients: number;
   /** How long faults happen. */
   chaosMs: number;
   opsPerSecond: number;
-  /** Names of the workloads; absent: what the seed picks. */
+  /** The workload names. By default the seed picks them. */
   workloads?: readonly string[];
   settings: Settings;
   faults: FaultInstance[];
 }
 
-/** What may be asked of the making of a scenario. */
+/** Options for generating a scenario. */
 export interface ScenarioWishes {
   datacenters?: number;
   /** Two servers and a witness. */
@@ -83,7 +84,7 @@ export interface ScenarioWishes {
   chaosMs?: number;
   opsPerSecond?: number;
   workloads?: readonly string[];
-  /** Names of kinds that may be on; absent: all. */
+  /** The allowed kinds of fault. The default is all. */
   kinds?: readonly string[];
   /** Names of kinds that stay off. */
   without?: readonly string[];
@@ -92,46 +93,46 @@ export interface ScenarioWishes {
 /** How a kind of fault is scheduled. */
 export interface Rhythm {
   readonly name: string;
-  /** Mean time between two of them, when it is on and rates are normal. */
+  /** The mean interval between occurrences, at the normal pace. */
   readonly everyMs: number;
   readonly lastsMs: readonly [number, number];
-  /** It is about the links between datacenters. */
+  /** It affects the links between datacenters. */
   readonly isFar?: boolean;
-  /** It is about a witness. */
+  /** It affects a witness. */
   readonly isWitness?: boolean;
-  /** It is about the storage of backups. */
+  /** It affects the backup storage. */
   readonly isBackup?: boolean;
 }
 
-/** Where agents are upgraded it is always on, and comes often. */
+/** In upgrade runs, this fault is always on and frequent. */
 const UPGRADE = { name: "upgrade", everyMs: 40_000 };
 
 const CHAOS_MS = 300_000;
-/** What all clients together ask in a second: a busy cluster costs more time, a quiet one stands still at other places. */
+/** Total requests per second. A busy cluster is slower to simulate, and a quiet one gets stuck in different ways. */
 const RATES = [10, 10, 10, 10, 20, 20, 50, 100];
 /** The same for several datacenters together. */
 const FAR_RATES = [20, 20, 20, 20, 20, 40, 40, 80];
 const SERVERS = [3, 3, 3, 5];
-/** Client agents besides. */
+/** The possible numbers of client agents. */
 const CLIENTS = [0, 0, 1, 2];
 const ACL_CLIENTS = [1, 2];
-/** The same of each of several datacenters, whose servers are many already. */
+/** Client agents per datacenter in a federation. There are fewer, because it already has many servers. */
 const FAR_CLIENTS = [0, 0, 0, 0, 0, 1, 1, 2];
-/** An agent's own is the first: the others leave a processor more time for what happens between two heartbeats. */
+/** The first is the agent's default. Longer timeouts spend less CPU time on heartbeats. */
 const ELECTION_TIMEOUTS = [500, 1000, 2000, 3000];
-/** From as often as a `-dev` agent does it to as seldom as Consul's defaults: the probes of many agents would be most of a run. */
+/** These range from a `-dev` agent's rate to Consul's default. Most are slow, or probes would dominate the run time. */
 const GOSSIP_STRETCHES = [1, 4, 10, 10, 10, 10, 10, 10];
 const WAN_STRETCHES = [2, 5, 10, 10, 10, 10, 10, 10];
-/** Between datacenters a message takes up to so much longer, one way. */
+/** The possible limits for the extra one-way latency between datacenters. */
 const LINKS_MS = [5, 40, 150];
-/** Before this a new group has its peace. */
+/** No faults are injected before this time. */
 const QUIET_MS = 3000;
-/** How many of the kinds are on, from and to. */
+/** The minimum and maximum share of fault kinds that are enabled. */
 const ON_SHARE: readonly [number, number] = [0.1, 0.6];
-/** Faults come this much more or less often than usual. */
+/** Multipliers for the fault rate. */
 const PACES = [0.5, 1, 1, 2];
 
-/** What the seed says. */
+/** Generates the scenario for a seed. */
 export function makeScenario(seed: number, rhythms: readonly Rhythm[], wishes: ScenarioWishes = {}): Scenario {
   const streams = new Streams(seed);
   const random = streams.of("scenario");
@@ -179,15 +180,15 @@ export function makeScenario(seed: number, rhythms: readonly Rhythm[], wishes: S
   };
 }
 
-/** How often a kind of fault is on, and how much more or less often than usual it then comes. */
+/** The probability that a kind of fault is enabled, and the multiplier for its rate. */
 interface Climate {
   share: number;
   pace: number;
 }
 
 /**
- * Links between datacenters have faults of their own. Inside there are fewer than in a run of one datacenter, so that there are times
- * when nothing is wrong but a link.
+ * Links between datacenters get their own faults. Local faults are rarer than in a single-datacenter run, so that
+ * sometimes only a link is broken.
  */
 function makeFederation(
   random: Random,

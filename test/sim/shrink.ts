@@ -1,10 +1,10 @@
-// Makes a failing run small: leaves out kinds of fault, then single faults, then time, operations and servers, as long as the
-// same checker still finds something. What is left out changes no random number of what stays.
+// Shrinks a failing run. It removes fault kinds, then single faults, then time, operations and servers, as long as the
+// same checker still fails. Removing one part does not change the random numbers of the rest.
 import type { FaultInstance, Scenario } from "./scenario.ts";
 import { type Outcome, simulate, type SimulateOptions } from "./simulate.ts";
 
 export interface ShrinkOptions extends SimulateOptions {
-  /** No new attempt is begun after that. */
+  /** No new attempt starts after this time. */
   readonly untilMs: number;
   progress(text: string): void;
 }
@@ -14,7 +14,7 @@ const AFTER_MS = 20_000;
 /** Runs are cut to whole seconds. */
 const SECOND_MS = 1000;
 
-/** The smallest scenario found, and what came of it. */
+/** Returns the smallest failing scenario found, and its outcome. */
 export async function shrink(
   scenario: Scenario,
   outcome: Outcome,
@@ -32,7 +32,7 @@ export async function shrink(
     options.progress(`${what}: ${smaller.faults.length} faults, ${Math.round(result.violation.atMs)} ms`);
     return true;
   };
-  // What was to come later had no part in it, unless healing itself went wrong.
+  // Later faults are irrelevant, unless the violation came during healing.
   if (violation.atMs < scenario.chaosMs) {
     const chaosMs = Math.ceil(violation.atMs / SECOND_MS) * SECOND_MS;
     const faults = scenario.faults.filter(({ atMs }) => atMs <= violation.atMs);

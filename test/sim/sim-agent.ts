@@ -1,5 +1,5 @@
-// One simulated machine: its disk, its clocks and the agent that runs on it, life after life. The agent is the product's
-// own (`createAgent`), and sees nothing of the world but the platform made here.
+// One simulated machine, with its disk, clocks and agent. The agent is the real one (`createAgent`), and sees only the
+// platform built here. A "life" is one run of its process.
 import type { AgentConfig } from "../../src/config/agent-config.ts";
 import type { HttpRequest } from "../../src/http/request.ts";
 import type { Reply, RunningAgent } from "../../src/index.ts";
@@ -19,14 +19,14 @@ import { SimWitness } from "./sim-witness.ts";
 import type { SeamNode, SimReply } from "./types.ts";
 import { MANAGEMENT_TOKEN } from "./acl-settings.ts";
 
-/** What a machine is made with. */
+/** A machine's dependencies and settings. */
 export interface SimAgentOptions {
   readonly name: string;
   /** The node id: it belongs to the disk. */
   readonly id: string;
   readonly host: string;
   readonly datacenter: string;
-  /** There are other datacenters: its WAN pool can be called. */
+  /** True if there are other datacenters, so that it accepts WAN gossip. */
   readonly isFederated: boolean;
   /** What kind of agent runs here. */
   readonly kind: "server" | "client" | "witness";
@@ -34,18 +34,18 @@ export interface SimAgentOptions {
   readonly events: EventQueue;
   readonly network: Network;
   readonly random: Random;
-  /** Something happens in it. */
+  /** Called whenever the agent runs. */
   touched(agent: SimAgent): void;
-  /** The settings of the next life. */
+  /** Returns the configuration for the next start. */
   config(): AgentConfig;
   archive(): ArchivePlace;
-  /** A life has ended by itself, or could not begin. */
+  /** Called when the agent stops by itself or fails to start. */
   stopped(agent: SimAgent, why: string): void;
   /** The agent reported that it has a bug. */
   bug(agent: SimAgent, text: string): void;
 }
 
-/** The last lines of an agent's own log that are kept. */
+/** How many recent log lines are kept. */
 const LOG_LINES = 30;
 const RPC_PORT = 8300;
 const SERF_PORT = 8301;
@@ -63,21 +63,21 @@ export class SimAgent implements SeamNode {
   readonly disk: SimDisk;
   readonly clock: NodeClock;
   readonly log: LogEvent[] = [];
-  /** Counts beginnings and ends of lives: what belongs to an older one never happens. */
+  /** Increases on each start and stop. Callbacks from an earlier life are dropped. */
   life = 0;
   running: RunningAgent | null = null;
   #witness: SimWitness | null = null;
   #witnessTimers: Timers | null = null;
   /** The process was started and has not ended. */
   started = false;
-  /** Is to be taken out of the cluster; never started again by itself. */
+  /** Marked for removal from the cluster, and never restarted automatically. */
   retired = false;
-  /** From its next life on it runs version 0.1.0, not today's code. */
+  /** Runs version 0.1.0 from its next start. */
   isReleased = false;
   /** It is leaving gracefully. */
   departing = false;
   readonly #options: SimAgentOptions;
-  /** What waits while the process is frozen. */
+  /** Callbacks that are queued while the process is frozen. */
   #frozen: (() => void)[] | null = null;
   readonly #calls = new Set<OpenCall>();
 
@@ -117,7 +117,7 @@ export class SimAgent implements SeamNode {
     return this.kind === "server" ? (this.running?.agent.server ?? null) : null;
   }
 
-  /** Servers take calls on one port and those of the WAN pool on another, and every agent those of its own pool on a third. */
+  /** Every agent listens on its LAN gossip port. Servers also listen on the RPC and WAN gossip ports. */
   listens(address: string): boolean {
     if (this.kind === "witness") return this.up && address === this.address;
     if (!this.up || address === this.serfAddress || this.kind !== "server")
@@ -125,7 +125,7 @@ export class SimAgent implements SeamNode {
     return address === this.address || (address === this.wanAddress && this.#options.isFederated);
   }
 
-  /** Begins a life. @param group the first configuration of a new group; null goes on with what is stored, or joins. */
+  /** Starts the process. @param group a new group's first configuration, or null to resume or join. */
   start(group: Configuration | null): void {
     if (this.started) return;
     const { disk, config, stopped } = this.#options;
@@ -146,7 +146,7 @@ export class SimAgent implements SeamNode {
       (running) =>
         this.run(life, () => {
           this.running = running;
-          // What was missing was not needed.
+          // It started, so the lost or damaged blob was not needed.
           disk.isSuspect = false;
           running.wake();
         }),
@@ -180,7 +180,7 @@ export class SimAgent implements SeamNode {
     this.#options.stopped(this, `${why}: ${last?.message ?? ""} ${String(last?.fields?.["error"] ?? "")}`);
   }
 
-  /** Ends the process at once. Who called it finds the connection broken. */
+  /** Kills the process and breaks its open connections. */
   crash(): void {
     this.departing = false;
     if (!this.started) return;
@@ -197,7 +197,7 @@ export class SimAgent implements SeamNode {
     this.#calls.clear();
   }
 
-  /** The process stands still, its clocks go on: nothing that is meant for it happens before `thaw`. */
+  /** Pauses the process until `thaw`. Its clocks keep running. */
   freeze(): void {
     this.#frozen ??= [];
   }
@@ -205,11 +205,11 @@ export class SimAgent implements SeamNode {
   thaw(): void {
     const waiting = this.#frozen ?? [];
     this.#frozen = null;
-    // One after the other, each with its promises run to rest, as a process finds them when it goes on.
+    // Run each as a separate event, so that promises settle in between, as in a real process.
     for (const then of waiting) this.#options.events.after(0, then);
   }
 
-  /** Lets something happen in a life, now or when it goes on; never when that is over. */
+  /** Runs a callback now, or after a thaw if frozen. Drops it if that life has ended. */
   run(life: number, then: () => void): void {
     if (life !== this.life) return;
     if (this.#frozen === null) {
@@ -271,7 +271,7 @@ export class SimAgent implements SeamNode {
     return this.#options.network.request(this, method, target, body);
   }
 
-  /** Takes what the agent reports. */
+  /** Handles an event that the agent reports. */
   reported(event: ReportEvent): void {
     if (event.type !== "log") return;
     this.log.push(event);
@@ -324,7 +324,7 @@ class SimRequest implements HttpRequest {
   }
 }
 
-/** The platform of one life: when that is over, nothing comes out of it any more. */
+/** The platform for one life. It goes silent when that life ends. */
 class LifePlatform implements Platform {
   readonly log: Platform["log"];
   readonly blobs: Platform["blobs"];
@@ -349,7 +349,7 @@ class LifePlatform implements Platform {
     this.blobs = own(stores.blobs);
     this.peers = own({
       call: (address, path, body, timeoutMs) =>
-        // Who is dead says nothing, and hears nothing.
+        // A dead process neither sends nor receives.
         agent.life === life ? network.call(agent, address, path, body, timeoutMs) : new Promise(() => {}),
     });
   }

@@ -1,29 +1,29 @@
-// The witness of two simulated servers: the product's own, on a machine that behaves like a Durable Object. What it writes counts as
-// done at once, and no answer leaves before all of that is durable; when it cannot be, the object is ended and made anew.
+// The real witness on a simulated Durable Object. Writes appear to complete immediately, but replies are held until
+// they are durable. If a write fails, the object is restarted.
 import type { LogBatch, LogStore, Platform } from "../../src/platform.ts";
 import type { Timers } from "../../src/host/timers.ts";
 import { encode } from "../../src/codec/value.ts";
 import { Witness } from "../../src/server/witness/witness.ts";
 
-/** What it works with. */
+/** The witness's dependencies and settings. */
 export interface SimWitnessOptions {
   readonly id: string;
   readonly datacenter: string;
   readonly trailingEntries: number;
   readonly platform: Pick<Platform, "now" | "log" | "blobs" | "random">;
   readonly timers: Timers;
-  /** This life is over. */
+  /** Called when this instance has failed. */
   failed(error: unknown): void;
 }
 
-/** One life of it. */
+/** One instance of the witness. */
 export class SimWitness {
   readonly witness: Witness;
   readonly #gate: Gate;
 
   static async start(options: SimWitnessOptions): Promise<SimWitness> {
     const { id, platform, failed } = options;
-    // The simulation gives ids, so that its checkers know whose they are.
+    // The simulation assigns the id, so that checkers can identify the witness.
     if ((await platform.blobs.read("witness")) === null)
       await platform.blobs.write("witness", encode({ id, cluster: "" }));
     const gate = new Gate(platform.log, failed);
@@ -89,13 +89,13 @@ class Gate implements LogStore {
       () => before,
       (error: unknown) => {
         this.#failed(error);
-        // Nothing leaves any more.
+        // Block all further replies.
         return new Promise<void>(() => {});
       },
     );
   }
 
-  /** Everything written so far is durable. */
+  /** Resolves when all writes so far are durable. */
   opened(): Promise<void> {
     return this.#written;
   }

@@ -1,5 +1,5 @@
-// One run: the cluster is started, works under faults for a while, is healed, must make progress soon, come to agree, and
-// stand the checks of what its clients were told. The same scenario goes the same way every time.
+// Runs one simulation. The cluster starts, runs under faults and is healed. It must then make progress, converge, and
+// pass the checks on its clients' histories. The same scenario always gives the same run.
 import { setImmediate } from "node:timers/promises";
 import { RAFT_DEFAULTS } from "../../src/raft/options.ts";
 import { loadContinuousBackup } from "../../src/server/backup/load.ts";
@@ -21,7 +21,7 @@ import type { Checker, Workload } from "./types.ts";
 import { Violation, World } from "./world.ts";
 import { CALM_AFTER_MS } from "./check/access.ts";
 
-/** What came of a run. */
+/** The result of a run. */
 export interface Outcome {
   readonly hash: string;
   readonly violation: Violation | null;
@@ -30,19 +30,19 @@ export interface Outcome {
   readonly wallMs: number;
   readonly events: number;
   readonly operations: number;
-  /** How often each kind of fault really did something. */
+  /** How often each kind of fault actually had an effect. */
   readonly fired: ReadonlyMap<string, number>;
   /** From the end of the faults to the first write that was acknowledged. */
   readonly recoveryMs: number;
-  /** Readable, when it was asked for. */
+  /** The readable trace, if requested. */
   readonly lines: readonly string[] | null;
 }
 
-/** Who takes part besides the cluster. Checkers are stepped in their order. */
+/** A run's workloads and checkers. Checkers run in order. */
 export interface Parties {
   readonly workloads: readonly Workload[];
   readonly checkers: readonly Checker[];
-  /** What datacenters do not agree about yet; null when there is nothing. */
+  /** Describes what still differs between datacenters, or returns null. */
   difference?(): string | null;
   /** Runs after all other checks. */
   epilogue?(): Promise<void>;
@@ -53,40 +53,40 @@ export interface Parties {
 export interface SimulateOptions {
   /** Keeps readable lines. */
   readonly traced?: boolean;
-  /** Made anew for each run. @param worlds a world for each datacenter. */
+  /** Called once per run. @param worlds one world per datacenter. */
   parties(scenario: Scenario, worlds: readonly World[]): Parties;
 }
 
-/** From healing to a write that is acknowledged: ten election timeouts, and what a process takes to start. */
+/** The time allowed from healing to the first acknowledged write: ten election timeouts plus a process start. */
 const PROGRESS_TIMEOUTS = 10;
 const START_MS = 1000;
-/** Clients go on for so long after that. */
+/** Clients keep running for this long afterwards. */
 const CALM_MS = 5000;
-/** The same with several datacenters: then there is time in which nothing is wrong anywhere. */
+/** Longer with several datacenters, so that there is a period in which everything is healthy. */
 const CALM_FAR_MS = 20_000;
-/** From a write in each datacenter to one from each in each other: who was silent is asked again every other second. */
+/** The time allowed for cross-datacenter writes once local ones work. Silent servers are retried every two seconds. */
 const LINK_MS = 10_000;
-/** Before that their WAN pools may have to meet again: those of datacenters that were restarted while their link was lost. */
+/** Extra time for WAN pools to rejoin, if datacenters restarted while their link was down. */
 const STRANGERS_MS = 30_000;
-/** An operation may wait for its answer so long. */
+/** How long an operation may wait for its reply. */
 const SETTLE_MS = 45_000;
-/** Servers that were far behind, or are replaced, have so long to catch up. */
+/** How long lagging or replaced servers have to catch up. */
 const AGREE_MS = 60_000;
-/** What one datacenter takes over from another is there by then: links that failed are tried again within a minute. */
+/** The time allowed for replication to converge. Failed links are retried within a minute. */
 const REPLICATED_MS = 150_000;
 /**
- * By then gossip and the catalog tell the truth: suspicions have run out, members that were held to be gone are asked again,
- * and the leader has looked at all of them. Where gossip is slower it takes longer.
+ * The time allowed for gossip and the catalog to converge: suspicions expire, failed members are retried, and the
+ * leader reconciles them all. Slower gossip gets more time.
  */
 const MEMBERS_MS = 120_000;
 const MEMBERS_STRETCH_MS = 60_000;
-/** Two rounds of anti-entropy with the random time that is added to them, and one that failed. */
+/** Two rounds of anti-entropy with their jitter, plus one failed round. */
 const SERVICES_MS = 120_000;
 /** The WAN pool has timings of its own. */
 const FEDERATION_MS = 300_000;
 const LOOK_MS = 1000;
 const PROBE_MS = 250;
-/** Other work of this process gets a turn after so many events. */
+/** Yield to the real event loop after this many events. */
 const EVENTS_PER_BREATH = 50_000;
 
 /** Runs a scenario to its end, or to the first violation. */
@@ -111,22 +111,22 @@ export async function simulate(scenario: Scenario, options: SimulateOptions): Pr
   };
 }
 
-/** A write that is asked for until it is done, and why it was not yet. */
+/** A write that is retried until it succeeds, and its last error. */
 interface Written {
   ms: number | null;
-  /** When its servers last did not know the datacenter that it is for. */
+  /** The last time that the sender's servers did not know the target datacenter. */
   strangersMs: number;
   refusal: string;
 }
 
 class Run {
-  /** The world of the first datacenter, which knows the time and the network of all. */
+  /** The first datacenter's world, which holds the shared clock and network. */
   readonly world: World;
   readonly worlds: readonly World[];
   recoveryMs = 0;
   readonly #scenario: Scenario;
   readonly #workloads: readonly Workload[];
-  /** Looked at after every event, and every few milliseconds. */
+  /** The steps run after every event. Other checkers run at intervals. */
   readonly #steps: readonly ((world: World) => void)[];
   readonly #checkers: readonly Checker[];
   readonly #operations: () => number;
@@ -139,7 +139,7 @@ class Run {
   constructor(scenario: Scenario, { traced, parties }: SimulateOptions) {
     this.#scenario = scenario;
     this.#isTraced = traced === true;
-    // Few committed entries at a time, so that there are some between, as after the restart of a server with a long log.
+    // Commit in small batches on even seeds, to expose the intermediate states that a restart with a long log has.
     RAFT_DEFAULTS.limits.maxEntriesPerCommit = scenario.seed % 2 === 0 ? 2 : 1024;
     this.world = new World(scenario, this.#isTraced);
     this.worlds = this.world.federate(scenario.datacenters ?? 1);
@@ -226,7 +226,7 @@ class Run {
     await this.#epilogue?.();
   }
 
-  /** One event for all who look as often. */
+  /** Checkers with the same interval share one event. */
   #every(everyMs: number): void {
     const { world } = this;
     const checkers = this.#checkers.filter((checker) => checker.everyMs === everyMs);
@@ -259,7 +259,7 @@ class Run {
     world.events.after(fault.forMs, once);
   }
 
-  /** Nothing fails any more, and everything is started. */
+  /** Ends all faults and starts all agents. */
   #heal(): void {
     const { world } = this;
     world.trace("all faults end");
@@ -277,7 +277,7 @@ class Run {
     }
   }
 
-  /** A write must be acknowledged soon, in each datacenter, and then from each to each other. */
+  /** Requires a write to succeed soon in each datacenter, and then between each pair. */
   async #progress(): Promise<void> {
     const healedAt = this.world.now;
     const limitMs = PROGRESS_TIMEOUTS * this.#slowestElectionMs + START_MS;
@@ -304,7 +304,7 @@ class Run {
         );
   }
 
-  /** Asks agents of a datacenter again and again to write in one; says when it was done. */
+  /** Retries a write from one datacenter's agents to a target datacenter, and records when it succeeds. */
   #written(from: World, to: World): Written {
     const written: Written = { ms: null, strangersMs: from.now, refusal: `no answer from ${from.datacenter}` };
     const target = from === to ? "/v1/kv/sim/progress" : `/v1/kv/sim/progress?dc=${to.datacenter}`;
@@ -328,11 +328,11 @@ class Run {
     return Math.max(this.#scenario.settings.electionTimeoutMs, ...changed);
   }
 
-  /** Every server of the group runs, and has applied all that any has; nothing is left for the operator. */
+  /** True if all of the group's servers are running and caught up, and the operator is idle. */
   #agree(world: World): boolean {
     if (!world.operator.isIdle) return false;
     const servers = world.group.servers.filter(({ witness }) => witness !== true);
-    // A pair of servers has its witness again.
+    // A pair of servers must have its witness back.
     const isPair = world.witness !== null && servers.length === 2;
     if (isPair && !world.group.servers.some(({ witness, voter }) => witness === true && voter)) return false;
     const applied = servers.map(({ id }) => world.agentOf(id)?.server?.appliedIndex);
@@ -371,20 +371,20 @@ class Run {
   async #demand(withinMs: number, what: string, holds: () => boolean, left: () => string = () => ""): Promise<void> {
     const { world } = this;
     const untilMs = world.now + withinMs;
-    // So that time passes at all: an idle world has no events.
+    // An idle world has no events, so schedule one to make time advance.
     world.at(untilMs, () => {});
     await this.#pass(untilMs, holds);
     if (!holds()) world.fail("progress", `${what}: not within ${withinMs} ms ${left()}`);
   }
 
-  /** Lets events happen until a time, or until something holds. @throws Violation */
+  /** Runs events until the deadline, or until the condition holds. @throws Violation */
   async #pass(untilMs: number, holds: () => boolean): Promise<void> {
     const { events } = this.world;
     await rest();
     while (!(await this.#stretch(untilMs, holds))) if (events.count % EVENTS_PER_BREATH === 0) await this.#breathe();
   }
 
-  /** The same until this process must breathe: then false. */
+  /** Like `#pass`, but returns false when it is time to yield to the real event loop. */
   #stretch(untilMs: number, holds: () => boolean): Promise<boolean> {
     const { world } = this;
     const { events } = world;
@@ -410,7 +410,7 @@ class Run {
     });
   }
 
-  /** Has everything that happened since it was last called looked at. @throws Violation */
+  /** Runs the checkers on everything that happened since the last call. @throws Violation */
   #look(): void {
     const { world } = this;
     for (const step of this.#steps) step(world);
@@ -426,8 +426,8 @@ class Run {
 }
 
 /**
- * Begins a fault in one of several datacenters. What it does to messages it does to those inside, or also to those from there
- * and to there.
+ * Starts a fault in one of several datacenters. Its network rules affect that datacenter's internal messages, and
+ * sometimes also its incoming and outgoing ones.
  */
 function begun(world: World, kind: FaultKind, fault: FaultInstance): EndFault {
   const { network, weather, streams, datacenter } = world;

@@ -1,12 +1,12 @@
-// Random numbers for a simulation: a stream for each purpose, all from one seed, so that what one part draws moves no other
-// part. Shrinking a run leaves the streams of what stays as they were.
+// Derives a separate random stream for each purpose from one seed, so that one part's draws do not affect another's.
+// Shrinking a run therefore leaves the remaining streams unchanged.
 import { Random } from "../../src/util/random.ts";
 
 const FNV_OFFSET = 0x811c9dc5;
 const FNV_PRIME = 0x01000193;
 const TWO_32 = 0x1_0000_0000;
 
-/** A 32-bit number of a text. */
+/** Hashes a string to 32 bits. */
 export function hashText(text: string, start: number = FNV_OFFSET): number {
   let hash = start;
   for (let at = 0; at < text.length; at += 1) hash = Math.imul(hash ^ text.charCodeAt(at), FNV_PRIME);
@@ -28,7 +28,7 @@ export class Streams {
     return stream;
   }
 
-  /** A stream of its own for one thing that has a seed. */
+  /** Creates an independent stream from a seed. */
   fork(seed: number): Random {
     return new Random(seed);
   }
@@ -46,12 +46,12 @@ export const between = (random: Random, least: number, most: number): number => 
 /** True with this probability. */
 export const chance = (random: Random, probability: number): boolean => random.float() < probability;
 
-/** One of them. */
+/** Picks a random element. */
 export function pick<T>(random: Random, from: readonly T[]): T {
   return from[random.below(from.length)] as T;
 }
 
-/** Exponentially distributed with this mean, by a table: engines differ in the last bits of a logarithm. */
+/** An exponential variate with this mean. It uses a table, because engines differ in the last bits of a logarithm. */
 export function exponential(random: Random, mean: number): number {
   return mean * (QUANTILES[random.below(QUANTILES.length)] as number);
 }

@@ -1,4 +1,4 @@
-// All workloads and all checkers of a run: they share what they know of each other.
+// Creates a run's workloads and checkers, and connects them.
 import { Leaders, LogMatching, Quorums, Terms } from "./check/raft.ts";
 import { Progress } from "./check/progress.ts";
 import { Reads } from "./check/reads.ts";
@@ -15,16 +15,16 @@ import { Services } from "./workload/services.ts";
 import { Transactions } from "./workload/txn.ts";
 import { Watching } from "./workload/watch.ts";
 
-/** The names of the workloads, for those who want only some. */
+/** The workload names, for selecting a subset. */
 export const WORKLOADS: readonly string[] = ["register", "list", "set", "txn", "lock", "watch", "service"];
 
-/** Which workloads, and how many requests a second all clients together make when all goes well. */
+/** The workloads to run, and their total requests per second on a healthy cluster. */
 export interface SuiteOptions {
   readonly workloads?: readonly string[];
   readonly opsPerSecond?: number;
 }
 
-/** What a run does and what it checks. The checkers are to be stepped in their order. */
+/** A run's workloads and checkers. The checkers must run in order. */
 export interface Suite {
   readonly workloads: Workload[];
   readonly checkers: Checker[];
@@ -32,11 +32,11 @@ export interface Suite {
   readonly reference: Reference;
   /** Requests answered so far. */
   operations(): number;
-  /** What was done, in numbers. */
+  /** Statistics about the run. */
   counts(): Record<string, number>;
 }
 
-/** What the pauses below come to, when everything is answered at once. */
+/** The rate that the pauses below produce if every request is answered immediately. */
 const OPS_PER_SECOND = 137;
 
 export function createSuite({ workloads = WORKLOADS, opsPerSecond = OPS_PER_SECOND }: SuiteOptions = {}): Suite {

@@ -32,7 +32,7 @@ export class Tally {
     for (const [name, times] of fired) this.#fired.set(name, (this.#fired.get(name) ?? 0) + times);
   }
 
-  /** @param wallMs of everything, when runs went on at the same time. */
+  /** @param wallMs the total elapsed time, for runs in parallel. */
   summary(wallMs: number = this.#wallMs): string {
     const fired = [...this.#fired].filter(([, times]) => times > 0);
     const idle = [...this.#fired].filter(([, times]) => times === 0).map(([name]) => name);

@@ -1,11 +1,10 @@
-// What happened in a run: a hash of all of it, and, when asked for, readable lines. Two runs went alike when their hashes
-// are equal, on whichever runtime.
+// Records a run as a hash and, on request, as readable lines. Equal hashes mean identical runs, on any runtime.
 import { hashText } from "./streams.ts";
 
 const PRIME_A = 0x01000193;
 const PRIME_B = 0x85ebca6b;
 const MICROSECONDS = 1000;
-/** Only so many bytes of a call are looked at: what differs elsewhere shows in what comes of it. */
+/** Only this many bytes of each call are hashed. Other differences show up in the call's effects. */
 const SAMPLES = 8;
 
 export class Trace {
@@ -36,7 +35,7 @@ export class Trace {
     this.mix(hashText(text));
   }
 
-  /** A text that comes often, such as a path: it is read once. */
+  /** Mixes in a frequent string, such as a path, and caches its hash. */
   word(text: string): void {
     let hash = this.#words.get(text);
     if (hash === undefined) this.#words.set(text, (hash = hashText(text)));
@@ -50,7 +49,7 @@ export class Trace {
     for (let at = length - 1; at >= 0; at -= stride) this.mix(bytes[at] as number);
   }
 
-  /** Adds a readable line, which counts for nothing: whatever it tells is in the hash already. */
+  /** Adds a readable line. It does not affect the hash, which already covers the same facts. */
   line(ms: number, text: string): void {
     this.lines?.push(`${ms.toFixed(3).padStart(12)} ${text}`);
   }

@@ -1,36 +1,37 @@
-// What the simulator, the workloads and the checkers know of each other. The simulator (world.ts) gives `Sim`; workloads in
-// workload/ are its clients; checkers in check/ look at it from inside. Times are virtual milliseconds.
+// The interfaces between the simulator, workloads and checkers. world.ts implements `Sim`. The workloads in workload/
+// act as clients, and the checkers in check/ inspect internal state. Times are in virtual milliseconds.
 import type { Server } from "../../src/server/server.ts";
 import type { Raft } from "../../src/raft/raft.ts";
 import type { Message } from "../../src/raft/types.ts";
 import type { Random } from "../../src/util/random.ts";
 
-/** What came back, read whole. Names of headers are in lower case. */
+/** A reply with its complete body. Header names are in lower case. */
 export interface SimReply {
   readonly status: number;
   readonly headers: ReadonlyMap<string, string>;
   readonly body: string;
 }
 
-/** One agent of the simulated cluster, through all its lives. */
+/** One agent of the simulated cluster, across restarts. */
 export interface SimNode {
   readonly name: string;
   /** Its process runs; it may still be frozen or cut off. */
   readonly up: boolean;
   /**
-   * A client's HTTP request over the simulated client link. It may never answer; it rejects when the connection was
-   * refused (certainly not done) or broke (outcome unknown): the message says which, the code is OperationalError's.
+   * Sends a client's HTTP request over the simulated network. It may never settle. It rejects with an
+   * `OperationalError` code if the connection was refused (not applied) or broke (outcome unknown). The message says
+   * which.
    */
   request(method: string, target: string, body?: string): Promise<SimReply>;
-  /** The server of its present life, for checkers; null while it is down. */
+  /** The running server, for checkers, or null while it is down. */
   readonly server: Server | null;
   /** The Raft machine of a witness, which has no server. */
   readonly witness?: Omit<Raft, "step"> | null;
-  /** It sends what it is asked to another datacenter, where any server may answer. */
+  /** True if it forwards requests to another datacenter, where any server may answer. */
   readonly isFar?: boolean;
 }
 
-/** A machine as those see it who look at the seams: at its disk, and at what it says to others. */
+/** A machine as seen by the checkers that inspect its disk and its outgoing messages. */
 export interface SeamNode extends SimNode {
   readonly id: string;
   readonly frozen: boolean;
@@ -43,17 +44,17 @@ export interface SeamNode extends SimNode {
       readonly lastIndex: number;
       termAt(index: number): number | null;
     };
-    /** Something that was durable is gone, by a fault. */
+    /** A fault has destroyed durable data. */
     readonly isLost: boolean;
     readonly isWiped: boolean;
   };
 }
 
-/** A message of Raft, as its sender gives it to the network. */
+/** A Raft message at the moment it is sent. */
 export interface Said {
   readonly from: SeamNode;
   readonly to: SeamNode;
-  /** Of entries only their term is told. */
+  /** For messages with entries, only the term is included. */
   readonly message: Message | { readonly type: "entries"; readonly term: number };
 }
 
@@ -61,11 +62,11 @@ export interface Said {
 export interface Sim {
   /** Virtual monotonic milliseconds since the start. */
   readonly now: number;
-  /** All agents there ever were and still are: removed ones are gone from it, added ones come at the end. */
+  /** The current agents, in the order in which they were added. */
   readonly nodes: readonly SimNode[];
-  /** Whom clients may ask, when those are not the same. */
+  /** The agents that clients may use, if different from `nodes`. */
   readonly doors?: readonly SimNode[];
-  /** The agents in which something has happened since the last step: all others are as they were. Absent: maybe all. */
+  /** The agents that have run since the last step. If absent, any agent may have changed. */
   readonly touched?: ReadonlySet<SimNode>;
   /** The stream of random numbers of one purpose: the same object at each call. */
   random(purpose: string): Random;
@@ -76,11 +77,11 @@ export interface Sim {
   sleep(ms: number): Promise<void>;
   /** Adds a line to the trace: it counts for the hash, so it must be the same on every runtime. */
   trace(text: string): void;
-  /** Shows all messages of Raft between servers; absent where there is no network. */
+  /** Observes all Raft messages between servers. Absent if there is no network. */
   onSaid?(listener: (said: Said) => void): void;
   /** Ends the run: a checker has found a violation. */
   fail(checker: string, message: string): never;
-  /** The same, where nothing may be thrown: the run ends after the present event. */
+  /** Like `fail`, for callers that must not throw. The run ends after the current event. */
   found?(checker: string, message: string): unknown;
 }
 
@@ -88,9 +89,9 @@ export interface Sim {
 export interface Workload {
   readonly name: string;
   start(sim: Sim): void;
-  /** No new operations. */
+  /** Stops starting new operations. */
   stop(): void;
-  /** No operation is under way, or none that is still waited for. */
+  /** True if no client is still waiting for an operation. */
   settled(): boolean;
   /** Checks what was seen, after healing. Throws, or calls `sim.fail`. */
   finish(sim: Sim): void;
@@ -99,7 +100,7 @@ export interface Workload {
 /** What must always hold. */
 export interface Checker {
   readonly name: string;
-  /** Called after every event, or every few milliseconds of virtual time: `everyMs` says; absent or 0 means every event. */
+  /** The interval between calls of `step`, in virtual time. If absent or 0, it runs after every event. */
   readonly everyMs?: number;
   step?(sim: Sim): void;
   /** Called once, when all faults are healed and the cluster has had time to recover. */

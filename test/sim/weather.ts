@@ -1,13 +1,13 @@
-// What befalls each datacenter of a simulation, and the links between them: since when all is well somewhere. Where it is, and has
-// been for a while, requests must be answered, whatever goes on elsewhere.
+// Tracks how long each datacenter and link has been healthy. Requests on a path that has been healthy for a while must
+// be answered, regardless of faults elsewhere.
 import type { EventQueue } from "./event-queue.ts";
 
-/** A place: a datacenter's name, or those of two with a blank between. */
+/** A datacenter's name, or for a link two names separated by a space. */
 type Place = string;
 
 export class Weather {
   readonly #events: EventQueue;
-  /** Faults that go on, by place. */
+  /** The number of active faults, by place. */
   readonly #going = new Map<Place, number>();
   /** When something was last wrong. */
   readonly #lastMs = new Map<Place, number>();
@@ -16,7 +16,7 @@ export class Weather {
     this.#events = events;
   }
 
-  /** A fault begins, of a datacenter or of a link. */
+  /** Records the start of a fault in a datacenter or link. */
   begin(place: Place): void {
     this.#going.set(place, (this.#going.get(place) ?? 0) + 1);
     this.wrong(place);
@@ -27,12 +27,12 @@ export class Weather {
     this.wrong(place);
   }
 
-  /** Something is not as it should be at this moment. */
+  /** Marks a place as unhealthy at this moment. */
   wrong(place: Place): void {
     this.#lastMs.set(place, this.#events.now);
   }
 
-  /** Since when all is well in these datacenters and on the links between them; Infinity while it is not. */
+  /** The time since which these datacenters and their links have been healthy, or Infinity if they are not. */
   wellSince(datacenters: readonly string[]): number {
     let sinceMs = 0;
     for (const one of datacenters) {

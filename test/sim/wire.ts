@@ -1,4 +1,4 @@
-// What servers say to each other, read off the wire.
+// Decodes the messages between servers.
 import { decodeMessage } from "../../src/codec/raft-message.ts";
 import type { Message } from "../../src/raft/types.ts";
 import { decodeReply, decodeRequest } from "../../src/rpc/envelope.ts";
@@ -6,7 +6,7 @@ import { MESSAGE_PATH } from "../../src/rpc/message-sender.ts";
 import type { Said } from "./types.ts";
 
 const LENGTH_BYTES = 4;
-/** The byte for the type of a message with entries, and where its term is. */
+/** The type byte of a message with entries, and the offset of its term. */
 const ENTRIES = 2;
 const TERM_AT = 1;
 const TWO_32 = 0x1_0000_0000;
@@ -14,14 +14,14 @@ const TWO_32 = 0x1_0000_0000;
 const uint32 = (bytes: Uint8Array, at: number): number =>
   ((bytes[at]! << 24) | (bytes[at + 1]! << 16) | (bytes[at + 2]! << 8) | bytes[at + 3]!) >>> 0;
 
-/** The messages of Raft in a call or its answer; none when it is about something else. Entries are not read: they are many. */
+/** Returns the Raft messages in a call or reply, if any. Entries are too numerous to decode. */
 export function raftMessages(path: string, bytes: Uint8Array, isReply: boolean): Said["message"][] {
   if (path !== MESSAGE_PATH) return [];
   let body: Uint8Array;
   try {
     body = isReply ? decodeReply(bytes) : decodeRequest(bytes).body;
   } catch {
-    // An error is an answer too.
+    // The reply may be an error.
     return [];
   }
   const messages: Said["message"][] = [];

@@ -1,4 +1,4 @@
-// How long writes stand still when one of two servers dies that have a witness: in virtual time, so that it is the product's own.
+// Measures how long writes stall when one of two servers with a witness dies. Virtual time excludes machine noise.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
@@ -22,7 +22,7 @@ test("sim: the leader of two servers dies, and with the witness writes go on wit
   world.populate();
   world.begin();
   const far = world.witness?.host;
-  // The way to the Worker, and back.
+  // The latency to and from the Worker.
   network.add({
     kind: "far",
     delayMs: (random) => 15 + 10 * random.float(),
@@ -48,7 +48,7 @@ test("sim: the leader of two servers dies, and with the witness writes go on wit
       next();
     }, next);
   };
-  // The witness has its vote by then.
+  // Wait for the witness to become a voter.
   await pass(10_000);
   lastMs = world.now;
   write();

@@ -21,7 +21,7 @@ import { Weather } from "./weather.ts";
 import { raftMessages } from "./wire.ts";
 import { aclConfigOf } from "./acl-settings.ts";
 
-/** A checker has found something, or the product has said that it has a bug. */
+/** A checker's finding, or a bug that an agent reported itself. */
 export class Violation extends Error {
   readonly checker: string;
   readonly atMs: number;
@@ -33,16 +33,16 @@ export class Violation extends Error {
   }
 }
 
-/** How long a process that ended takes to be started again, from and to. */
+/** The minimum and maximum delay before a process is restarted. */
 const RESTART_MS: readonly [number, number] = [200, 3000];
 /** New servers get a vote after this long. */
 const STABILIZATION_MS = 2000;
 const RETRY_JOIN_MS = 1000;
 const ANTI_ENTROPY_MS = 20_000;
-/** Of each datacenter, at most; what its machines are called begins with the next number. */
+/** The limits per datacenter. The next datacenter's numbering starts above them. */
 const MACHINES = 100;
 const IDS = 10_000;
-/** Of the election timeout for each unit of `performance.raft_multiplier`. */
+/** The election timeout per unit of `performance.raft_multiplier`. */
 const MULTIPLIER_MS = 100;
 
 export class World implements Sim {
@@ -55,27 +55,27 @@ export class World implements Sim {
   readonly streams: Streams;
   readonly record: Trace;
   readonly network: Network;
-  /** What befalls datacenters and the links between them. */
+  /** The health of the datacenters and their links. */
   readonly weather: Weather;
   readonly operator: Operator;
   readonly bucket: SimBucket;
   readonly nodes: SimAgent[] = [];
-  /** The witness of two servers: no client asks it, and the faults of servers do not befall it. */
+  /** The witness of a two-server group. It gets no client requests, and server faults do not affect it. */
   witness: SimAgent | null = null;
   readonly touched: Set<SimAgent> = new Set();
-  /** How often each kind of fault really did something. */
+  /** How often each kind of fault actually had an effect. */
   readonly fired: Map<string, number>;
-  /** No more faults: what is down comes up. */
+  /** True once faults have ended and stopped agents are being restarted. */
   isHealing = false;
-  /** Settings that a fault has changed, for lives that begin from now on. */
+  /** Settings that a fault has changed. They apply from each agent's next start. */
   raftChanges: Partial<AgentConfig["raft"]> = {};
   readonly #base: AgentConfig = testConfig({ flags: ["-dev"] });
   readonly #byHost: Map<string, SimAgent>;
   readonly #first: World;
-  /** Of the names of its random numbers. */
+  /** The prefix for the names of its random streams. */
   readonly #prefix: string;
   readonly #doors = new Map<SimAgent, SimNode>();
-  /** Until a machine comes or goes, in any datacenter. */
+  /** Cached until any datacenter adds or removes a machine. */
   #doorList: SimNode[] | null = null;
   #violation: Violation | null = null;
   /** The machines that the group begins with. */
@@ -83,7 +83,7 @@ export class World implements Sim {
   #machines: number;
   #ids: number;
 
-  /** @param first of several datacenters: this one is one more beside it, with the same time and network. */
+  /** @param first the first datacenter, whose clock and network this one shares. */
   constructor(scenario: Scenario, isTraced: boolean, first: World | null = null) {
     this.scenario = scenario;
     this.#first = first ?? this;
@@ -115,13 +115,13 @@ export class World implements Sim {
     this.bucket = new SimBucket(this);
   }
 
-  /** Puts further datacenters beside the first one, until there are so many. */
+  /** Adds datacenters until there are this many. */
   federate(datacenters: number): readonly World[] {
     const { scenario } = this;
     return Array.from({ length: datacenters }, (_, at) => (at === 0 ? this : new World(scenario, false, this)));
   }
 
-  /** What was found where nothing could be thrown to whoever looks. */
+  /** The recorded violation, including one that could not be thrown. */
   get violation(): Violation | null {
     return this.#first.#violation;
   }
@@ -176,13 +176,13 @@ export class World implements Sim {
       try {
         for (const message of raftMessages(path, bytes, isReply)) listener({ from, to, message });
       } catch (error) {
-        // It is remembered; whoever sends has nothing to do with it.
+        // The violation has been recorded, and must not reach the sender.
         if (!(error instanceof Violation)) throw error;
       }
     };
   }
 
-  /** Where clients may ask: at its own agents, and at those of other datacenters, which send it here. */
+  /** The agents that clients can use: local ones, and those in other datacenters, which forward requests here. */
   get doors(): readonly SimNode[] {
     if (this.datacenters.length === 1) return this.nodes;
     if (this.#doorList === null) {
@@ -202,12 +202,12 @@ export class World implements Sim {
 
   // --------------------------------------------------------------------------------------------------- machines
 
-  /** Something outside may have happened to any agent. */
+  /** Marks all agents as possibly changed. */
   touchAll(): void {
     for (const node of this.nodes) this.touched.add(node);
   }
 
-  /** A fault has really done something. */
+  /** Records that a fault actually had an effect. */
   fire(kind: string): void {
     this.fired.set(kind, (this.fired.get(kind) ?? 0) + 1);
   }
@@ -221,17 +221,17 @@ export class World implements Sim {
     return this.servers.filter(({ up }) => up);
   }
 
-  /** Each of its servers that runs has heard of a datacenter. */
+  /** True if every running server knows the given datacenter. */
   knows({ datacenter }: World): boolean {
     return this.known.every((known) => known.includes(datacenter));
   }
 
-  /** The datacenters that each of its servers that runs has heard of. */
+  /** The datacenters that each running server knows. */
   get known(): readonly (readonly string[])[] {
     return this.running.map(({ running }) => running?.agent.datacenters() ?? []);
   }
 
-  /** The server that leads in the newest term, if one says that it does. */
+  /** The server that claims to lead in the highest term, if any. */
   get leader(): SimAgent | null {
     let leader: SimAgent | null = null;
     for (const node of this.nodes) {
@@ -241,7 +241,7 @@ export class World implements Sim {
     return leader;
   }
 
-  /** The group as the server sees it that has the newest configuration. */
+  /** The newest configuration on any server. */
   get group(): Configuration {
     let newest: { configuration: Configuration; configurationIndex: number } | null = null;
     for (const { server } of this.nodes) {
@@ -252,13 +252,13 @@ export class World implements Sim {
     return newest?.configuration ?? { servers: [] };
   }
 
-  /** The highest level at which one of the servers works that run. */
+  /** The highest level of any running server. */
   get level(): number {
     // Version 0.1.0 has none.
     return Math.max(1, ...this.running.map(({ server }) => server?.state.level ?? 1));
   }
 
-  /** Version 0.1.0 can take part: nobody's level rises while another server runs it. */
+  /** True if the agent can run version 0.1.0. The level cannot rise while another server still runs it. */
   mayGoBack(agent: SimAgent): boolean {
     if (this.scenario.upgradeTo === 1) return true;
     return this.level === 1 && this.servers.some((other) => other !== agent && other.isReleased && !other.retired);
@@ -319,7 +319,7 @@ export class World implements Sim {
     this.trace(`${agent.name} is gone`);
   }
 
-  /** Puts up the machines of the scenario's servers. */
+  /** Creates the machines for the scenario's servers. */
   populate(): void {
     for (let i = 0; i < this.scenario.servers; i += 1) {
       const founder = this.add("server");
@@ -361,11 +361,11 @@ export class World implements Sim {
     agent.start(null);
   }
 
-  /** A life ended by itself: a supervisor starts it again, unless only an operator can help. */
+  /** Handles an agent that stopped by itself. It is restarted as a supervisor would, unless it needs the operator. */
   #stopped(agent: SimAgent, why: string): void {
     this.trace(`${agent.name} ended: ${why}`);
     if (agent === this.witness) {
-      // Its platform makes another instance.
+      // Its platform starts a new instance.
       this.events.after(1, () => agent.start(null));
       return;
     }
@@ -391,12 +391,12 @@ export class World implements Sim {
       server: agent.kind === "server",
       advertiseAddress: agent.host,
       taggedAddresses: Object.fromEntries(Object.keys(this.#base.taggedAddresses).map((name) => [name, agent.host])),
-      // Wherever that may be: its services outlive it.
+      // Any path will do. Setting one makes services survive restarts.
       dataDir: "data",
       timings: { ...this.#base.timings, antiEntropyIntervalMs: ANTI_ENTROPY_MS },
       raft: {
         ...this.#base.raft,
-        // What the product makes its timings from: a tenth of a second for each.
+        // The agent derives its timings from this, at 100 ms per unit.
         multiplier: (this.raftChanges.electionTimeoutMs ?? settings.electionTimeoutMs) / MULTIPLIER_MS,
         snapshotThreshold: settings.snapshotThreshold,
         snapshotIntervalMs: settings.snapshotIntervalMs,
@@ -416,7 +416,7 @@ export class World implements Sim {
     };
   }
 
-  /** What an agent is told of the other datacenters. */
+  /** An agent's federation settings. */
   #federated({ host }: SimAgent): Partial<AgentConfig> {
     const { gossipWan, retryJoinWan } = this.#base;
     const { datacenter } = this;
@@ -445,7 +445,7 @@ export class World implements Sim {
   }
 }
 
-/** A pool whose members ask and tell each other so many times less often. */
+/** Slows a pool's gossip and probes by a factor. */
 const stretched = (pool: AgentConfig["gossipLan"], times: number): AgentConfig["gossipLan"] => ({
   ...pool,
   gossipIntervalMs: pool.gossipIntervalMs * times,
@@ -453,7 +453,7 @@ const stretched = (pool: AgentConfig["gossipLan"], times: number): AgentConfig["
   probeTimeoutMs: pool.probeTimeoutMs * times,
 });
 
-/** An agent of one datacenter, asked about another one. Nothing is known of who answers there. */
+/** Sends requests to a datacenter through an agent in another one. The server that answers is unknown. */
 class FarDoor implements SimNode {
   readonly name: string;
   readonly server = null;

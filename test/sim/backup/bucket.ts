@@ -55,7 +55,7 @@ export class SimBucket {
     this.onForgotten();
   }
 
-  /** The archive as one life of a server reaches it. */
+  /** The archive connection for one run of a server. */
   placeOf(agent: SimAgent): ArchivePlace {
     const { life } = agent;
     const request = <T>(isWrite: boolean, act: () => T): Promise<T> =>

@@ -1,5 +1,4 @@
-// Bugs of what an agent does for the services of its machine: remembering them, telling the catalog, checking them, and answering
-// who looks for them.
+// Bugs in how an agent stores its local services, syncs them to the catalog, checks them and answers lookups.
 import type { Bug, Edit } from "./bug.ts";
 
 const edit = (file: string, find: string, replace: string): Edit => ({ file: `src/${file}`, find, replace });

@@ -2,9 +2,9 @@
 
 /** One replacement in one file of the product. */
 export interface Edit {
-  /** From the root of the repository. */
+  /** Relative to the repository root. */
   readonly file: string;
-  /** There exactly once. */
+  /** Must occur exactly once. */
   readonly find: string;
   readonly replace: string;
 }
@@ -12,10 +12,10 @@ export interface Edit {
 export interface Bug {
   /** For `--bug`. */
   readonly name: string;
-  /** What it breaks, and where it is known from. */
+  /** What it breaks, and where such a bug was reported. */
   readonly what: string;
   readonly edits: readonly Edit[];
-  /** It shows only when there are so many datacenters. */
+  /** The number of datacenters needed to trigger it. */
   readonly datacenters?: number;
   /** It shows only when agents are upgraded. */
   readonly upgrade?: true;

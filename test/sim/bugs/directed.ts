@@ -1,6 +1,6 @@
-// The cluster led, step by step, to where one bug or another would show. The product does the right thing there; with the
-// bug planted a checker, or the script itself, finds it. `heartbeatRace` and `twoWriteVote` are the two open bugs of Consul's
-// own Raft.
+// Scripts that steer the cluster, step by step, into a state that triggers a specific bug. The real code must pass.
+// With the bug planted, a checker or the script must catch it. `heartbeatRace` and `twoWriteVote` cover the two open
+// bugs in Consul's own Raft.
 import type { SimAgent } from "../sim-agent.ts";
 import { scripts as federationScripts } from "./federation-scripts.ts";
 import { scripts as groupScripts } from "./group-scripts.ts";
@@ -9,8 +9,9 @@ import { scripts as readScripts } from "./read-scripts.ts";
 import type { Directed } from "./script.ts";
 
 /**
- * hashicorp/raft #695: a heartbeat raises a follower's term while it takes entries of the term before, and it acknowledges
- * them. A leader stands still while another one is elected; back again, it has a follower of the other one take its entry.
+ * hashicorp/raft #695: a heartbeat raises a follower's term while it is appending entries from the previous term, and
+ * it acknowledges them. Here a leader is frozen while another is elected. It then resumes and sends its entry to one of
+ * the new leader's followers.
  */
 export const heartbeatRace: Directed = {
   name: "a leader is back, and a follower of the next one hears it",
@@ -20,7 +21,7 @@ export const heartbeatRace: Directed = {
     const cuts = others.map((other) => script.cut(other, a, true));
     a.freeze();
     const newLeader = (): SimAgent | undefined => others.find(({ server }) => server?.raft.role === "leader");
-    // Both have the first entry of the new term; the leader learns that and commits it, the other one does not hear so.
+    // Both have the new term's first entry. The leader commits it, but the follower is not told.
     let isComplete = await script.until(() => {
       const term = newLeader()?.server?.raft.term;
       return term !== undefined && others.every(({ server }) => server?.raft.lastTerm === term);
@@ -50,8 +51,8 @@ const SLOW_ELECTION_MS = 4000;
 const QUICK_ELECTION_MS = 500;
 
 /**
- * hashicorp/raft #661: term and vote are two writes. A server votes and crashes between them; in the same term it is asked
- * by another candidate when it is back.
+ * hashicorp/raft #661: term and vote are separate writes. A server votes and crashes between them. After its restart,
+ * another candidate asks for its vote in the same term.
  */
 export const twoWriteVote: Directed = {
   name: "a server crashes while it votes, and is asked again in that term",
@@ -62,13 +63,13 @@ export const twoWriteVote: Directed = {
     script.part(a, [b]);
     c.crash();
     await script.pass(500);
-    // It does not campaign itself, and gives no vote before its promise is over.
+    // c must not campaign. It also grants no vote until its lease promise expires.
     const quiet = [script.cut(c, a, true), script.cut(c, b, true)];
     const mute = script.cut(a, c);
     world.start(c);
     const isRole = (agent: SimAgent, role: string): boolean => agent.server?.raft.role === role;
     if (!(await script.until(() => isRole(b, "candidate"), 60_000))) return false;
-    // Its request is on the way, and it stands still: else it would soon open another term.
+    // Hold b's request in flight and freeze b, or it would soon start another term.
     const late = script.hold(b, c);
     if (!(await script.until(() => late.held.length > 0, 1000))) return false;
     b.freeze();
@@ -79,7 +80,7 @@ export const twoWriteVote: Directed = {
     const isRace = a.server?.raft.term === term;
     c.disk.faults.loses = true;
     script.part(a, [c]);
-    // It may vote again soon: with shorter timings, or the other one would wait no more for its answer.
+    // Restart c with a short timeout, so that it can vote again before b stops waiting for its reply.
     world.raftChanges = { electionTimeoutMs: QUICK_ELECTION_MS };
     await script.restart(c);
     await script.pass(QUICK_ELECTION_MS + 20);
@@ -90,7 +91,7 @@ export const twoWriteVote: Directed = {
   },
 };
 
-/** All that is looked at in the hunt for any bug, before random faults. */
+/** The scripts that every bug hunt runs before trying random faults. */
 const SCRIPTS: readonly Directed[] = [
   heartbeatRace,
   twoWriteVote,
@@ -100,6 +101,6 @@ const SCRIPTS: readonly Directed[] = [
   ...federationScripts,
 ];
 
-/** Those for so many datacenters as a hunt is about: one, or several. */
+/** Selects the scripts for one datacenter, or those for several. */
 export const scriptsFor = (datacenters: number): readonly Directed[] =>
   SCRIPTS.filter(({ settings }) => (settings?.datacenters ?? 1) > 1 === datacenters > 1);

@@ -1,4 +1,4 @@
-// Bugs of what is between datacenters: the router, the way of a request through several agents, failover, replication.
+// Cross-datacenter bugs in routing, forwarding, failover and replication.
 import type { Bug, Edit } from "./bug.ts";
 
 const edit = (file: string, find: string, replace: string): Edit => ({ file: `src/${file}`, find, replace });

@@ -1,4 +1,4 @@
-// Scripts about what is between datacenters: what the WAN pool says of servers that answer, and copies of keys.
+// Cross-datacenter scripts: servers that the WAN pool wrongly reports as failed, and key replication.
 import { text } from "../../../src/util/bytes.ts";
 import { COPIED, COPY } from "../federation/replicated.ts";
 import { siteOf } from "../network.ts";
@@ -7,13 +7,13 @@ import type { Asked, Directed, Script } from "./script.ts";
 
 const WAN_PATH = "/gossip/1/wan";
 const FORWARD_PATH = "/rpc/1/forward";
-/** An answer takes so long, and another request begins so often: some are always under way. */
+/** Requests start more often than a reply takes, so some are always in flight. */
 const ANSWER_MS = 1500;
 const EVERY_MS = 250;
 
 const LINK_MS = [5] as const;
 
-/** Servers that answer are not given up for what the WAN pool says. */
+/** Servers that still reply must stay in use, even if the WAN pool reports them as failed. */
 export const hearsay: Directed = {
   name: "the WAN pools of two datacenters lose each other, and nothing else is lost",
   settings: { datacenters: 2, linkMs: LINK_MS },
@@ -50,14 +50,14 @@ export const hearsay: Directed = {
   },
 };
 
-/** An agent holds all servers of a datacenter for failed. */
+/** True if the agent considers all servers of a datacenter failed. */
 function failed(running: World["nodes"][number]["running"], datacenter: string): boolean {
   const members = running?.agent.members(true).filter(({ Tags }) => Tags["dc"] === datacenter) ?? [];
   return members.length > 0 && members.every(({ Status }) => Status === FAILED);
 }
 const FAILED = 4;
 
-/** The keys below a prefix that a datacenter has committed, without it. */
+/** A datacenter's committed keys under a prefix, with the prefix removed. */
 function keysOf({ leader }: World, prefix: string): string {
   const rows = leader?.server?.state.kvList(prefix).value ?? [];
   return rows.map(({ Key, Value }) => `${Key.slice(prefix.length)}=${text(Value)}`).join();
@@ -68,7 +68,7 @@ async function copied(script: Script, from: World, to: World): Promise<boolean> 
 }
 const COPIED_MS = 60_000;
 
-/** A copy is what its source holds, whatever was there before. */
+/** A copy must match its source, whatever it contained before. */
 export const copyBegins: Directed = {
   name: "a copy of keys begins where others are already",
   settings: { datacenters: 2, linkMs: LINK_MS, isReplicating: true, isCopying: false },
@@ -79,7 +79,7 @@ export const copyBegins: Directed = {
     for (const name of ["a", "c"])
       if (!(await script.done(first, "PUT", `/v1/kv/${COPIED}${name}`, name))) return false;
     for (const name of ["b", "c"]) if (!(await script.done(other, "PUT", `/v1/kv/${COPY}${name}`, "old"))) return false;
-    // From now on they are told to replicate.
+    // Turn on key replication.
     script.world.scenario.settings.isCopying = true;
     for (const world of script.worlds)
       for (const agent of world.servers) if (!(await script.restart(agent))) return false;
@@ -94,7 +94,7 @@ export const copyBegins: Directed = {
   },
 };
 
-/** A write whose receiver was restarted before it answered, and that something on the way then sends again, is done once. */
+/** A write is applied once, even if its receiver restarts before replying and the network delivers it again. */
 export const callComesAgain: Directed = {
   name: "a call comes again after its receiver was restarted",
   settings: { datacenters: 2, linkMs: LINK_MS },
@@ -127,5 +127,5 @@ export const callComesAgain: Directed = {
   },
 };
 
-/** With several datacenters. */
+/** The scripts that need several datacenters. */
 export const scripts: readonly Directed[] = [hearsay, copyBegins, callComesAgain];

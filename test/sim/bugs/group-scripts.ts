@@ -1,8 +1,8 @@
-// Scripts about who is in the group, and about sessions and locks across leaders.
+// Scripts about group membership, and about sessions and locks across leader changes.
 import type { SimAgent } from "../sim-agent.ts";
 import type { Directed, Script } from "./script.ts";
 
-/** A machine that is in the group. */
+/** Adds a server and waits until it is in the group. */
 async function joined(script: Script, isVoter: boolean): Promise<SimAgent | null> {
   const { world } = script;
   const fresh = world.add("server");
@@ -79,7 +79,7 @@ const joinsAtElection: Directed = {
     const { world } = script;
     const [a, ...others] = await script.settled();
     const fresh = world.add("server");
-    // Everybody knows of it, and the leader, which alone could take it up, stands still.
+    // Everyone learns of the new server while the leader, which alone could add it, is frozen.
     a.freeze();
     world.start(fresh);
     // For a while nothing that the next leader writes becomes durable anywhere.
@@ -140,7 +140,7 @@ async function isAlive(script: Script, at: SimAgent, id: string): Promise<boolea
   return asked.reply?.status === 200 && asked.reply.body.includes(id);
 }
 
-/** Renews a session for a while. False: it ended. */
+/** Keeps renewing a session for a while. Returns false if it ended. */
 async function renewed(script: Script, at: SimAgent, id: string, forMs: number): Promise<boolean> {
   for (let passed = 0; passed < forMs; passed += RENEW_MS) {
     await script.pass(RENEW_MS);
@@ -161,9 +161,9 @@ const sessionLives: Directed = {
     a.crash();
     if (!(await renewed(script, b, id, 36_000)))
       world.found("session lives", "a session that was renewed all the time ended under the next leader");
-    // The leader that comes now has seen no renewal at all.
+    // The next leader has not seen any renewal.
     world.start(a);
-    // Autopilot had taken it out meanwhile: without its vote the two that are left would be no majority.
+    // Autopilot has removed it in the meantime. The two survivors need its vote to form a majority.
     if (!(await script.until(() => world.group.servers.filter(({ voter }) => voter).length === 3, 30_000)))
       return false;
     const leader = world.leader ?? a;
@@ -183,7 +183,7 @@ const sessionOutlivesLeader: Directed = {
     const id = await session(script, b, { TTL: "10s", LockDelay: "0s" });
     if (id === null || !(await renewed(script, b, id, 18_000))) return false;
     a.crash();
-    // Whoever counted from the session's beginning would end it now.
+    // A leader that counted the TTL from the session's creation would expire it now.
     await script.pass(6000);
     if (!(await isAlive(script, b, id)))
       script.world.found("session lives", "a session with a TTL of 10 s ended less than 9 s after it was renewed");

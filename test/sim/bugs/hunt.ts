@@ -1,21 +1,21 @@
-// Looks for one bug in this process: plants it, then runs the scripts and seed after seed until a checker finds it or the
-// time is up, and says what came of it as a line of JSON.
+// Plants one bug in this process, then runs the scripts and random seeds until a checker finds it or time runs out.
+// Prints the result as one line of JSON.
 //
 //   node test/sim/bugs/hunt.ts NAME [--hours H] [--seconds S] [--from SEED] [--kinds a,b] [--scripts none|told]
 //
-// The faults of a run are pressed into half its time, because most bugs show under faults. NAME "none" plants nothing.
+// Each run's faults are squeezed into half the time, because most bugs need faults. The NAME "none" plants nothing.
 import { parseArgs } from "node:util";
 import type { Violation } from "../world.ts";
 import { plant } from "./plant.ts";
 import { bugNamed } from "./table.ts";
 
-/** What came of it. */
+/** The result of a hunt. */
 export interface Hunt {
   readonly bug: string;
-  /** Which checker found it, and what it said; null: none did. */
+  /** The checker that found the bug, or null, and its message. */
   readonly checker: string | null;
   readonly message: string;
-  /** The script that led there; null: random faults did. */
+  /** The script that triggered the bug, or null if random faults did. */
   readonly script: string | null;
   readonly seed: number;
   readonly simulatedMs: number;
@@ -25,11 +25,11 @@ export interface Hunt {
 const HOUR_MS = 3_600_000;
 const CHAOS_MS = 120_000;
 const PRESSED = 2;
-/** Each script with so many seeds: chance decides in some what a crash leaves. */
+/** Seeds per script. In some scripts, what survives a crash is random. */
 const SCRIPT_SEEDS = 3;
-/** So many runs with random faults between them. */
+/** Runs with random faults between rounds of scripts. */
 const RUNS_A_ROUND = 8;
-/** Few requests simulate fast, many find what needs many. */
+/** Low request rates simulate faster, but some bugs need high ones. */
 const RATES = [20, 20, 60, 100];
 
 const { values: flags, positionals } = parseArgs({
@@ -40,7 +40,7 @@ const { values: flags, positionals } = parseArgs({
     from: { type: "string", default: "1" },
     kinds: { type: "string" },
     datacenters: { type: "string" },
-    /** none: random faults only; told: says how far each came. */
+    /** "none" uses only random faults. "told" prints how far each script got. */
     scripts: { type: "string" },
   },
 });
@@ -48,10 +48,10 @@ const name = positionals[0] ?? "";
 const bug = bugNamed(name);
 if (bug === undefined && name !== "none") throw new Error(`there is no bug ${name}`);
 if (bug !== undefined) plant(bug);
-/** For "none" it can be told. */
+/** The flag applies if the bug sets no count, as with "none". */
 const datacenters = bug?.datacenters ?? (flags.datacenters === undefined ? undefined : Number(flags.datacenters));
 
-// Only now: what these import is read with the bug in it.
+// Import these only after planting, so that they load the modified source.
 const { faultKinds } = await import("../faults/table.ts");
 const { parties } = await import("../parties.ts");
 const { makeScenario } = await import("../scenario.ts");

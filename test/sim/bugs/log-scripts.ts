@@ -1,10 +1,10 @@
-// Scripts about logs that part: what a leader wrote while it was cut off, snapshots, writes whose fate is not known.
+// Scripts about diverging logs: a partitioned leader's writes, snapshots, and writes with an unknown outcome.
 import type { SimAgent } from "../sim-agent.ts";
 import type { Asked, Directed, Script, ScriptSettings } from "./script.ts";
 
 const HEAL_MS = 4000;
 
-/** Writes that a leader takes and cannot commit. Null: there is no leader. */
+/** Cuts off the leader and sends it writes that it cannot commit. Returns null if there is no leader. */
 async function parted(
   script: Script,
   writes: number,
@@ -17,7 +17,7 @@ async function parted(
   return { a, others, asked, heal };
 }
 
-/** What was said to be done is there. */
+/** Checks that every acknowledged write is present. */
 async function acknowledged(script: Script, at: SimAgent, asked: readonly Asked[]): Promise<void> {
   for (const [i, { reply }] of asked.entries()) {
     if (reply?.status !== 200 || reply.body.trim() !== "true") continue;
@@ -52,7 +52,7 @@ const suffixIsLonger: Directed = {
     const c = start.others.find((other) => other !== b);
     if (b === null || c === undefined) return false;
     for (let i = 0; i < 3; i += 1) await script.done(b, "PUT", `/v1/kv/kept/${i}`, "x");
-    // The next leader is gone, and of the two that are left the one that must not lead is the one that can ask.
+    // Cut off the new leader. Of the other two, only the one that must not win can request votes.
     const away = script.part(b, [start.a, c]);
     const mute = script.cut(c, start.a, true);
     start.heal();
@@ -131,7 +131,7 @@ const snapshotLate: Directed = {
     const away = script.part(f, [a]);
     for (let i = 0; i < 30; i += 1) await script.done(a, "PUT", `/v1/kv/first/${i}`, "x");
     await script.pass(1000);
-    // The old leader's snapshot is on its way and stays there.
+    // Hold the old leader's snapshot in flight.
     const held: (() => void)[] = [];
     const late = script.rule(
       { held },
@@ -195,7 +195,7 @@ const answersLost: Directed = {
     const b = await script.leaderOf(others);
     if (b === null) return false;
     for (const end of heal) end();
-    // Its term is over, but the log does not say so yet: only that the fate is not known may be told.
+    // Its term is over, but its log does not show that yet. It may only report the outcome as unknown.
     const stepped = await script.until(() => a.server?.raft.role !== "leader", 3000);
     const deaf = others.map((other) => script.cut(other, a, true));
     away();

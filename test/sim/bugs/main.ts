@@ -9,14 +9,14 @@ import type { Hunt } from "./hunt.ts";
 import { BUGS } from "./table.ts";
 
 const HUNT = fileURLToPath(new URL("hunt.ts", import.meta.url));
-/** The aim: so many of a hundred. */
+/** The target share of bugs found. */
 const SHARE = 0.95;
 
 const { values: flags, positionals } = parseArgs({
   allowPositionals: true,
   options: {
     bugs: { type: "boolean" },
-    /** How long each is looked for: simulated hours, and seconds of this machine. */
+    /** The limits for each hunt, in simulated hours and in real seconds. */
     hours: { type: "string" },
     seconds: { type: "string" },
     from: { type: "string" },
@@ -40,7 +40,7 @@ for (const { bug, checker, script, simulatedMs } of hunts) {
 console.log(`\n${caught} of ${asked.length} found`);
 process.exitCode = caught >= SHARE * asked.length ? 0 : 1;
 
-/** Hunts one after the other. */
+/** Runs the queued hunts in order. */
 async function work(): Promise<void> {
   for (let bug = waiting.shift(); bug !== undefined; bug = waiting.shift()) {
     const found = await hunt(bug);

@@ -1,5 +1,5 @@
-// Plants one bug into the product as it is loaded, in this process only: a line of a module of src is another line when
-// Node reads it. Nothing of this is in the package. Call `plant` before anything of src is imported.
+// Plants a bug by rewriting modules in src as Node loads them. This affects only the current process, and is not part
+// of the package. Call `plant` before importing anything from src.
 import { registerHooks } from "node:module";
 import { readFileSync } from "node:fs";
 import { fileURLToPath, pathToFileURL } from "node:url";
@@ -7,7 +7,7 @@ import type { Bug } from "./bug.ts";
 
 const root = new URL("../../../", import.meta.url);
 
-/** The text of a bug's file with the bug in it. @throws Error when what is to be replaced is not there exactly once. */
+/** Applies one edit to a file's source. @throws Error unless the search text occurs exactly once. */
 export function mutate(bug: Bug, edit: Bug["edits"][number], source: string): string {
   const parts = source.split(edit.find);
   if (parts.length !== 2)
@@ -25,7 +25,7 @@ export function mutated(bug: Bug): Map<string, string> {
   return texts;
 }
 
-/** From now on the product has the bug. */
+/** Plants the bug in modules loaded from now on. */
 export function plant(bug: Bug): void {
   const texts = new Map([...mutated(bug)].map(([file, text]) => [new URL(file, root).href, text]));
   registerHooks({
@@ -38,7 +38,7 @@ export function plant(bug: Bug): void {
   });
 }
 
-/** A path of the repository as the address of a module. */
+/** Converts a repository path to a module URL. */
 export function moduleUrl(file: string): string {
   return pathToFileURL(fileURLToPath(new URL(file, root))).href;
 }

@@ -1,4 +1,4 @@
-// Bugs of consensus: each breaks one thing that the thesis, or an implementation that had the bug, says is needed.
+// Consensus bugs. Each breaks a rule from the Raft thesis, or repeats a bug from another implementation.
 import type { Bug, Edit } from "./bug.ts";
 
 const edit = (file: string, find: string, replace: string): Edit => ({ file: `src/raft/${file}`, find, replace });
@@ -232,7 +232,7 @@ export const RAFT_BUGS: readonly Bug[] = [
     what: "a change of membership begins before an entry of the term is committed (raft-dev, 2015)",
     edits: [
       edit("membership.ts", '  if (core.commitIndex < lead.termStart) return "not-ready";\n', ""),
-      // The server asks for changes only once it knows what is committed, so that guard too must be away.
+      // The server requests changes only once it knows what is committed, so remove that guard too.
       {
         file: "src/server/leadership.ts",
         find: "    if (raft.commitIndex > appliedIndex || raft.termAt(appliedIndex) !== raft.term) return;",
@@ -254,7 +254,7 @@ export const RAFT_BUGS: readonly Bug[] = [
         'if (progress === undefined || progress.match === 0 || progress.state === "snapshot") return "not-caught-up";',
         'if (progress === undefined) return "not-caught-up";',
       ),
-      // Autopilot asks only for those that are well, so that guard too must be away.
+      // Autopilot promotes only healthy servers, so remove that guard too.
       {
         file: "src/server/group/autopilot.ts",
         find: "!voter && healthy && stableMs >= settings.stabilizationMs,",

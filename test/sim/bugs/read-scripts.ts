@@ -1,10 +1,10 @@
-// Scripts about who may answer: leases, promises, reads and blocking queries of a leader that was left behind.
+// Scripts about a deposed leader: its lease, its followers' promises, its reads and its blocking queries.
 import type { SimAgent } from "../sim-agent.ts";
 import type { Asked, Directed, Script } from "./script.ts";
 
 const KEY = "/v1/kv/x";
 
-/** What a read of the key has shown; null: nothing. */
+/** The value that a read returned, or null. */
 function shown({ reply }: Asked): string | null {
   if (reply === null || reply === undefined || reply.status !== 200) return null;
   const [row] = JSON.parse(reply.body) as [{ Value: string }];
@@ -13,7 +13,7 @@ function shown({ reply }: Asked): string | null {
 
 const indexOf = ({ reply }: Asked): number => Number(reply?.headers.get("x-consul-index") ?? 0);
 
-/** A read that began after `new` was acknowledged shows it, or nothing. */
+/** A read that began after `new` was acknowledged must return `new` or fail. */
 function judge(script: Script, reads: readonly Asked[], what: string): void {
   for (const read of reads)
     if (shown(read) === "old")
@@ -28,7 +28,7 @@ const leaderThaws: Directed = {
     const first = script.ask(a, "GET", KEY);
     await script.until(() => first.reply !== undefined, 1000);
     const waiting = script.ask(a, "GET", `${KEY}?index=${indexOf(first)}&wait=800ms`);
-    // Answers to its heartbeats are the first thing that it finds afterwards.
+    // The first thing that it sees on resuming is the replies to its old heartbeats.
     const held: (() => void)[] = [];
     const release = script.rule({ held }, (_from, to, isReply) => to === a.host && isReply);
     await script.pass(150);
@@ -76,7 +76,7 @@ const leaderIsolated: Directed = {
   },
 };
 
-/** Until one that hears no leader asks the others for their votes. */
+/** Waits until a server that has lost contact with the leader starts a pre-vote. */
 function campaigns(script: Script, c: SimAgent): Promise<boolean> {
   return script.until(() => c.server?.raft.role === "pre-candidate", 20_000);
 }
@@ -102,7 +102,7 @@ const promiseRemembered: Directed = {
       const [a, b, c] = await script.settled();
       const heal = [script.part(a, [c])];
       isComplete = await campaigns(script, c);
-      // Its answers are what the leader's lease rests on.
+      // The leader's lease depends on b's replies.
       heal.push(script.cut(a, b, true));
       await script.restart(b);
       await script.pass(900);

@@ -1,4 +1,4 @@
-// A cluster that does only what a script tells it, with every checker looking on: for what random faults hardly reach.
+// A scripted cluster with all checkers running, for states that random faults rarely reach.
 import { rest } from "../event-queue.ts";
 import type { NetworkRule } from "../network.ts";
 import type { Scenario, Settings } from "../scenario.ts";
@@ -17,30 +17,30 @@ const SETTINGS: Settings = {
   joining: false,
 };
 
-/** Those who see a broken promise before anything comes of it. */
+/** The checkers that catch a broken invariant before it has any visible effect. */
 const SEAMS: ReadonlySet<string> = new Set(["promises", "claims"]);
 
-/** Which cluster a script wants. */
+/** The cluster that a script needs. */
 export interface ScriptSettings extends Partial<Settings> {
   servers?: number;
-  /** Absent: one. */
+  /** The default is one. */
   datacenters?: number;
 }
 
-/** What came of a script: whether it got to where the bug would show, and what was found. */
+/** Whether the script reached the state that triggers the bug, and any violation found. */
 export interface ScriptResult {
   readonly isComplete: boolean;
   readonly violation: Violation | null;
   readonly simulatedMs: number;
 }
 
-/** A request under way, or its answer; null: it failed. */
+/** A request's reply: undefined while pending, and null if it failed. */
 export interface Asked {
   reply: SimReply | null | undefined;
 }
 
 export class Script {
-  /** The first of them, and all. */
+  /** The first datacenter, and all datacenters. */
   readonly world: World;
   readonly worlds: readonly World[];
   readonly #steps: readonly (() => void)[];
@@ -62,7 +62,7 @@ export class Script {
     for (const world of this.worlds) world.begin();
   }
 
-  /** Lets time pass until it holds. False: it did not in time, or a violation was found. */
+  /** Advances time until the condition holds. Returns false on timeout or after a violation. */
   async until(holds: () => boolean, withinMs: number): Promise<boolean> {
     const { world } = this;
     const untilMs = world.now + withinMs;
@@ -75,7 +75,7 @@ export class Script {
         for (const step of this.#steps) step();
         for (const each of this.worlds) each.touched.clear();
       } catch (error) {
-        // A checker's finding is remembered already.
+        // A checker's finding has already been recorded.
         if (world.violation === null)
           world.found("no error is thrown", error instanceof Error ? (error.stack ?? error.message) : String(error));
       }
@@ -98,7 +98,7 @@ export class Script {
     return this.rule({ loss: 1 }, (a, b) => (a === one.host && hosts.has(b)) || (b === one.host && hosts.has(a)));
   }
 
-  /** Requests of one to the other are held until released. */
+  /** Holds requests from one agent to another until they are released. */
   hold(from: SimAgent, to: SimAgent): { held: (() => void)[]; release(): void } {
     const held: (() => void)[] = [];
     const release = this.rule({ held }, (a, b, isReply) => a === from.host && b === to.host && !isReply);
@@ -119,7 +119,7 @@ export class Script {
     return asked;
   }
 
-  /** Asks again and again until it is done; false: not in time. */
+  /** Retries a request until it succeeds. Returns false on timeout. */
   async done(agent: SimAgent, method: string, target: string, body?: string): Promise<boolean> {
     for (let i = 0; i < 40; i += 1) {
       const asked = this.ask(agent, method, target, body);
@@ -139,14 +139,14 @@ export class Script {
     return [leader, ...world.nodes.filter((node) => node !== leader)] as [SimAgent, SimAgent, SimAgent];
   }
 
-  /** One of these leads; null: none does in time. */
+  /** Waits until one of these agents leads. Returns null on timeout. */
   async leaderOf(agents: readonly SimAgent[], withinMs = 20_000): Promise<SimAgent | null> {
     const leads = ({ server }: SimAgent): boolean => server?.leading === true;
     await this.until(() => agents.some(leads), withinMs);
     return agents.find(leads) ?? null;
   }
 
-  /** Each datacenter is led, and knows all others. */
+  /** Waits until each datacenter has a leader and knows all the others. */
   async federated(): Promise<boolean> {
     const { worlds } = this;
     const isLed = ({ leader }: World): boolean => leader?.server?.leading === true;
@@ -161,7 +161,7 @@ export class Script {
   }
 }
 
-/** What looks at a datacenter. */
+/** The checker steps for one datacenter. */
 function stepsOf(world: World, withSeams: boolean): (() => void)[] {
   const due = new Map<object, number>();
   const { checkers } = createSuite({ workloads: [] });
@@ -175,15 +175,15 @@ function stepsOf(world: World, withSeams: boolean): (() => void)[] {
     });
 }
 
-/** A script with what it wants. */
+/** A script and its settings. */
 export interface Directed {
   readonly name: string;
   readonly settings?: ScriptSettings;
-  /** True when it came to where the bug would show. */
+  /** Returns true if it reached the state that triggers the bug. */
   run(script: Script): Promise<boolean>;
 }
 
-/** @param withSeams false: only what comes of a bug in the end counts, not the first promise that it breaks. */
+/** @param withSeams if false, only a bug's eventual effects count, not the first invariant that it breaks. */
 export async function runScript(
   { settings = {}, run }: Directed,
   seed: number,
@@ -195,7 +195,7 @@ export async function runScript(
   try {
     isComplete = await run(script);
   } catch (error) {
-    // After a violation nothing happens any more that a script waits for.
+    // After a violation the run stops, so errors from the waiting script are expected.
     if (world.violation === null) throw error;
   }
   return { isComplete: isComplete && world.violation === null, violation: world.violation, simulatedMs: world.now };

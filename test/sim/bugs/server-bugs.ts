@@ -1,4 +1,4 @@
-// Bugs of what surrounds consensus: the disk, proposals, reads, blocking queries, sessions, transactions.
+// Bugs in the code around consensus: the disk, proposals, reads, blocking queries, sessions and transactions.
 import type { Bug, Edit } from "./bug.ts";
 
 const edit = (file: string, find: string, replace: string): Edit => ({ file: `src/${file}`, find, replace });
@@ -84,7 +84,7 @@ export const SERVER_BUGS: readonly Bug[] = [
         "isOwn = accepted?.term === entry.term;",
         "isOwn = accepted !== undefined;",
       ),
-      // Without this one the first would change nothing: what is truncated waits no more.
+      // The first edit needs this one, because proposals for truncated entries would otherwise stop waiting.
       edit("server/consensus/consensus.ts", "if (index < effect.fromIndex) continue;", "if (index > 0) continue;"),
     ],
   },

@@ -55,7 +55,7 @@ class FakeServer {
   base = 0;
   contactMs = 0;
 
-  /** Appends a command, or nothing but an entry. */
+  /** Appends a command, or a no-op for null. */
   append(command: Command | null, term = this.term): this {
     const index = this.base + this.log.length + 1;
     const data = command === null ? new Uint8Array(0) : encode(command);
@@ -63,7 +63,7 @@ class FakeServer {
     return this;
   }
 
-  /** Commits and applies all of it. */
+  /** Commits and applies the whole log. */
   settle(): this {
     this.commit = this.log.length;
     for (; this.appliedIndex < this.commit; this.appliedIndex += 1) {
@@ -108,7 +108,7 @@ class FakeServer {
 
 class Failure extends Error {}
 
-/** A world of some servers; `fails` runs the checkers and tells which one has found something. */
+/** A fake world with these servers. `fails` runs the checkers on it and checks which one reports a violation. */
 function world(...servers: FakeServer[]): Sim & { now: number; nodes: SimNode[] } {
   return {
     now: 0,

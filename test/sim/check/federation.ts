@@ -1,8 +1,8 @@
-// After all faults have ended the datacenters must come to know each other: every server holds for alive who is there in any of
-// them, every agent lists all of them, and any agent is answered by any of them.
+// After all faults end, the federation must converge. Every server must see all existing servers as alive, and every
+// agent must list and reach every datacenter.
 import { ALIVE, type MemberRow, type Present, rows, sorted } from "./members.ts";
 
-/** What is not yet as it should be; null when all agents tell the truth of all datacenters. */
+/** Describes what has not converged yet, or returns null. */
 export async function federationProblem(present: readonly Present[]): Promise<string | null> {
   const servers = present.filter(({ kind }) => kind === "server");
   const names = sorted(servers.map(({ name, datacenter }) => `${name}.${datacenter}`));

@@ -4,7 +4,7 @@ import { membersProblem, type Present } from "./members.ts";
 
 const NAMES = ["s1", "s2", "c1"];
 
-/** An agent that says what it is told, and the truth otherwise. */
+/** An agent that gives correct answers, except for those overridden in `lies`. */
 function agent(name: string, lies: Record<string, unknown> = {}): Present {
   const truth: Record<string, unknown> = {
     "/v1/agent/members": [...NAMES.map((Name) => ({ Name, Status: 1 })), { Name: "s0", Status: 4 }],

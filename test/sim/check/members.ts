@@ -1,13 +1,13 @@
-// After all faults have ended gossip must come to the truth, and the catalog with it: every agent knows who is there, and
-// each of those is in the catalog, in good health, servers under the service `consul`. What is gone may still be known,
-// but not as alive.
+// After all faults end, gossip and the catalog must converge. Every agent must know all existing agents. Each must be
+// healthy in the catalog, with servers under the service `consul`. Removed agents may still be listed, but not as
+// alive.
 
-/** An agent, as far as this check needs it: machines that were taken away are none. */
+/** The view of an agent that this check needs. Removed machines are not included. */
 export interface Present {
   readonly name: string;
   readonly datacenter: string;
   readonly kind: "server" | "client";
-  /** Asks it; null when it does not answer. */
+  /** Sends a request. Returns null if there is no reply. */
   ask(target: string): Promise<{ status: number; body: string } | null>;
 }
 
@@ -26,10 +26,10 @@ interface ServiceRow {
   Node: { Node: string };
 }
 
-/** Serf's. */
+/** Serf's status code. */
 export const ALIVE = 1;
 
-/** What is not yet as it should be; null when all agents, and the catalog, tell the truth. */
+/** Describes what has not converged yet, or returns null. */
 export async function membersProblem(present: readonly Present[]): Promise<string | null> {
   const names = sorted(present.map(({ name }) => name));
   const servers = sorted(present.filter(({ kind }) => kind === "server").map(({ name }) => name));
@@ -52,7 +52,7 @@ export async function membersProblem(present: readonly Present[]): Promise<strin
 
 export const sorted = (names: readonly string[]): string => [...names].sort().join();
 
-/** What it answers; null when it does not. */
+/** Returns the parsed reply, or null if the request fails. */
 export async function rows<T>(agent: Present, target: string): Promise<T[] | null> {
   const reply = await agent.ask(target);
   return reply?.status === 200 ? (JSON.parse(reply.body) as T[]) : null;

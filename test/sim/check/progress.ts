@@ -2,15 +2,15 @@
 import type { Checker, Sim } from "../types.ts";
 import { raftOf, type Reference } from "./reference.ts";
 
-/** What was committed this long ago is applied everywhere. */
+/** Entries committed this long ago must be applied everywhere. */
 const BEHIND_MS = 3000;
 
-/** Called when the cluster has had time to recover: what is not so then will never be. */
+/** Checks the cluster after it has had time to recover, when any remaining problem is permanent. */
 export class Progress implements Checker {
   readonly name = "progress after healing";
   readonly everyMs = 500;
   readonly #reference: Reference;
-  /** How far the log had come, of late. */
+  /** Recent samples of the committed index. */
   #marks: { atMs: number; index: number }[] = [];
 
   constructor(reference: Reference) {

@@ -1,5 +1,5 @@
-// The promises of Raft (thesis figure 3.2) that can be seen from outside a server: one leader a term, logs that agree, and
-// leaders that hold all that was committed. That servers commit and apply the same is reference.ts's.
+// Checks the Raft properties (thesis figure 3.2) that are visible from outside: one leader per term, matching logs, and
+// leaders that hold every committed entry. reference.ts checks that servers commit and apply the same entries.
 import type { Checker, Sim, SimNode } from "../types.ts";
 import { raftOf, type Reference } from "./reference.ts";
 
@@ -39,7 +39,7 @@ export class Leaders implements Checker {
 
   /** Leader Completeness: by Log Matching it is enough to look at the newest entry that was committed before its term. */
   #complete(sim: Sim, node: SimNode, base: number, termAt: (index: number) => number | null, term: number): void {
-    // Only a leader of the newest term must hold all: an older one may hear of its end late.
+    // This applies only to the newest term, because an older leader may not know yet that it was deposed.
     if (term < this.#latest) return;
     const { logIndex } = this.#reference;
     const committed = this.#reference.termAt(logIndex);
@@ -83,14 +83,14 @@ export class LogMatching implements Checker {
   }
 }
 
-/** No leader is deaf for so long: it steps down after one election timeout without a majority (check-quorum, thesis §6.2). */
+/** A generous limit: a leader steps down after one election timeout without a majority (check-quorum, thesis §6.2). */
 const DEAF_MS = 8000;
 
-/** A leader that hears no majority gives up, so that clients need not wait for it. */
+/** A leader that loses contact with the majority must step down, so that clients do not wait for it. */
 export class Quorums implements Checker {
   readonly name = "check-quorum";
   readonly everyMs = 250;
-  /** For each leader, what a majority was heard at last, and since when that is so. */
+  /** Each leader's last contact with a majority, and when that value last changed. */
   readonly #heard = new Map<string, { contactMs: number; term: number; sinceMs: number }>();
 
   step(sim: Sim): void {
@@ -120,12 +120,12 @@ export class Quorums implements Checker {
 }
 
 /**
- * So many terms in a row without a leader do not come about when nobody opens one that he could not win (pre-vote, §9.6), not even
- * where something fails at each election: 13 were seen where faults came several a second.
+ * The limit on consecutive terms without a leader. Pre-vote (§9.6) stops servers from starting terms that they cannot
+ * win, which keeps the count lower even if every election is disrupted. Runs with several faults per second reached 13.
  */
 const WASTED_MAX = 24;
 
-/** Terms are opened to be led. */
+/** Checks that few terms pass without a leader. */
 export class Terms implements Checker {
   readonly name = "pre-vote";
   readonly everyMs = 100;

@@ -1,12 +1,13 @@
-// Reads of single keys, judged by the committed log. A default or consistent read shows nothing older than what some server
-// had committed when it began: stricter than linearizability asks, and what the lease and the read index promise. A stale read
-// shows what the key once was, and on one server, while it lives, never anything older than what was seen there before.
+// Checks single-key reads against the committed log. A default or consistent read must reflect everything that any
+// server had committed when it began. The lease and the read index guarantee this, which is stricter than
+// linearizability. A stale read must return a value that the key once had, and must never go back in time within one
+// run of a server.
 import { text } from "../../../src/util/bytes.ts";
 import type { Checker, Sim, SimNode } from "../types.ts";
 import type { Server } from "../../../src/server/server.ts";
 import type { Reference } from "./reference.ts";
 
-/** Keys below it are followed. */
+/** Keys under this prefix are tracked. */
 export const READ_PREFIX = "register/";
 
 interface Version {
@@ -20,10 +21,10 @@ export interface Read {
   readonly key: string;
   readonly node: SimNode;
   readonly server: Server | null;
-  /** What was committed somewhere, and the least state that this server had shown. */
+  /** The highest index committed anywhere, and a lower bound on this server's state from its earlier answers. */
   readonly committed: number;
   readonly shown: number;
-  /** Of a read that any server of the datacenter may answer: those that run, and what the one that is behind had shown. */
+  /** For a read that any server may answer: the running servers, and the lowest `shown` among them. */
   readonly all: { readonly servers: readonly Server[]; readonly least: number } | null;
 }
 
@@ -43,7 +44,7 @@ export class Reads implements Checker {
   readonly #shown = new WeakMap<Server, number>();
   #answers: Answer[] = [];
   readonly #ended = new Set<string>();
-  /** Reads judged. */
+  /** The number of reads checked. */
   judged = 0;
 
   constructor(reference: Reference) {
@@ -69,7 +70,7 @@ export class Reads implements Checker {
     return server === null ? 0 : (this.#shown.get(server) ?? 0);
   }
 
-  /** A default or consistent read has shown the value of `modified`, 0 for none. */
+  /** Records a default or consistent read. `modified` is the value's ModifyIndex, or 0 if the key was absent. */
   current(sim: Sim, read: Read, modified: number, value: string | null, index: number): void {
     this.#answers.push({ read, isStale: false, modified, value, index, atMs: sim.now });
   }
@@ -78,14 +79,14 @@ export class Reads implements Checker {
     this.#answers.push({ read, isStale: true, modified, value, index, atMs: sim.now });
   }
 
-  /** Nobody reads the key any more. */
+  /** Stops tracking a key that is no longer read. */
   end(key: string): void {
     this.#ended.add(key);
     this.#versions.delete(key);
     if (this.#ended.size > 4096) for (const old of [...this.#ended].slice(0, 2048)) this.#ended.delete(old);
   }
 
-  /** After the reference has seen what the answers may show. */
+  /** Must run after the reference has seen the entries that the answers may reflect. */
   step(sim: Sim): void {
     if (this.#answers.length === 0) return;
     const answers = this.#answers;
@@ -99,7 +100,7 @@ export class Reads implements Checker {
     const versions = this.#versions.get(key) ?? [];
     const what = `${isStale ? "a stale" : "a"} read of ${key} at ${node.name} (index ${index}) shows ${JSON.stringify(value)} of ${modified}`;
     if (index < 1) sim.fail("index at least 1", what);
-    // The version that was shown; what is not there was so before the first version, or since a deletion.
+    // Find the version that was returned. An absent key was either not yet created or deleted.
     let at = -1;
     if (value !== null) {
       at = versions.findIndex((version) => version.index === modified);

@@ -1,6 +1,6 @@
-// What is true: the committed log, gathered from all servers as they commit, and a store of its own that applies it entry by
-// entry. Every server is compared with it, entry by entry and state by state; workloads ask it what a key or a query was at
-// an index. Two servers that commit different entries at one index are found here (State Machine Safety).
+// The source of truth: the committed log, collected from all servers, and a separate store that applies it. Each
+// server's entries and states are compared with it, and workloads use it to look up a key or query at an index. It
+// catches two servers that commit different entries at the same index (State Machine Safety).
 import { decode } from "../../../src/codec/value.ts";
 import type { Raft } from "../../../src/raft/raft.ts";
 import type { Entry } from "../../../src/raft/types.ts";
@@ -15,7 +15,7 @@ import { StateStore } from "../../../src/state/store.ts";
 import { equal } from "../../../src/util/bytes.ts";
 import type { Checker, Sim, SimNode } from "../types.ts";
 
-/** How many entries and hashes are remembered: more than any server can be behind and still take them from the log. */
+/** How many entries and hashes are kept. This exceeds how far a server can lag and still catch up from the log. */
 const REMEMBERED = 65_536;
 const SWEEP = 4096;
 
@@ -29,11 +29,11 @@ export interface Committed {
   readonly atMs: number;
 }
 
-/** A question whose answers are followed from index to index. */
+/** A query whose answer is tracked at every index. */
 export interface Followed {
   /** True when a change may have changed the answer. */
   concerns(change: Change): boolean;
-  /** The answer in short. */
+  /** A compact form of the answer. */
   digest(state: StateStore): string;
 }
 
@@ -42,7 +42,7 @@ interface Version {
   digest: string;
 }
 
-/** What was seen of one server's present life. */
+/** The last observed progress of a server's current run. */
 interface Seen {
   server: Server;
   commit: number;
@@ -74,7 +74,7 @@ export class Reference implements Checker {
   readonly #followed = new Map<string, { question: Followed; versions: Version[] }>();
   readonly #listeners: ((committed: Committed, sim: Sim) => void)[] = [];
 
-  /** Calls `listener` with every entry in its order. */
+  /** Calls `listener` for each committed entry, in order. */
   onCommitted(listener: (committed: Committed, sim: Sim) => void): void {
     this.#listeners.push(listener);
   }
@@ -89,7 +89,7 @@ export class Reference implements Checker {
     return this.#entries.get(index)?.term ?? null;
   }
 
-  /** Follows a question from now on, under a name. */
+  /** Starts tracking a query under a name. */
   follow(name: string, question: Followed): void {
     this.#followed.set(name, { question, versions: [{ index: 0, digest: question.digest(this.state) }] });
   }
@@ -107,7 +107,7 @@ export class Reference implements Checker {
   /** The first index after `index` at which the answer changed; Infinity when it has not. */
   nextChange(name: string, index: number): number {
     const versions = this.#followed.get(name)?.versions ?? [];
-    // The newest first: most often there is none, or one of the last.
+    // Search from the newest, because the match is usually recent or absent.
     let at = versions.length;
     while (at > 0 && (versions[at - 1] as Version).index > index) at -= 1;
     return versions[at]?.index ?? Infinity;
@@ -143,7 +143,7 @@ export class Reference implements Checker {
     const from = Math.max(seen.commit, raft.baseIndex) + 1;
     if (from > this.logIndex + 1)
       sim.fail(this.name, `${node.name} holds ${from - 1} by a snapshot, but only ${this.logIndex} was ever committed`);
-    // Most often every server but the first commits what is known.
+    // Usually the first server to commit an entry extends the log, and the others are only compared.
     for (const entry of from <= commit ? raft.entriesBetween(from, commit) : []) {
       if (entry.index === this.logIndex + 1) this.#extend(sim, entry);
       else this.#compareEntry(sim, node, entry);

@@ -9,7 +9,7 @@ import { Claims, Promises } from "./seams.ts";
 
 class Failure extends Error {}
 
-/** A machine whose disk and Raft are what the test says. */
+/** A machine whose disk and Raft state are set by the test. */
 class FakeNode implements SeamNode {
   readonly name: string;
   readonly id: string;
@@ -70,7 +70,7 @@ class FakeNode implements SeamNode {
   }
 }
 
-/** Three machines, and a way to have one say something. */
+/** Three machines, and a function that simulates a message from one of them. */
 function world(): { a: FakeNode; b: FakeNode; c: FakeNode; sim: Sim; say(said: Said): void } {
   const [a, b, c] = [new FakeNode("a"), new FakeNode("b"), new FakeNode("c")];
   let listener: (said: Said) => void = () => {};

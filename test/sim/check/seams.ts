@@ -1,6 +1,6 @@
-// The promises of Raft at the seams: what a server says to others is compared with what its disk would still hold after a
-// power cut at that moment, and what leaders claim with the disks and the leaders there are. Most mistakes break a promise
-// long before a client could notice it.
+// Checks Raft's invariants at the disk and network boundaries. Each outgoing message is compared with what the sender's
+// disk would hold after a power cut. Leaders' claims are compared with the actual disks and the other leaders. Most
+// bugs break an invariant long before a client could notice.
 import { decodeConfiguration } from "../../../src/raft/configuration.ts";
 import type { AppendResponse, Configuration, RequestVote, VoteResponse } from "../../../src/raft/types.ts";
 import type { Checker, Said, SeamNode, Sim, SimNode } from "../types.ts";
@@ -8,14 +8,14 @@ import { raftOf, type Reference } from "./reference.ts";
 
 const isSeam = (node: SimNode): node is SeamNode => "disk" in node;
 
-/** Nothing is said that a power cut could make untrue (thesis §3.8), and no vote is given that must not be (§3.4, §3.6.1). */
+/** No message may rely on state that is not durable (thesis §3.8), and every vote must be valid (§3.4, §3.6.1). */
 export class Promises implements Checker {
   readonly name = "promises";
   #sim: Sim | null = null;
-  /** For whom each server voted in a term, and with which log each candidate asks in it. */
+  /** Each server's vote in each term, and each candidate's vote request. */
   readonly #votes = new Map<string, string>();
   readonly #asked = new Map<string, RequestVote>();
-  /** Messages looked at. */
+  /** The number of messages checked. */
   seen = 0;
 
   step(sim: Sim): void {
@@ -33,7 +33,7 @@ export class Promises implements Checker {
       if (isWiped) sim.fail("no vote after a lost disk", `${from.name} lost its disk and votes for ${to.name}`);
       if (message.preVote) return;
     }
-    // What was promised with a disk that is gone cannot be kept.
+    // A wiped server cannot keep its earlier promises.
     if (isWiped) return;
     const { hardState } = durable;
     const stored = hardState?.term ?? 0;
@@ -70,10 +70,10 @@ export class Promises implements Checker {
     this.#votes.set(key, to.id);
     const asked = this.#asked.get(`${to.id} ${term}`);
     if (asked === undefined) return;
-    // A vote that waited for its way: another leader's entries, old ones among them, may have come since it was decided.
+    // The vote may have been queued. Another leader's entries, including old ones, may have arrived since the decision.
     const raft = raftOf(from.server);
     if (raft === null || raft.term > term || (raft.leader !== null && raft.leader !== to.id)) return;
-    // What came with the term itself was not there either.
+    // Entries from this term also arrived after the decision.
     let last = lastIndex;
     while (last > baseIndex && (log.termAt(last) ?? 0) >= term) last -= 1;
     const lastTerm = log.termAt(last) ?? 0;
@@ -96,7 +96,7 @@ export class Promises implements Checker {
   #handedOver(sim: Sim, from: SeamNode, to: SeamNode, term: number): void {
     const raft = raftOf(from.server);
     if (raft === null || raft.role !== "leader" || raft.term !== term || to.disk.isLost) return;
-    // Sent on late, when the leader had given up and gone on: then its log was shorter.
+    // A delayed message from an abandoned transfer. The leader's log was shorter at the time.
     if (raft.transferTarget !== to.id) return;
     const { lastIndex } = to.disk.durable;
     if (lastIndex < raft.lastIndex)
@@ -107,7 +107,7 @@ export class Promises implements Checker {
   }
 }
 
-/** What was seen of a server while it leads. */
+/** The last observed state of a leader. */
 interface Lead {
   term: number;
   commit: number;
@@ -115,8 +115,9 @@ interface Lead {
 }
 
 /**
- * What a leader calls committed is of its own term and on the disks of a majority (thesis §3.6.2); as long as it trusts its
- * lease nobody else leads (§6.4.1); it changes the group one server at a time, and not before it has committed anything (§4.1).
+ * A leader commits only entries of its own term that are durable on a majority (thesis §3.6.2). No other server leads
+ * while it trusts its lease (§6.4.1). It changes the group one server at a time, and only after its first commit
+ * (§4.1).
  */
 export class Claims implements Checker {
   readonly name = "claims";
@@ -164,7 +165,7 @@ export class Claims implements Checker {
       );
     const holds = (id: string): boolean => {
       const agent = sim.nodes.find((each) => isSeam(each) && each.id === id);
-      // It is gone for good, or its disk is: it held what it acknowledged.
+      // If the server or its disk is gone, assume that it held what it acknowledged.
       if (agent === undefined || !isSeam(agent) || agent.disk.isLost) return true;
       const { durable } = agent.disk;
       return durable.baseIndex >= commit || durable.termAt(commit) === termAt;
@@ -174,7 +175,7 @@ export class Claims implements Checker {
       return voters.filter(({ id }) => holds(id)).length > voters.length / 2;
     };
     if (!sim.nodes.some(isSeam)) return;
-    // A change of the group may have followed in the same moment.
+    // The configuration may have changed in the same step.
     if (!isQuorum(raft.configuration) && !isQuorum(raft.configurationAt(commit).configuration))
       sim.fail("durable on a majority", `${node.name} commits ${commit}, and no majority has it on its disks`);
   }
@@ -206,7 +207,7 @@ export class Claims implements Checker {
   #leases(sim: Sim): void {
     let count = 0;
     for (const { server } of sim.nodes) if (raftOf(server)?.role === "leader") count += 1;
-    // Nearly always.
+    // The common case.
     if (count < 2) return;
     const leaders = sim.nodes.filter((node) => raftOf(node.server)?.role === "leader");
     const newest = Math.max(...leaders.map(({ server }) => raftOf(server)!.term));
@@ -221,7 +222,7 @@ export class Claims implements Checker {
   }
 }
 
-/** The group is what the committed log says: on every server, as far as it has committed. */
+/** Each server's configuration must match the committed log, up to its own commit index. */
 export class Groups implements Checker {
   readonly name = "group as committed";
   readonly everyMs = 250;

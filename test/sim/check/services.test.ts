@@ -7,7 +7,7 @@ const SHOP = { ID: "i-1", Service: "shop", Port: 80 };
 const MAIL = { ID: "i-2", Service: "mail", Port: 25 };
 const CHECK = { CheckID: "service:i-2", Status: "critical", Type: "ttl", ServiceID: "i-2" };
 
-/** One agent with a service that is well and one that is critical, which says what it is told, and the truth otherwise. */
+/** Checks an agent with one healthy and one critical service. `lies` overrides its correct answers. */
 function problem(lies: Record<string, unknown>, ports: readonly number[] = [80]): Promise<string | null> {
   const truth: Record<string, unknown> = {
     "/v1/agent/services": { "i-1": SHOP, "i-2": MAIL },

@@ -1,5 +1,5 @@
-// After all faults have ended the catalog must come to what the agents know of themselves: each has all its services and checks
-// there, and nothing else; who looks for a service by HTTP or DNS finds the instances that are well, and no others.
+// After all faults end, the catalog must hold exactly the services and checks that each agent has locally. HTTP and DNS
+// lookups must return exactly the healthy instances.
 import { decode as decodePacket, encode as encodePacket } from "dns-packet";
 import { type Present, rows, sorted } from "./members.ts";
 
@@ -16,15 +16,15 @@ interface Service {
   Port: number;
 }
 
-/** An agent that is asked by DNS too; null when it does not answer. */
+/** An agent that also takes DNS questions. `resolve` returns null if there is no answer. */
 export interface Resolving extends Present {
   resolve(packet: Uint8Array): Promise<Uint8Array | null>;
 }
 
-/** What the product itself has in the catalog. */
+/** The built-in service and check. */
 const OWN = new Set(["consul", "serfHealth"]);
 
-/** What is not yet as it should be; null when the catalog tells the truth. Nobody renews a check any more. */
+/** Describes what has not converged yet, or returns null. By now, no client is renewing checks. */
 export async function servicesProblem(present: readonly Resolving[]): Promise<string | null> {
   const [asked] = present;
   if (asked === undefined) return null;
@@ -47,7 +47,7 @@ export async function servicesProblem(present: readonly Resolving[]): Promise<st
     const found = await rows<{ Node: { Node: string }; Service: Service }>(asked, `/v1/health/service/${name}?passing`);
     const healthy = sorted(found?.map(({ Node, Service }) => `${Node.Node}:${Service.Port}`) ?? []);
     if (healthy !== sorted(instances)) return `${name} is found at ${healthy}, it is at ${sorted(instances)}`;
-    // Two of one machine and port are one record.
+    // Instances with the same machine and port share one record.
     const [answered, places] = [await resolved(asked, name), sorted([...new Set(instances)])];
     if (answered !== places) return `DNS has ${name} at ${answered}, it is at ${places}`;
   }

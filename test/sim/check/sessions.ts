@@ -1,23 +1,23 @@
-// The time of life of sessions and the delay of locks, by the committed log (Consul: a session lives at least its TTL after a
-// renewal, and ends by itself; a lock that its holder's session lost cannot be taken for the lock delay, as long as one leader
-// leads: it is kept in the leader's memory).
+// Checks session TTLs and lock delays against the committed log. As in Consul, a session lasts at least its TTL after a
+// renewal, and then expires. When a holder's session ends, its lock cannot be acquired during the lock delay. The delay
+// is kept in the leader's memory, so it holds only until the leader changes.
 import type { Checker, Sim } from "../types.ts";
 import { raftOf, type Reference } from "./reference.ts";
 
 const NANOSECONDS_PER_MS = 1e6;
-/** How long after twice its TTL a session may still be there while one leader leads: an expiry that fails is tried again. */
+/** How long a session may outlive twice its TTL under one leader. This allows for retries of a failed expiry. */
 const LATE_MS = 90_000;
-/** Clocks may run this much fast. */
+/** Clocks may run fast by this factor. */
 const DRIFT = 1.25;
 
 interface Life {
   ttlMs: number;
-  /** When the last renewal that was answered was called. */
+  /** When the last successful renewal was sent. */
   renewedMs: number;
   /** When its client stopped renewing; null while it does. */
   abandonedMs: number | null;
   isDestroying: boolean;
-  /** It was renewed so late that its end may have been under way. */
+  /** The renewal came so late that the expiry may already have started. */
   isLate: boolean;
 }
 

@@ -1,4 +1,4 @@
-// What must be true of every server's store, whatever was applied: what refers to something refers to what is there.
+// Checks the referential integrity of every server's store.
 import type { StateStore } from "../../../src/state/store.ts";
 import type { Checker, Sim } from "../types.ts";
 

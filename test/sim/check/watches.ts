@@ -1,23 +1,27 @@
-// What must be true of blocking queries. The seven: (1) on one server the index of a question never goes back while the
-// server lives, and for default and consistent reads not from one server to another either; (2) it is at least 1; (3) the
-// answer is exactly the state at its index; (4) a change that a server has applied wakes those who wait there at once;
-// (5) nobody is answered early without a change; (6) nobody waits longer than the wait and a sixteenth; (7) who goes on asking
-// sees the last change.
+// The seven rules for blocking queries:
+// (1) A query's index never decreases within one run of a server, nor across servers for default and consistent reads.
+// (2) The index is at least 1.
+// (3) The answer is exactly the state at its index.
+// (4) A server wakes its waiting queries as soon as it applies a change.
+// (5) No query returns early without a change.
+// (6) No query waits longer than its wait time plus one sixteenth.
+// (7) A client that keeps asking sees the last change.
 import type { StateStore } from "../../../src/state/store.ts";
 import type { Server } from "../../../src/server/server.ts";
 import { encodeBase64 } from "../../../src/util/base64.ts";
 import type { Checker, Sim, SimNode } from "../types.ts";
 import type { Followed, Reference } from "./reference.ts";
 
-/** From an apply to the answer at the client; more than a message takes. */
+/** The time allowed from an apply until the client has its answer. It exceeds the message latency. */
 const WAKE_MS = 1500;
-/** Answers may come this much earlier than the wait: clocks run unlike. */
+/** An answer may come after only this share of the wait, because clocks run at different rates. */
 const EARLY_SHARE = 0.75;
 const LATE_SHARE = 1.3;
 const LATE_MS = 4000;
 /**
- * So many answers in a row, each asked for after the one before it, too early and with nothing new, are a busy loop. A server that is
- * going down, or whose store a snapshot has replaced, lets go of all who wait, once: so may one after the other whom a client asks.
+ * This many consecutive early answers without a change count as a busy loop. A few are legitimate: a server releases
+ * all waiting queries once when it shuts down or installs a snapshot, and a client may hit several such servers in a
+ * row.
  */
 const EARLY_MAX = 8;
 
@@ -43,7 +47,7 @@ const service = (name: string): Followed => ({
       .join(" "),
 });
 
-/** A question on its way. */
+/** A query in flight. */
 interface Asked {
   readonly question: string;
   readonly node: SimNode;
@@ -52,13 +56,13 @@ interface Asked {
   readonly index: number;
   readonly waitMs: number;
   readonly calledMs: number;
-  /** What was committed anywhere at the call. */
+  /** The highest index committed anywhere when it was sent. */
   readonly committed: number;
-  /** The greatest index that such a question was answered with before the call. */
+  /** The highest index returned for this query before it was sent. */
   readonly floor: number;
-  /** Since when this server has applied a change that the answer must show; null: it has not. */
+  /** When this server applied a change that the answer must show, or null if it has not. */
   dueMs: number | null;
-  /** It waits for changes that this server applies, and needs nobody else for its answer. */
+  /** True if this server answers the query from its own store, without forwarding it. */
   readonly isOwn: boolean;
 }
 
@@ -72,15 +76,15 @@ interface Answered {
 export class Watches implements Checker {
   readonly name = "watches";
   readonly #reference: Reference;
-  /** At which agent each waits, whose answer is to show what that agent has applied. */
+  /** The waiting queries that each agent answers from its own store. */
   readonly #waiting = new Map<SimNode, Set<Asked>>();
   #answers: Answered[] = [];
-  /** The greatest index of each question, by server life, and over all default and consistent reads. */
+  /** The highest index of each query: per server run, and across all default and consistent reads. */
   readonly #shown = new WeakMap<Server, Map<string, number>>();
   readonly #current = new Map<string, number>();
   /** Early answers in a row and when the last of them came, by agent and question. */
   readonly #early = new Map<string, { count: number; atMs: number }>();
-  /** When each agent last stood still: while it does, nothing is expected of it. */
+  /** When each agent was last frozen. A frozen agent is not expected to answer. */
   readonly #frozenMs = new Map<string, number>();
   delivered = 0;
   woken = 0;
@@ -108,7 +112,7 @@ export class Watches implements Checker {
       dueMs: null,
       isOwn: isStale && index > 0,
     };
-    // Of the others nothing is expected before they are answered.
+    // Other queries are checked only when they are answered.
     if (asked.isOwn && asked.server !== null) {
       let waiting = this.#waiting.get(node);
       if (waiting === undefined) this.#waiting.set(node, (waiting = new Set()));
@@ -132,7 +136,7 @@ export class Watches implements Checker {
     this.#answers.push({ asked, index, digest, atMs: sim.now });
   }
 
-  /** Whoever has been shown `index` has seen every change there was. */
+  /** True if an answer at `index` includes every change so far. */
   hasSeenAll(question: string, index: number): boolean {
     return index >= this.#reference.lastChange(question);
   }

@@ -1,5 +1,5 @@
-// Faults of disks. Those that lose what was durable happen only while a majority stays whole: that is all the protocol
-// promises to survive. A server that finds its log damaged must stop and say so; the operator then replaces it.
+// Disk faults. Durable data is destroyed only while a majority stays intact, since Raft guarantees no more. A server
+// that finds its log damaged must stop and report it. The operator then replaces it.
 import type { Random } from "../../../src/util/random.ts";
 import type { SimAgent } from "../sim-agent.ts";
 import { between } from "../streams.ts";

@@ -1,19 +1,19 @@
-// What a kind of fault is: how often it happens, and what it does to the world.
+// Defines a kind of fault: how often it happens and what it does.
 import type { Random } from "../../../src/util/random.ts";
 import type { FaultInstance, Rhythm } from "../scenario.ts";
 import type { SimAgent } from "../sim-agent.ts";
 import { pick } from "../streams.ts";
 import type { World } from "../world.ts";
 
-/** Ends a fault; null when it is over as soon as it has begun. */
+/** Ends a fault. Null for an instantaneous fault. */
 export type EndFault = (() => void) | null;
 
 export interface FaultKind extends Rhythm {
-  /** One line for people. */
+  /** A one-line description. */
   readonly what: string;
-  /** What it counts under when that is not its own name: effects that show only later, and several of them. */
+  /** The counter names to use instead of its own, for faults with delayed or multiple effects. */
   readonly countsAs?: readonly string[];
-  /** Begins it. It tells `world.fire` when it really does something. */
+  /** Starts the fault. It calls `world.fire` when it actually has an effect. */
   begin(world: World, random: Random, fault: FaultInstance): EndFault;
 }
 

@@ -1,11 +1,11 @@
-// Changes of the group while it works: servers come and go, leadership is handed over, and followers are left so far
-// behind that only a snapshot helps.
+// Changes to a running group: servers join and leave, leadership is transferred, and followers fall so far behind that
+// they need a snapshot.
 import { CLIENT_HOST } from "../network.ts";
 import { ask } from "../operator.ts";
 import { pick } from "../streams.ts";
 import { type FaultKind, victim } from "./fault-kind.ts";
 
-/** A group does not grow further. */
+/** The maximum group size. */
 const SERVERS_MAX = 7;
 
 export const groupFaults: readonly FaultKind[] = [

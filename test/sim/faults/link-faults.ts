@@ -10,7 +10,7 @@ import type { EndFault, FaultKind } from "./fault-kind.ts";
 /** Two datacenters, by their numbers. */
 type Pair = readonly [number, number];
 
-/** A link, from one side to the other. */
+/** Picks a random directed link. */
 function someLink({ datacenters }: World, random: Random): Pair {
   const one = random.below(datacenters.length);
   const other = (one + 1 + random.below(datacenters.length - 1)) % datacenters.length;
@@ -22,7 +22,7 @@ function linksOf({ datacenters }: World, one: number): Pair[] {
   return datacenters.flatMap((_, other): Pair[] => (other === one ? [] : [[one, other]]));
 }
 
-/** Puts a rule in force on links, both ways unless it chooses itself. */
+/** Applies a rule to these links, in both directions unless `applies` restricts it. */
 function onLinks(world: World, pairs: readonly Pair[], rule: Omit<NetworkRule, "applies">, applies = always): EndFault {
   const { network, weather, datacenters } = world;
   const places = pairs.map(([a, b]) => linkOf(datacenters[a]!.datacenter, datacenters[b]!.datacenter));
@@ -45,7 +45,7 @@ function onLinks(world: World, pairs: readonly Pair[], rule: Omit<NetworkRule, "
 
 const always: NetworkRule["applies"] = () => true;
 
-/** A kind of fault that befalls one link. */
+/** Defines a fault that affects one link. */
 function link(
   name: string,
   what: string,

@@ -1,5 +1,5 @@
-// Faults of the network between agents, and of the way to clients. Partitions are Jepsen's: halves, one alone, a bridge, a
-// ring of majorities, one way only.
+// Network faults between agents, and between agents and clients. The partitions follow Jepsen: halves, an isolated
+// node, a bridge, a ring of majorities, and one-way cuts.
 import type { Random } from "../../../src/util/random.ts";
 import { CLIENT_HOST, type NetworkRule } from "../network.ts";
 import type { SimAgent } from "../sim-agent.ts";
@@ -7,22 +7,22 @@ import { between, chance, pick } from "../streams.ts";
 import type { World } from "../world.ts";
 import { type EndFault, type FaultKind, shuffled, victim } from "./fault-kind.ts";
 
-/** A message between agents, not one of a client. */
+/** True for a message between two agents. */
 const isInside = (from: string, to: string): boolean => from !== CLIENT_HOST && to !== CLIENT_HOST;
 
-/** The same for all messages between agents. */
+/** Applies one rule to all messages between agents. */
 const everywhere =
   (name: string, of: (random: Random) => Partial<NetworkRule>) =>
   (world: World, random: Random): EndFault =>
     world.network.add({ kind: name, applies: isInside, ...of(random) });
 
-/** No message passes between these; both ways are asked for. */
+/** Drops the messages that `isCut` selects. It is called for each direction separately. */
 const cut =
   (name: string, isCut: (from: string, to: string) => boolean) =>
   (world: World): EndFault =>
     world.network.add({ kind: name, loss: 1, applies: (from, to) => isInside(from, to) && isCut(from, to) });
 
-/** Cuts all links but those that hold. */
+/** Cuts every link for which `holds` is false. */
 function partition(world: World, name: string, holds: (from: string, to: string) => boolean): EndFault {
   return cut(name, (from, to) => !holds(from, to))(world);
 }

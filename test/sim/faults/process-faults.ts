@@ -7,7 +7,7 @@ import { type EndFault, type FaultKind, shuffled, victim } from "./fault-kind.ts
 
 const HOUR_MS = 3_600_000;
 
-/** Stops servers one after the other, each when the one before is back. */
+/** Stops servers one at a time, waiting for each to come back. */
 function rolling(name: string, world: World, random: Random, stop: (agent: SimAgent) => void, betweenMs: number): void {
   const waiting = shuffled(world, random);
   const next = (): void => {

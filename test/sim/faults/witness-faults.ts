@@ -1,4 +1,4 @@
-// Faults of the witness of two servers, and of the way to it.
+// Faults of a two-server group's witness, and of the link to it.
 import { CLIENT_HOST } from "../network.ts";
 import { between, pick } from "../streams.ts";
 import type { FaultKind } from "./fault-kind.ts";

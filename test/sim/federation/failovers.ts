@@ -1,6 +1,7 @@
-// Prepared queries that fail over between datacenters, while instances come, go and turn critical, and links are lost. An
-// answer has instances whenever some datacenter that can be reached has one that fits, within five seconds; they are of the
-// datacenter that it names, and of the own one as long as that has any; none was critical all the time since before the question.
+// Tests prepared query failover while instances come, go and turn critical, and links fail. If any reachable datacenter
+// has a matching instance, the answer must contain instances and arrive within five seconds. They must come from the
+// datacenter that the answer names, which must be the local one if that has any. None may have been critical for the
+// whole duration of the query.
 import type { StateStore } from "../../../src/state/store.ts";
 import type { Sim, SimReply } from "../types.ts";
 import { Clients } from "../workload/clients.ts";
@@ -10,18 +11,18 @@ import type { Place } from "./place.ts";
 const CLIENTS = 5;
 const SERVICES = ["fo-a", "fo-b"];
 /**
- * What a question may take when all on its way is well: four seconds in which others are asked, and twice the way there and back over a
- * link of 150 ms. Who asks by DNS waits five.
+ * The time limit for a query on a healthy path: four seconds to try other datacenters, plus two round trips over a 150
+ * ms link. DNS clients wait five seconds.
  */
 const LIMIT_MS = 5000;
-/** How long that must have been so. */
+/** How long the path must have been healthy for that limit to apply. */
 const WELL_MS = 15_000;
-/** A stale answer may be of a state that was true so long ago. */
+/** The maximum age of a stale answer. */
 const STALE_MS = 15_000;
 const REMEMBERED_MS = 120_000;
 const TRIES = 200;
 
-/** What a service was from a moment on. */
+/** A service's state from a given time onwards. */
 interface Version {
   readonly sinceMs: number;
   /** The status of each instance, by its node. */
@@ -34,7 +35,7 @@ interface Executed {
   Nodes: { Node: { Node: string } }[];
 }
 
-/** A service of one datacenter through time. */
+/** The history of a service in one datacenter. */
 class Past {
   versions: Version[] = [{ sinceMs: 0, instances: new Map() }];
 
@@ -46,7 +47,7 @@ class Past {
     if (old > 0) this.versions.splice(0, old);
   }
 
-  /** What it was from one moment to another. */
+  /** The versions that were current at any point in this interval. */
   between(fromMs: number, toMs: number): readonly Version[] {
     return this.versions.filter(
       ({ sinceMs }, at) => sinceMs <= toMs && (this.versions[at + 1]?.sinceMs ?? Infinity) >= fromMs,
@@ -60,7 +61,7 @@ const worst = (statuses: readonly string[]): string =>
 const isFit = (status: string | undefined, isPassingOnly: boolean): boolean =>
   status === "passing" || (status === "warning" && !isPassingOnly);
 
-/** A query, as it is there in every datacenter. */
+/** A query that is defined in every datacenter. */
 interface Query {
   readonly name: string;
   readonly service: string;
@@ -82,10 +83,10 @@ export class Failovers extends Clients {
   readonly name = "failover";
   readonly #places: readonly Place[];
   readonly #past = new Map<string, Past>();
-  /** Queries that are known to be there. */
+  /** Queries that are known to exist. */
   readonly #made = new Set<string>();
   #values = 0;
-  /** Answers judged, those from elsewhere among them, and those that had to have instances. */
+  /** Answers checked, those from another datacenter, and those that had to contain instances. */
   readonly counts = { judged: 0, elsewhere: 0, due: 0 };
 
   constructor(places: readonly Place[], perSecond: number) {
@@ -122,7 +123,7 @@ export class Failovers extends Clients {
       const agent = this.pick(world.nodes);
       const made = await this.ask(agent, "POST", "/v1/query", body);
       if (made !== "undone" && made !== "unknown") break;
-      // One that was made though nobody said so cannot be made again.
+      // The query may have been created without an acknowledgement, and then a retry would fail.
       const there = await this.ask(agent, "GET", `/v1/query/${query.name}/execute`);
       if (typeof there !== "string" && there.status === 200) break;
     }
@@ -135,7 +136,7 @@ export class Failovers extends Clients {
     else await this.#execute();
   }
 
-  /** An instance comes, goes, or is in another state: more often than not in a bad one, so that there is something to do. */
+  /** Adds, removes or changes an instance. Unhealthy states are the most common, to force failovers. */
   async #change(): Promise<void> {
     const to = this.pick(this.#places).world.datacenter;
     const { world } = this.pick(this.#places);
@@ -174,7 +175,7 @@ export class Failovers extends Clients {
     const isWell = agent.up && this.#wellMs(calledMs, [asker.datacenter, own.datacenter]) >= WELL_MS;
     const tookMs = sim.now - calledMs;
     if (typeof outcome === "string" || outcome.status !== 200) {
-      // A stale answer may be of a time before the query was there.
+      // A stale answer may predate the query's creation.
       if (isWell && (typeof outcome === "string" || !isStale))
         sim.fail(
           "a query is answered",
@@ -220,7 +221,7 @@ export class Failovers extends Clients {
     }
   }
 
-  /** Some instance was fit from a moment until now: the same one, since nobody sees two at once. */
+  /** True if the service has had a suitable instance at every moment since `sinceMs`. */
   #hadAlways(datacenter: string, { service, isPassingOnly }: Query, sinceMs: number): boolean {
     const versions = this.#past.get(`${datacenter} ${service}`)!.between(sinceMs, this.sim.now);
     return versions.every(({ instances }) => [...instances.values()].some((status) => isFit(status, isPassingOnly)));

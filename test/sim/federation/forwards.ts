@@ -1,7 +1,6 @@
-// Requests of one datacenter to another, and to its own. A write is carried out once, or reported: what was acknowledged was
-// applied once, of what "nothing was done" nothing ever is, and what nobody knows about at most once, also when its call comes again
-// after servers were restarted. And whoever needs
-// no lost link, and no datacenter that is in trouble, is answered soon.
+// Tests local and cross-datacenter requests. An acknowledged write must be applied exactly once, a write reported as
+// "nothing was done" never, and one with an unknown outcome at most once. This holds even if a call is redelivered
+// after servers restart. Requests that need only healthy links and datacenters must be answered quickly.
 import { text } from "../../../src/util/bytes.ts";
 import type { SimAgent } from "../sim-agent.ts";
 import type { Weather } from "../weather.ts";
@@ -11,10 +10,13 @@ import type { Place } from "./place.ts";
 const CLIENTS = 6;
 const KEYS = 8;
 const PREFIX = "forward/";
-/** After this long without trouble anywhere on its way a request is answered, and so soon: twice the way there, and back. */
+/**
+ * Once its path has been healthy for `WELL_MS`, a request must be answered within `SOON_MS`, which covers two round
+ * trips.
+ */
 const WELL_MS = 15_000;
 const SOON_MS = 3000;
-/** Values that are remembered: none is written later than this. */
+/** How many recent values are tracked. No write is delayed for longer than that. */
 const REMEMBERED = 4096;
 
 interface Write {
@@ -38,7 +40,7 @@ export class Forwards extends Clients {
     this.#places = places;
     for (const { world, reference } of places)
       reference.onCommitted(({ command, changes }) => {
-        // One that comes again may be in the log again, and changes nothing.
+        // A redelivered write may appear in the log twice, but changes nothing the second time.
         if (command?.type !== "kv.set" || !command.key.startsWith(PREFIX) || changes.length === 0) return;
         const value = text(command.value);
         const write = this.#writes.get(value);
@@ -85,7 +87,7 @@ export class Forwards extends Clients {
     }
   }
 
-  /** Asks, and sees to it that what can be answered is, and soon. */
+  /** Sends a request, and checks that it is answered quickly if its path is healthy. */
   async #timed(agent: SimAgent, method: string, target: string, to: string, body?: string): ReturnType<Clients["ask"]> {
     const { sim } = this;
     const calledMs = sim.now;

@@ -1,4 +1,4 @@
-// A datacenter as those see it who look at several: its machines, and what was committed in it.
+// A datacenter as the cross-datacenter checks see it: its machines and its committed log.
 import type { Reference } from "../check/reference.ts";
 import type { World } from "../world.ts";
 

@@ -1,5 +1,5 @@
-// What is replicated between datacenters: configuration entries from the primary, and keys, as a copy and in both directions.
-// Whatever befell links and datacenters, soon after it has ended everybody holds the same.
+// Tests replication between datacenters: configuration entries from the primary, and one-way and two-way key
+// replication. All datacenters must converge soon after the faults end.
 import { text } from "../../../src/util/bytes.ts";
 import type { Sim } from "../types.ts";
 import { Clients } from "../workload/clients.ts";
@@ -44,7 +44,7 @@ export class Replicas extends Clients {
     else await this.ask(agent, "PUT", target, `${this.#values}`);
   }
 
-  /** What is not yet the same everywhere; null when all is. */
+  /** Describes what still differs, or returns null. */
   difference(): string | null {
     const [first] = this.#places as [Place];
     const entries = (place: Place): string =>

@@ -1,5 +1,4 @@
-// The prefixes of keys that are replicated between simulated datacenters: what is copied from the first one, where it is in the
-// others, and what all of them write.
+// The replicated key prefixes: the source in the first datacenter, its copy in the others, and a prefix that all write.
 export const COPIED = "copied/";
 export const COPY = "copy/";
 export const SHARED = "shared/";

@@ -1,5 +1,5 @@
-// Short runs of three datacenters: a fixed seed, another on three runtimes, and what `Weather` says. New seeds and hours are done
-// by `npm run sim -- --datacenters 3 --hours N`.
+// Short runs with three datacenters: a fixed seed, another seed on three runtimes, and tests of `Weather`. For long
+// runs with new seeds, use `npm run sim -- --datacenters 3 --hours N`.
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { test } from "node:test";
@@ -18,7 +18,7 @@ const SEED = 12;
 test("sim: three datacenters stand all checks, under the faults that a seed picks", async (t) => {
   t.diagnostic(`seed ${SEED}: npm run sim -- --datacenters 3 --ops 20 --seconds 15 --seed ${SEED}`);
   const scenario = makeScenario(SEED, faultKinds, SHORT);
-  // A scenario in a file is the same run.
+  // A scenario must survive a round trip through JSON.
   const { violation, operations } = await simulate(JSON.parse(JSON.stringify(scenario)) as Scenario, { parties });
   assert.equal(violation, null, `seed ${SEED}: ${violation?.checker}: ${violation?.message}`);
   assert.ok(operations > 50, `only ${operations} operations were answered`);

@@ -1,5 +1,5 @@
-// Workloads and checkers of several datacenters: for each the suite of one, whose clients ask at agents of all of them, and
-// beside these what is only there between datacenters.
+// Workloads and checkers for several datacenters. Each datacenter gets the standard suite, with clients that use agents
+// in any datacenter. The cross-datacenter workloads run as well.
 import type { Parties } from "../simulate.ts";
 import { createSuite, type Suite, type SuiteOptions, WORKLOADS } from "../suite.ts";
 import type { Checker, Workload } from "../types.ts";
@@ -10,9 +10,9 @@ import type { Place } from "./place.ts";
 import { Replicas } from "./replicas.ts";
 import { Wellness } from "./wellness.ts";
 
-/** The names of the workloads that are there only with several datacenters. */
+/** The workloads that need several datacenters. */
 const FAR_WORKLOADS: readonly string[] = ["forward", "failover", "replica"];
-/** Of what all clients together ask, this is for these. */
+/** Their share of all requests. */
 const FAR_SHARE = 0.3;
 const OPS_PER_SECOND = 130;
 
@@ -47,7 +47,7 @@ export function createFederationSuite(
   };
 }
 
-/** The same, of one datacenter whoever calls. */
+/** Binds a workload to one datacenter. */
 function boundWorkload(world: World, workload: Workload): Workload {
   return {
     name: workload.name,
@@ -58,7 +58,7 @@ function boundWorkload(world: World, workload: Workload): Workload {
   };
 }
 
-/** The same, stepped only when something has happened in the datacenter. */
+/** Binds a checker to one datacenter. A per-event checker runs only if something happened there. */
 function boundChecker(world: World, checker: Checker): Checker {
   const { name, everyMs = 0 } = checker;
   return {

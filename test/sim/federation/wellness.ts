@@ -1,5 +1,5 @@
-// Looks from time to time whether each datacenter is well: one leader that can answer, every server up and a voter, nothing left
-// for the operator. The faults themselves tell `Weather` when they come and go; this sees what they leave behind.
+// Periodically checks each datacenter's health: one working leader, all servers up and voting, and no pending operator
+// work. Faults report their own start and end to `Weather`. This detects their after-effects.
 import { raftOf } from "../check/reference.ts";
 import type { Checker } from "../types.ts";
 import { linkOf, type Weather } from "../weather.ts";

@@ -1,25 +1,25 @@
-// Clients of the simulated cluster: each asks some agent, waits for the answer or gives up, and goes on. A workload is some
-// of them and what they know together.
+// Simulated clients. Each repeatedly sends a request to an agent, and waits for the reply or gives up. A workload is a
+// set of clients with shared state.
 import type { Random } from "../../../src/util/random.ts";
 import { type Call, checkAll, type Model, Search } from "../linearizability.ts";
 import type { Sim, SimNode, SimReply, Workload } from "../types.ts";
 
 /** Longer than an agent holds a request while there is no leader. */
 const PATIENCE_MS = 12_000;
-/** What the agent says when it has given up before doing anything, here or in another datacenter. */
+/** Errors that guarantee that the request was not applied, locally or in another datacenter. */
 const NOTHING_DONE =
   /^No cluster leader(?: in datacenter '[^']*')?$|^No path to datacenter$|\. Nothing was done there\. /;
-/** Done, not there, and a transaction that did nothing. */
+/** Success, not found, and a rolled-back transaction. */
 const ANSWERS = new Set([200, 404, 409]);
-/** The mean of pauses at most: who pauses ends late. */
+/** Caps the mean pause, because a pausing client delays the end of the run. */
 const PAUSE_MS = 15_000;
 const STEPS_AT_ONCE = 20_000;
 const STEPS_MAX = 500_000;
 
-/** An answer; `undone`: nothing happened, certainly; `unknown`: it may have happened, or happen yet. */
+/** A reply, `undone` if the request was definitely not applied, or `unknown` if it may have been or may still be. */
 export type Outcome = SimReply | "undone" | "unknown";
 
-/** Some clients at work. */
+/** The base class for workloads. */
 export abstract class Clients implements Workload {
   abstract readonly name: string;
   readonly #clients: number;
@@ -31,7 +31,7 @@ export abstract class Clients implements Workload {
   protected isStopped = false;
   /** Operations that were answered. */
   answered = 0;
-  /** What was last said to a request that was not carried out, for people. */
+  /** The last error, for failure messages. */
   protected refusal = "";
 
   /** @param pauseMs the mean of the pauses between two turns of a client. */
@@ -40,10 +40,10 @@ export abstract class Clients implements Workload {
     this.#pauseMs = Math.min(pauseMs, PAUSE_MS);
   }
 
-  /** One turn of a client, to its end. */
+  /** Runs one turn of a client to completion. */
   protected abstract turn(client: number): Promise<void>;
 
-  /** What remains to be checked when all is over. */
+  /** Runs the final checks. */
   abstract finish(sim: Sim): void;
 
   start(sim: Sim): void {
@@ -67,7 +67,7 @@ export abstract class Clients implements Workload {
     return (this.#random ??= this.sim.random(`workload ${this.name}`));
   }
 
-  /** Counts moments: two operations of which one ended before the other began are told apart within one millisecond. */
+  /** A logical clock, which orders operations even within one millisecond. */
   protected moment(): number {
     this.#order += 1;
     return this.#order;
@@ -81,7 +81,7 @@ export abstract class Clients implements Workload {
     return this.pick(this.sim.doors ?? this.sim.nodes);
   }
 
-  /** Runs something beside the clients. */
+  /** Runs a task concurrently with the clients. */
   protected run(work: () => Promise<void>): void {
     this.#working += 1;
     const done = (): void => {
@@ -89,13 +89,13 @@ export abstract class Clients implements Workload {
     };
     work().then(done, (error: unknown) => {
       done();
-      // A violation has ended the run already; whatever else is thrown is a mistake of the workload.
+      // A violation has already ended the run. Any other error is a bug in the workload.
       fail(this.sim, this.name, error);
     });
   }
 
   async #live(client: number): Promise<void> {
-    // So that not all begin at once.
+    // Stagger the clients' starts.
     await this.pause();
     while (!this.isStopped) {
       await this.turn(client);
@@ -107,7 +107,7 @@ export abstract class Clients implements Workload {
     return this.sim.sleep(this.random.float() * 2 * this.#pauseMs);
   }
 
-  /** Asks an agent. After a refusal nothing was done; without an answer in time nobody knows. */
+  /** Sends a request. A refusal means that nothing was applied, and a timeout leaves the outcome unknown. */
   protected async ask(
     node: SimNode,
     method: string,
@@ -141,7 +141,7 @@ async function answer(
     // A transaction reports a denial as 409. Even the management token is denied until ACLs are set up.
     const isDenied = reply.status === 409 && reply.body.includes("Permission denied");
     if (ANSWERS.has(reply.status) && !isDenied) return reply;
-    // Whatever befell it on its way between agents, the request itself is in order.
+    // The request is valid, so no fault between agents may turn it into a 400.
     if (reply.status === 400)
       sim.found?.("nobody is blamed", `${node.name}: ${method} ${target}: ${reply.status} ${reply.body}`);
     refused(`${reply.status} ${reply.body}`);
@@ -162,18 +162,18 @@ function fail(sim: Sim, name: string, error: unknown): void {
   try {
     sim.fail(name, error instanceof Error ? (error.stack ?? error.message) : String(error));
   } catch {
-    // It is noted.
+    // The violation has been recorded.
   }
 }
 
-/** The histories of independent objects, each checked when it has come to its end. */
+/** The histories of independent objects. Each is checked when it is complete. */
 export class Histories<S, O> {
   readonly #name: string;
   readonly #model: Model<S, O>;
   readonly #open = new Map<string, Call<O>[]>();
-  /** Those that took more than a few steps. */
+  /** Searches that did not finish within their first budget. */
   readonly #hard = new Map<string, { search: Search<S, O>; history: readonly Call<O>[] }>();
-  /** Operations checked, and histories about which nothing could be said. */
+  /** Operations checked, and histories whose search was inconclusive. */
   checked = 0;
   undecided = 0;
 
@@ -182,7 +182,7 @@ export class Histories<S, O> {
     this.#model = model;
   }
 
-  /** Notes that an operation begins. An answer is written into what is given back; without one its outcome is unknown. */
+  /** Records the start of an operation. Its outcome is unknown until the caller fills in the returned `Call`. */
   begin(object: string, operation: O, calledMs: number): Call<O> {
     const call: Call<O> = { operation, calledMs, returnedMs: null };
     const history = this.#open.get(object);
@@ -191,7 +191,7 @@ export class Histories<S, O> {
     return call;
   }
 
-  /** It never happened. */
+  /** Removes an operation that had no effect. */
   drop(object: string, call: Call<O>): void {
     const history = this.#open.get(object) ?? [];
     const at = history.lastIndexOf(call);
@@ -202,7 +202,7 @@ export class Histories<S, O> {
     return this.#open.get(object)?.length ?? 0;
   }
 
-  /** Nothing more happens with the object. */
+  /** Closes an object's history and checks it. */
   end(sim: Sim, object: string): void {
     const history = this.#open.get(object) ?? [];
     this.#open.delete(object);

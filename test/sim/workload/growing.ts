@@ -16,7 +16,7 @@ interface Object {
   busy: number;
 }
 
-/** What lists and sets have in common: objects that are left when they have grown large. */
+/** The base class for lists and sets. Each object is abandoned once it is large. */
 abstract class Growing extends Clients {
   #object: Object | null = null;
   #count = 0;
@@ -29,7 +29,7 @@ abstract class Growing extends Clients {
   protected abstract problem(history: readonly Call<ListOperation>[]): string | null;
   protected abstract append(key: string, element: string): Promise<"done" | "undone" | "unknown">;
   protected abstract read(key: string): Promise<readonly string[] | null>;
-  /** What to delete when nobody looks at it any more. */
+  /** What to delete once the object is no longer used. */
   protected abstract rubbish(key: string): string;
 
   protected override async turn(client: number): Promise<void> {
@@ -44,7 +44,7 @@ abstract class Growing extends Clients {
       this.#count += 1;
     }
     if (this.#object === object || object.busy > 0) return;
-    // What nobody writes any more must show all of it.
+    // After the last write, a read must return every element.
     if (!(await this.#read(object))) return;
     this.#check(this.sim, object);
     await this.ask(this.anyNode(), "DELETE", `/v1/kv/${this.rubbish(object.key)}`);
@@ -97,7 +97,7 @@ export class Lists extends Growing {
 
   protected override async append(key: string, element: string): Promise<"done" | "undone" | "unknown"> {
     for (let i = 0; i < TRIES; i += 1) {
-      // Any mode will do for the index: what is out of date is refused.
+      // Any consistency mode will do, because an outdated index is refused.
       const read = await this.ask(this.anyNode(), "GET", `/v1/kv/${key}${this.pick(["", "?stale"])}`);
       if (typeof read === "string") continue;
       const row = rowsOf(read)[0];

@@ -1,7 +1,7 @@
-// Locks held by sessions, and a resource that they protect. Sessions end by being destroyed, by their TTL, or with their
-// node. The resource refuses a fence (LockIndex) below one that it has seen: with that, two holders never both get through,
-// and a fence belongs to one session. Without it mutual exclusion cannot hold, because a holder may be slow to notice: such
-// overlaps are only counted (https://jepsen.io/analyses/etcd-3.4.3).
+// Locks held by sessions, and a resource that they protect. A session ends when it is destroyed, expires or loses its
+// node. The resource rejects any fencing token (LockIndex) below the highest it has seen. So two holders never both get
+// through, and each token must belong to one session. Without fencing, mutual exclusion is impossible, because a holder
+// may notice its loss late. Such overlaps are only counted (https://jepsen.io/analyses/etcd-3.4.3).
 import type { Call } from "../linearizability.ts";
 import { LOCK, type LockOperation } from "../models.ts";
 import type { SessionLives } from "../check/sessions.ts";
@@ -25,7 +25,7 @@ interface Lock {
   /** The greatest fence that the resource has seen, and whose it was. */
   fence: number;
   owner: string;
-  /** How many are at the resource by their own belief. */
+  /** How many clients believe that they hold the lock. */
   inside: number;
 }
 
@@ -37,7 +37,7 @@ export class Locks extends Clients {
   readonly #histories = new Histories<LockState, LockOperation>("lock", LOCK);
   readonly #locks: Lock[] = [];
   #keys = 0;
-  /** How often two were at the resource at once; how often the resource refused; how often it let someone in. */
+  /** Counts of overlapping holders, and of accesses that the resource refused and admitted. */
   overlaps = 0;
   refused = 0;
   admitted = 0;
@@ -73,7 +73,7 @@ export class Locks extends Clients {
     }
   }
 
-  /** A new session; null when none was got. */
+  /** Creates a session, or returns null on failure. */
   async #session(): Promise<{ id: string; ttlMs: number } | null> {
     const ttlMs = this.random.below(2) === 0 ? TTL_MS : 0;
     const lockDelayMs = this.pick([0, 2000, 5000]);
@@ -91,7 +91,7 @@ export class Locks extends Clients {
       }),
     );
     if (outcome === "unknown") {
-      // Most likely its node is not there yet; one that was made all the same ends by its TTL, or never.
+      // The node is probably not registered yet. If the session was created anyway, only its TTL can end it.
       await this.ask(
         this.anyNode(),
         "PUT",
@@ -123,7 +123,7 @@ export class Locks extends Clients {
       await this.#ask(lock, session.id, "release");
       await this.#destroy(lock, session.id, name);
     } else if (choice < 3) await this.#destroy(lock, session.id, name);
-    // Else it is forgotten, and its TTL must end it.
+    // Otherwise abandon the session, so that its TTL must end it.
     else this.#lives.abandoned(session.id, this.sim.now);
   }
 
@@ -176,7 +176,7 @@ export class Locks extends Clients {
     lock.inside -= 1;
   }
 
-  /** At the resource. */
+  /** Accesses the resource with a fencing token. */
   #use(lock: Lock, session: string, fence: number): void {
     if (fence < lock.fence) {
       this.refused += 1;
@@ -189,7 +189,7 @@ export class Locks extends Clients {
     lock.owner = session;
   }
 
-  /** False when the session is gone, or nothing is known of it. */
+  /** Returns false if the session is gone or the outcome is unknown. */
   async #renew({ id, ttlMs }: { id: string; ttlMs: number }): Promise<boolean> {
     if (ttlMs === 0) return true;
     const calledMs = this.sim.now;

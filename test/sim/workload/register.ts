@@ -1,6 +1,6 @@
-// Keys as registers: put, get in the three modes of consistency, delete, compare-and-swap, at any agent. Default and
-// consistent reads must be linearizable, without exemption; stale ones are judged by stale.ts. A key is left after some
-// operations, so that its history stays short enough to search.
+// Uses keys as registers, on any agent: put, delete, compare-and-swap, and get in all three consistency modes. Default
+// and consistent reads must always be linearizable. check/reads.ts checks stale reads. Each key is abandoned after a
+// number of operations, so that its history stays short enough to search.
 import type { Call, Operation } from "../linearizability.ts";
 import { REGISTER } from "../linearizability.ts";
 import type { Sim, SimNode } from "../types.ts";
@@ -16,7 +16,7 @@ interface Slot {
   key: string;
   /** Operations under way. */
   busy: number;
-  /** What each client read last: what its swaps build on. */
+  /** Each client's last read, which its next compare-and-swap uses. */
   known: Map<number, { value: string | null; index: number }>;
 }
 
@@ -68,7 +68,7 @@ export class Registers extends Clients {
     if (choice < 4) return this.#write(node, key, "PUT", "", value, () => ({ kind: "put", value }));
     if (choice < 5) return this.#write(node, key, "DELETE", "", undefined, () => ({ kind: "delete" }));
     if (choice < 11 && seen !== undefined) {
-      // An index stands for a value: no two writes of one key write the same one.
+      // An index identifies a value, because no value is written to a key twice.
       const { value: expected, index } = seen;
       if (choice < 6 && expected !== null)
         return this.#write(node, key, "DELETE", `?cas=${index}`, undefined, (ok) => ({

@@ -1,16 +1,17 @@
-// Services that their owners register at the agents of their machines, renew, put into maintenance, take away, and look for; now and then
-// somebody deletes one from the catalog behind its agent's back. An agent knows what it acknowledged, through all its lives. What the
-// catalog comes to in the end is looked at in check/services.ts; meanwhile it may be behind, since messages are late and come in another order.
+// Clients register services with local agents, renew them, put them into maintenance, deregister them and look them up.
+// Sometimes one is deleted from the catalog behind its agent's back. An agent must remember what it acknowledged,
+// across restarts. The catalog may lag, because messages are delayed and reordered. check/services.ts checks its final
+// state.
 import type { SeamNode, SimNode } from "../types.ts";
 import { Clients, type Outcome } from "./clients.ts";
 
 const CLIENTS = 5;
 const NAMES = ["shop", "mail", "maps"];
-/** Of the checks that must be renewed: sometimes that comes too late. */
+/** The TTL of the checks. Some renewals miss it. */
 const TTL = "8s";
-/** A new instance takes the place of one after so many turns. */
+/** Each instance is replaced after this many turns. */
 const TURNS_MAX = 40;
-/** What stands for "not registered" among ports. */
+/** The port value that means "not registered". */
 const GONE = 0;
 
 /** One instance and what is known of it. */
@@ -18,7 +19,7 @@ interface Instance {
   readonly node: SimNode;
   readonly id: string;
   readonly name: string;
-  /** What the last operation that was acknowledged made of it: each registration has a port of its own. */
+  /** The port after the last acknowledged operation. Each registration uses a unique port. */
   port: number;
   turns: number;
 }
@@ -83,7 +84,7 @@ export class Services extends Clients {
   #done(instance: Instance, client: number, port: number, outcome: Outcome): void {
     if (outcome === "undone") return;
     if (outcome !== "unknown") instance.port = port;
-    // It may still happen, whatever comes after it: nothing more can be said of this one.
+    // The request could still be applied at any time, so stop tracking this instance.
     else if (this.#instances[client] === instance) this.#instances[client] = undefined;
   }
 

@@ -1,5 +1,5 @@
-// Transactions over a few keys, with single puts and reads among them: checked as one object that holds all keys, so that
-// half a transaction, or a read of half of one, is found.
+// Transactions over a few keys, mixed with single puts and reads. The keys are checked as one object, which catches
+// partly applied transactions and partial reads.
 import { TABLE, type TxnOperation, type TxnStep } from "../models.ts";
 import type { Sim } from "../types.ts";
 import { Clients, Histories, type KVRow, rowsOf, textOf } from "./clients.ts";
@@ -61,7 +61,7 @@ export class Transactions extends Clients {
     await this.ask(this.anyNode(), "DELETE", `/v1/kv/${table.prefix}?recurse`);
   }
 
-  /** Writes some keys, often only if others are as they were read. */
+  /** Writes some keys, often on condition that others are unchanged since they were read. */
   async #transact(table: Table, client: number): Promise<void> {
     const known = table.known.get(client) ?? new Map<string, Known>();
     const steps: TxnStep[] = [];
@@ -71,7 +71,7 @@ export class Transactions extends Clients {
       if (choice < 2) this.#write(client, table, key, steps, verbs);
       else if (choice < 3) this.#check(table, key, known.get(key), steps, verbs);
     }
-    // At least one that writes: a transaction that only reads goes another way.
+    // Include at least one write, because read-only transactions take a different code path.
     if (!steps.some(({ kind }) => kind === "set" || kind === "delete")) this.#write(client, table, "a", steps, verbs);
     const call = this.#histories.begin(table.prefix, { steps, ok: true }, this.moment());
     const outcome = await this.ask(this.anyNode(), "PUT", "/v1/txn", JSON.stringify(verbs));
@@ -128,7 +128,7 @@ export class Transactions extends Clients {
     });
   }
 
-  /** Notes a read of all keys. */
+  /** Records a read of all keys. */
   async #rows(table: Table, read: () => Promise<KVRow[] | null>): Promise<KVRow[] | null> {
     const steps: TxnStep[] = [];
     const call = this.#histories.begin(table.prefix, { steps, ok: true }, this.moment());

@@ -14,7 +14,7 @@ const KEYS = ["watch/a", "watch/b", "watch/c"];
 const STATES = ["passing", "warning", "critical"];
 const MODES = ["", "", "&stale", "&stale", "&consistent"];
 
-/** A question that readers ask, and its answer in short, in the words of check/watches.ts. */
+/** A query that readers send, and a digest of its answer in the format of check/watches.ts. */
 interface Question {
   readonly name: string;
   readonly target: string;
@@ -85,7 +85,10 @@ export class Watching extends Clients {
     }
   }
 
-  /** One reader: now here, now there; at last one question until its last change was seen, so that none is left out. */
+  /**
+   * Runs one reader, which moves between agents. At the end it follows its assigned query to the last change, so that
+   * every query is covered.
+   */
   async #follow(reader: number): Promise<void> {
     await this.pause();
     while (!this.isStopped) await this.#stay(this.pick(QUESTIONS));
@@ -93,7 +96,10 @@ export class Watching extends Clients {
     while (!(await this.#stay(last)));
   }
 
-  /** Follows one question at one agent for a while, or to the last change when no more come. @returns whether it saw that. */
+  /**
+   * Follows one query on one agent for a while, or to the last change once writes have stopped.
+   * @returns whether it saw the last change.
+   */
   async #stay(question: Question): Promise<boolean> {
     const mode = this.pick(MODES);
     const node = this.anyNode();
@@ -117,13 +123,13 @@ export class Watching extends Clients {
       if (typeof outcome === "string") {
         this.#watches.lost(asked);
         await this.sim.sleep(200 + this.random.float() * 500);
-        // Nothing is to be learned from one that stays down: the others tell.
+        // If this agent is down, try another.
         if (!this.isStopped || !node.up) return false;
         continue;
       }
       const next = indexOf(outcome);
       this.#watches.answered(this.sim, asked, next, question.digest(outcome));
-      // Whoever sees an index go back begins anew (https://developer.hashicorp.com/consul/api-docs/features/blocking).
+      // Reset the index if it goes backwards (https://developer.hashicorp.com/consul/api-docs/features/blocking).
       index = next < index ? 0 : next;
     }
   }
