@@ -3,6 +3,7 @@
 //   node bench/migration.ts [keys = 50000] [rounds = 3]
 import { Lab, type LabAgent } from "../test/consul/lab.ts";
 import { ROOT_TOKEN } from "../test/consul/sample.ts";
+import { buildForAll } from "../test/support/built.ts";
 
 const [keys = 50_000, rounds = 3] = process.argv.slice(2).map(Number);
 const TXN_KEYS = 64;
@@ -23,6 +24,7 @@ async function measure(agent: LabAgent, step: string): Promise<void> {
 
 const lab = new Lab();
 try {
+  await buildForAll(lab.path("built"));
   const consul = await lab.server("consul", "old");
   for (let from = 0; from < keys; from += TXN_KEYS) {
     const set = (_: unknown, at: number): object => ({ KV: { Verb: "set", Key: `bench/${from + at}`, Value } });

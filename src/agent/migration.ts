@@ -84,12 +84,12 @@ export class AgentMigration {
     return this.#loader !== undefined;
   }
 
-  /** A server loads the code as soon as its store has an unfinished migration. */
+  /** A server loads the code if it has a `migration` block, or once its store has an unfinished migration. */
   start(): void {
     if (!this.#agent.config.server || !this.isSupported) return;
-    const { server, log } = this.#agent;
+    const { server, log, config } = this.#agent;
     const check = (): void => {
-      if ((server.state.migration?.Phase ?? "done") === "done") return;
+      if (config.migration === null && (server.state.migration?.Phase ?? "done") === "done") return;
       this.load().catch((error: unknown) => log.error("failed to continue the migration from Consul", { error }));
     };
     server.watches.onTouch([MIGRATION_TOPIC], check);

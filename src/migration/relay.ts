@@ -64,8 +64,6 @@ export class Relay {
     if (!isStale && recordOf(agent).Phase === "switching") await this.#changes.untilChange(HELD_MS);
     const record = recordOf(agent);
     if (record.Phase !== "front" && !(isStale && record.Phase === "switching")) return null;
-    if (target.has("at"))
-      throw new OperationalError("invalid-request", "?at is not available while Consul is the source of truth");
     const reply = await this.#get(target, this.#tokenOf(asker), record);
     if (reply === null) return null;
     // A server that is cut off may have missed the switch, so its own last contact counts too.
