@@ -7,7 +7,7 @@ import { OperationalError } from "../types/error.ts";
 import { text, utf8 } from "../util/bytes.ts";
 import { parseJson, stringifyJson } from "../util/json.ts";
 import { reasonOf } from "../util/reason-of.ts";
-import { sleep } from "./waiting.ts";
+import { pauseWork } from "./waiting.ts";
 
 /**
  * Sends a request to the configured address, at most once, and follows no redirect.
@@ -117,7 +117,7 @@ export class ConsulAdmin {
   /** Reads a snapshot that holds every write that Consul has acknowledged. */
   async snapshot(): Promise<ConsulState> {
     const reply = await this.send({ method: "GET", target: "/v1/snapshot" }, SNAPSHOT_TIMEOUT_MS);
-    return readConsulArchive(bodyOf(reply), () => sleep(this.#agent.timers, 0));
+    return readConsulArchive(bodyOf(reply), () => pauseWork(this.#agent.timers));
   }
 
   /** Replaces Consul's state. It waits for the reply even after the signal has aborted. */

@@ -1,12 +1,12 @@
 // A piece of the leader's work. Once its signal aborts, it can write neither to the log nor to Consul.
 import type { Agent } from "../agent/agent.ts";
+import { encode } from "../codec/value.ts";
 import type { CopiedRow, MigrationCopy, MigrationSet } from "../state/command.ts";
 import { isFrozen } from "../state/migration.ts";
 import { OperationalError } from "../types/error.ts";
 import type { Migration } from "../types/migration.ts";
-import { encode } from "../codec/value.ts";
 import { ConsulAdmin, type ConsulLink } from "./consul.ts";
-import { sleep } from "./waiting.ts";
+import { pauseWork, sleep } from "./waiting.ts";
 
 /** The record before any migration. */
 export const NO_MIGRATION: Migration = {
@@ -34,7 +34,7 @@ export class Task {
   readonly consul: ConsulAdmin;
   readonly #link: ConsulLink;
   /** Lets heartbeats and requests pass during long work. */
-  readonly pause = (): Promise<void> => sleep(this.agent.timers, 0);
+  readonly pause = (): Promise<void> => pauseWork(this.agent.timers);
 
   constructor(agent: Agent, link: ConsulLink, signal: AbortSignal) {
     this.agent = agent;

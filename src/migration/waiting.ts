@@ -22,3 +22,6 @@ export function within<T>(timers: Timers, ms: number, promise: Promise<T>): Prom
     promise.then(resolve, reject).finally(() => timers.cancel(timer));
   });
 }
+
+/** A pause in long work. A heartbeat needs several turns of the event loop, so yielding for one is not enough. */
+export const pauseWork = (timers: Timers): Promise<void> => sleep(timers, 2);
