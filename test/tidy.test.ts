@@ -1,5 +1,5 @@
-// The rules of the house that a machine can check: which folder may import which, sizes, comments, what must not be written
-// anywhere, and that package.json, the build and the folders agree. CONTRIBUTING.md says the same in words.
+// Checks the rules in CONTRIBUTING.md that can be automated: import order, file sizes, comments, forbidden strings, and
+// consistency between package.json, the build and the folders.
 import assert from "node:assert/strict";
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -54,11 +54,11 @@ const PACKAGES: Record<string, readonly string[]> = {
   jose: ["login"],
   re2js: ["http", "endpoint", "acl", "filter"],
 };
-/** What each runtime's folder has, by the same names. */
+/** The files that every runtime's folder must have. */
 const RUNTIME_FILES = ["dns.ts", "http.ts", "index.ts", "main.ts", "peers.ts"];
 const RUNTIMES = ["node", "bun", "deno"];
 const LINES_MAX = 500;
-/** Files that are longer all the same, and how long they may be: these figures only go down. */
+/** Exceptions to the line limit. These figures may only go down. */
 const LONG_FILES: Record<string, number> = { "src/codec/value.ts": 588 };
 /** Exports without a doc comment, by folder: these figures only go down. */
 const UNDOCUMENTED_MAX: Record<string, number> = {
@@ -92,7 +92,7 @@ interface Import {
 
 const read = (path: string): string => readFileSync(join(root, path), "utf8");
 
-/** What wrangler leaves behind is nobody's work. */
+/** Lists a folder recursively, without wrangler's generated files. */
 function filesIn(folder: string): string[] {
   return readdirSync(join(root, folder), { recursive: true, encoding: "utf8" })
     .map((name) => `${folder}/${name.replaceAll("\\", "/")}`)
@@ -118,7 +118,7 @@ function importsOf(from: string): Import[] {
   });
 }
 
-/** "state" for src/state/kv.ts, "index" for src/index.ts, "runtimes" for all of them; null for what is none of the product. */
+/** Returns "state" for src/state/kv.ts, "index" for src/index.ts, "runtimes" for any runtime, and otherwise null. */
 function layerOf(path: string): string | null {
   if (path.startsWith("runtimes/")) return "runtimes";
   return /^src\/([\w-]+)/.exec(path)?.[1] ?? null;
@@ -235,7 +235,7 @@ test("files: names are kebab-case", () => {
 test("tests: those that start agents in processes of their own run once, under Node", () => {
   const starts = new Set(["test/conformance/agent-process.ts", "test/support/process.ts"]);
   const tests = sourcesIn("test");
-  // Whoever imports one that starts agents starts agents.
+  // A file also counts as starting agents if it imports one that does.
   for (let size = 0; size !== starts.size;) {
     size = starts.size;
     for (const path of tests)

@@ -139,7 +139,7 @@ const leaks = (reply: string): boolean =>
 /** Anyone may execute a prepared query. The answer describes the query, and only its instances are protected. */
 const instancesOf = (json: string): string => stringifyJson(JSON.parse(json).Nodes ?? JSON.parse(json).nodes);
 
-/** The status and the body. Of a stream, the first message. */
+/** Returns the status and the body, or a stream's first message. */
 async function ask(
   { agent }: FilledDatacenter,
   token: string,

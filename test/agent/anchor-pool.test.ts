@@ -1,4 +1,4 @@
-// The pool of a datacenter that sleeps: who is alive by the sockets of its agents, on a clock of the test's own.
+// The pool of a datacenter that sleeps, on a manual clock. It derives liveness from its agents' sockets.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { AnchorPool } from "../../src/agent/pool/anchor-pool.ts";
@@ -21,7 +21,7 @@ const VERSIONS = {
   delegateCurrent: 4,
 };
 const DAY_MS = 86_400_000;
-/** By these numbers leaves of every version know why they were closed. */
+/** Leaves of every version rely on these close codes. */
 const [REPLACED, SILENT, REFUSED] = [4001, 4002, 4003];
 
 /** A socket as the runtime keeps it. */
@@ -104,7 +104,7 @@ class World {
     return link;
   }
 
-  /** Lets time pass; what was due on the way is done when it was due. */
+  /** Advances time, firing each timer at its due time. */
   pass(ms: number): void {
     const end = this.ms + ms;
     for (let next = this.timers.next; next !== null && next <= end; next = this.timers.next) {
@@ -179,7 +179,7 @@ test("one that pings lives, however often the agent sleeps; one that does not fa
     pool = await world.instance();
     assert.deepEqual(statuses(pool), ["m1 alive", "m2 alive"]);
     assert.equal(world.alarmAt, world.ms + 60_000);
-    // Asleep: nothing but the alarm.
+    // While the anchor sleeps, only the alarm can run.
     world.ms += 59_000;
     a.heardAtMs = world.ms;
     b.heardAtMs = world.ms;
@@ -190,7 +190,7 @@ test("one that pings lives, however often the agent sleeps; one that does not fa
   world.pass(20_000);
   a.heardAtMs = world.ms;
   world.pass(40_000);
-  // a's last sign is 40 seconds old, b's 61.
+  // a was last heard 40 seconds ago, and b 61 seconds ago.
   assert.deepEqual(statuses(pool), ["m1 failed", "m2 failed"]);
   assert.deepEqual([a.closedWith, b.closedWith], [SILENT, SILENT]);
 });

@@ -54,7 +54,7 @@ class World {
     return this;
   }
 
-  /** Asserts that the catalog has exactly what is here. */
+  /** Asserts that the catalog matches the local state exactly. */
   agrees(): void {
     assert.deepEqual(
       [...this.catalog.services.keys()].filter((id) => id !== "consul").sort(),
@@ -112,7 +112,7 @@ test("changes: a registration goes at once and whole, a state too, an output whe
   world.local.updateCheck("service:web:1", "passing", "new", "deferred");
   await settle();
   assert.deepEqual(world.catalog.taken(), []);
-  // A comparison does not send what waits.
+  // A full sync does not send deferred updates.
   await world.time.advance(120_000);
   assert.deepEqual(world.catalog.taken(), ["services?", "checks?"]);
   world.local.updateCheck("service:web:1", "passing", "new", "now");
@@ -458,7 +458,7 @@ test("whatever happens, the catalog agrees once the faults have ended", async ()
       for (let turns = random.below(8); turns > 0; turns -= 1) await Promise.resolve();
     }
     world.catalog.fault = () => {};
-    // A failure is mended within 30 seconds, what an ACL forbade at the next comparison.
+    // A failure is retried within 30 seconds, and an ACL denial at the next full sync.
     await world.time.advance(300_000);
     world.agrees();
     assert.equal(world.local.removedServices.size + world.local.removedChecks.size, 0);

@@ -1,4 +1,4 @@
-// What anti-entropy finds and sends: tables over the local state and the catalog.
+// Table-driven tests of the differences that anti-entropy finds, and the requests that it sends.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
@@ -23,7 +23,7 @@ const identity: NodeIdentity = {
 };
 const tokens: SyncTokens = { agent: "agent", default: "user", configFile: "" };
 
-/** A state with a service, a check of it and one of the node. */
+/** A state with one service, one service check and one node check. */
 function newState(): LocalState {
   const local = new LocalState({ nodeName: "n1" });
   const body = { Name: "web", Tags: ["a"], Port: 80, Meta: { k: "v" }, Check: { CheckID: "w", TTL: "1s" } };
@@ -37,7 +37,7 @@ interface Catalog {
   checks: HealthCheck[];
 }
 
-/** The catalog that has all of it, as it would be after a synchronisation. */
+/** The catalog as it would be after a full sync. */
 function catalogOf(local: LocalState): Catalog {
   const indexes = { CreateIndex: 7, ModifyIndex: 9 };
   return {
@@ -49,7 +49,7 @@ function catalogOf(local: LocalState): Catalog {
   };
 }
 
-/** What is not in sync, a word each: `node`, `web`, `-extra`; checks after a `/`. */
+/** Lists what is out of sync, such as `node`, `web` or `-extra`. Checks have a `/` prefix. */
 function found(local: LocalState, catalog: Catalog | null): string[] {
   const result = compare(local, identity, catalog?.node ?? null, catalog?.checks ?? []);
   return [
@@ -197,7 +197,7 @@ test("compare: neither side is touched", () => {
   assert.equal(JSON.stringify([[...local.services], [...local.checks], catalog]), before);
 });
 
-/** A request in a line: what it registers or removes, whether it leaves the node alone, by which token. */
+/** Summarises a request: what it registers or removes, whether it skips the node update, and its token. */
 function shown({ request, token }: SyncRequest): string {
   if (request.type === "catalog.deregister") return `- ${request.serviceId || `/${request.checkId}`} by ${token}`;
   const names = [request.service?.ID ?? "node", ...request.checks.map(({ CheckID }) => `/${CheckID}`)];

@@ -36,7 +36,7 @@ class Bench {
   readonly time = new VirtualTime();
   readonly stop = new AbortController();
   outcome: ProbeOutcome | null = null;
-  /** Starts a probe; its outcome is there once it has ended. */
+  /** Starts a probe. `outcome` is set when it finishes. */
   start(given: CheckSpec, platform: Partial<ProbeMeans["platform"]>): this {
     const means = { platform: { fetch: noFetch, ...platform }, timers: this.time.timers };
     void probe(given, means, this.stop.signal).then((outcome) => (this.outcome = outcome));

@@ -186,7 +186,7 @@ test("alias: aliases of each other come to rest, and do not quote one another fo
   assert.deepEqual(world.bugs, []);
 });
 
-/** The catalog as an alias asks for it: each question waits until it is answered. */
+/** A fake catalog for alias checks. Each query blocks until the test answers it. */
 class Questions implements AliasQuery {
   readonly asked: string[] = [];
   exists = true;

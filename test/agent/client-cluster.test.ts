@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { routes } from "../../src/http/routes.ts";
 import { Cluster, type Node } from "../server/cluster.ts";
 
-/** Two clusters that call themselves dc1, a server each, and a client of the first. */
+/** Two single-server clusters that are both named dc1, and a client agent of the first. */
 async function withClient(
   body: (cluster: Cluster, own: Node, other: Node, client: Node) => Promise<void>,
 ): Promise<void> {
@@ -52,7 +52,7 @@ test("a client without its servers: is refused by another cluster, and let in af
     await cluster.advance(120_000);
     assert.equal((await join()).status, 200);
     await cluster.until(() => isIn(other, client) && tagOf(client) === tagOf(other), "it is of the other one now");
-    // It goes on looking for the server that it has given up, and does not bring both clusters into one pool.
+    // It keeps trying the server that it gave up on, but must not merge the two clusters' pools.
     let isCalled = false;
     const carry = cluster.carry.bind(cluster);
     cluster.carry = (sender, address, ...call) => {
@@ -86,7 +86,7 @@ test("what only a server can do: a client names the servers to ask, and no reque
       const { status, text } = await cluster.run(client.fetch(method, "/v1/operator/raft/recovery?lead=x&index=1"));
       assert.deepEqual([status, text.includes(`${own.name} (`)], [500, true], text);
     }
-    // All but streams, and the end of the agent.
+    // All routes except streams and the one that stops the agent.
     const askable = routes.filter(({ path }) => !/monitor|stream|watch|leave$/.test(path));
     for (const { method, path } of askable) {
       const { text } = await cluster.run(

@@ -1,5 +1,4 @@
-// A datacenter of servers and clients on virtual time: who is a member, what the catalog says of it, and that any agent
-// answers any request.
+// Servers and client agents on virtual time: membership, its effect on the catalog, and request forwarding.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { snapshotSave } from "../../src/agent/actions/snapshots.ts";
@@ -8,7 +7,7 @@ import { OperationalError } from "../../src/types/error.ts";
 import { Cluster, type Node } from "../server/cluster.ts";
 import type { TestReply } from "../support/agent.ts";
 
-/** Three servers and as many clients, all of them members that the catalog knows. */
+/** Starts three servers and `clients` client agents, and waits until all are in the catalog. */
 async function withDatacenter(
   clients: number,
   seed: number,
@@ -110,12 +109,12 @@ test("datacenter: a client's blocking query wakes, and goes on when its server d
     const index = first.header("x-consul-index");
     const waiting = client.fetch("GET", `/v1/kv/a?raw&wait=5m&index=${index}`);
     await cluster.advance(1000);
-    // Whichever it uses: no server is spared.
+    // Crash every server in turn, to be sure of hitting the one in use.
     for (const server of cluster.servers) {
       await server.crash();
       await cluster.advance(15_000);
       await server.restart();
-      // It was taken out of the group meanwhile, and has its vote again before the next one dies.
+      // It was removed from the group while down. Wait until it is a voter again before crashing the next one.
       const voters = (): number | undefined =>
         cluster.leader?.server.raft.configuration.servers.filter(({ voter }) => voter).length;
       await cluster.until(() => voters() === 3, "three voters", 60_000);
@@ -150,7 +149,7 @@ test("datacenter: who leaves is out of the catalog, with the services it had; fo
     await cluster.run(first.fetch("PUT", "/v1/agent/service/register", { Name: "web" }));
     first.mayStop = true;
     assert.equal((await cluster.run(first.fetch("PUT", "/v1/agent/leave"))).status, 200);
-    // Whoever then turns the machine off does not make a failed member of it.
+    // It is already marked as left, so turning the machine off now would not mark it as failed.
     assert.match((await memberLists(cluster)).get(second.name) ?? "", new RegExp(`${first.name}:3`));
     await cluster.run(first.fetch("PUT", "/v1/agent/service/register", { Name: "late" }));
     await cluster.until(() => first.stoppedWith === 0, "it ends by itself");
@@ -188,7 +187,7 @@ test("datacenter: who has failed for so long that the pool forgets it is out of 
     await untilHealth(cluster, [...servers, "c4 passing"]);
     await client.crash();
     await untilHealth(cluster, [...servers, "c4 critical"]);
-    // Reaped after 20 s at a look every 15 s; the leader's own look at absent nodes would take a minute more.
+    // The member is reaped after 20 s, checked every 15 s. The leader's periodic reconcile would take another minute.
     await untilHealth(cluster, servers, 45_000);
   } finally {
     await cluster.stop();
@@ -236,7 +235,7 @@ test("datacenter: a leaf, which nobody can call, is a member like others; its an
       events.map(({ ID }) => ID),
       [fired.json().ID],
     );
-    // Whichever is its anchor: each server dies once.
+    // Crash every server in turn, to be sure of hitting its anchor.
     for (const server of cluster.servers) {
       await server.crash();
       await cluster.advance(20_000);
@@ -311,16 +310,16 @@ test("datacenter: a client saves and restores snapshots", async () => {
 test("datacenter: of a snapshot that is not pulled to its end nothing stays at the server", async () => {
   await withDatacenter(1, 44, async (cluster, [client]) => {
     assert.ok(client?.running);
-    // More than one part.
+    // Enough data for several chunks.
     for (let at = 0; at < 9; at += 1) await cluster.run(client.fetch("PUT", `/v1/kv/${at}`, "x".repeat(500_000)));
-    /** How many views of a state are being read. */
+    /** The number of open snapshot readers. */
     let open = 0;
     let isFaulty = false;
     for (const { server } of cluster.servers) {
       const backup = server.backup.bind(server);
       server.backup = () => {
         const { point, chunks } = backup();
-        // It is encoded once for its length, and once more as it is pulled.
+        // The snapshot is encoded twice: once to measure it, and once to send it.
         let readings = 0;
         return { point, chunks: () => read(chunks(), (readings += 1) > 1) };
       };

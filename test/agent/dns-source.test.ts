@@ -1,4 +1,4 @@
-// DNS questions at an agent that cannot find out.
+// DNS questions to an agent that cannot look up the answer.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { decode, queryPacket } from "../dns/ask.ts";

@@ -145,7 +145,7 @@ test("encrypt: encrypt_verify_incoming and encrypt_verify_outgoing say what is s
       assert.equal(isSealed(sent[0] as Uint8Array), outgoing);
       const reply = text(await running.peer("/rpc/1/call", Uint8Array.of(0x50, 1, 0), "192.0.2.1"));
       assert.equal(reply.includes("takes encrypted calls only"), incoming);
-      // In the clear the call is opened, and found to be malformed.
+      // If plaintext is accepted, the call is parsed and rejected as malformed.
       assert.equal(agent.encryption.refused, incoming ? 2 : 1);
     });
   }

@@ -1,4 +1,4 @@
-// Names of other datacenters: what any agent's DNS says of a service, a node or a prepared query there.
+// DNS lookups of services, nodes and prepared queries in other datacenters, from any agent.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { decode, queryPacket, type Reply } from "../dns/ask.ts";

@@ -1,5 +1,5 @@
-// Datacenters on virtual time: who knows whom, and that any agent answers for any datacenter, that a write happens once or is
-// reported, and that a lost link hurts who needs it, and says so.
+// Federation on virtual time. Datacenters discover each other, and any agent answers for any of them. A write is
+// applied once or reports an error. A lost link fails only the requests that need it, with a clear message.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Cluster, type ClusterOptions, type Node } from "../server/cluster.ts";
@@ -63,7 +63,7 @@ test("federation: any agent writes and reads in any datacenter, and the others h
         assert.equal(read.header("x-consul-knownleader"), "true");
         assert.ok(Number(read.header("x-consul-index")) > 1);
       }
-      // `datacenter` counts before `dc`.
+      // `datacenter` takes precedence over `dc`.
       assert.equal((await ask(cluster, node, "GET", `/v1/kv/from-${node.name}?datacenter=${to}&dc=dc9`)).status, 200);
       for (const other of cluster.datacenters.filter((name) => name !== to))
         assert.equal((await ask(cluster, node, "GET", `/v1/kv/from-${node.name}?dc=${other}`)).status, 404);
@@ -92,7 +92,7 @@ test("federation: the catalog, sessions, transactions, operator, status and even
         const session = await ask(cluster, node, "PUT", "/v1/session/create?dc=dc2", body);
         assert.equal(session.status, 200, session.text);
         const info = `/v1/session/info/${(session.json() as { ID: string }).ID}?dc=dc2`;
-        // A session is bound to a node of its datacenter: to one of the servers there, if it names none.
+        // A session that names no node is bound to a server in the target datacenter.
         assert.match(await text(cluster, node, info), /"Node": "s[456]"/);
       }
       const set = [{ KV: { Verb: "set", Key: "t", Value: "eA==" } }];
@@ -155,7 +155,7 @@ test("federation: a blocking query sees a change in another datacenter, and surv
     await ask(cluster, cluster.serversOf("dc2")[0] as Node, "PUT", "/v1/kv/w", "2");
     assert.equal((await cluster.run(waiting)).text, "2");
     assert.ok(cluster.nowMs - changed < 100, "it is told at once");
-    // Each server of dc2 is stopped in turn while a query waits: whichever held it, the query goes on at another.
+    // Crash each dc2 server in turn during a blocking query. The query must continue on another server.
     for (const victim of cluster.serversOf("dc2")) {
       const now = await ask(cluster, first, "GET", "/v1/kv/w?dc=dc2");
       const held = first.fetch("GET", `/v1/kv/w?raw&dc=dc2&index=${now.header("x-consul-index")}&wait=5m`);
@@ -198,7 +198,7 @@ test("federation: a lost link is told in seconds, then at once, by its name, and
     assert.match(write.reply.text, /Nothing was done there/);
     const byClient = await took(client, "GET");
     assert.match(byClient.reply.text, /datacenter 'dc2' from datacenter 'dc1'/);
-    // The client's own servers are none the worse for it.
+    // The client agent's own servers are unaffected.
     assert.equal((await ask(cluster, client, "PUT", "/v1/kv/own", "x")).text, "true");
     assert.equal(client.running?.agent.statistics()["consul"]?.["known_servers"], "3");
     for (const node of [first, client])
@@ -252,7 +252,7 @@ test("federation: a write whose answer is lost on the link is reported and not r
       await cluster.advance(3000);
       const after = await text(cluster, first, `/v1/kv/c${round}?dc=dc2&raw`);
       if (reply.status === 200) {
-        // A second application would have found another index and said false.
+        // If the write had been applied twice, the index would not have matched and it would have returned false.
         assert.equal(reply.text, "true", `round ${round}`);
         assert.equal(after, "1");
         done += 1;

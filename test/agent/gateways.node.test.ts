@@ -1,4 +1,4 @@
-// Datacenters that are reached by one address alone, on virtual time.
+// Datacenters that are reachable only through a gateway address, on virtual time.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { cipher } from "../../runtimes/node/cipher.ts";
@@ -14,11 +14,11 @@ interface Setting {
   name?: string;
   token?: string;
   sleeps?: boolean;
-  /** `encrypt` of dc1, and of edge. */
+  /** The `encrypt` keys of dc1 and edge. */
   keys?: readonly [string, string];
 }
 
-/** dc1 of two servers that know "edge" by an address, and edge of one server, without gossip between them. */
+/** Starts dc1 with two servers and "edge" with one. dc1 knows edge's gateway address, and they do not gossip. */
 async function withEdge(
   setting: Setting,
   body: (cluster: Cluster, first: Node, edge: Node) => Promise<void>,
@@ -85,7 +85,7 @@ test("gateway: a datacenter behind one address is read, written and waited for, 
     assert.equal((await cluster.beside(client.fetch("PUT", "/v1/snapshot?dc=edge", saved.bytes))).status, 200);
     assert.equal((await ask(cluster, client, "PUT", "/v1/event/fire/e?dc=edge", "p")).status, 200);
     await cluster.until(() => edge.running?.agent.events.list("e").length === 1, "edge has the event");
-    // It knows of dc1 only if its own files say so.
+    // edge knows dc1 only if its own configuration lists it.
     assert.equal((await ask(cluster, edge, "GET", "/v1/kv/a?dc=dc1")).text, "No path to datacenter");
   });
 });

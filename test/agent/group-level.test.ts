@@ -1,4 +1,4 @@
-// When the servers of a datacenter work at a higher level: only once none of them could still be of an older version.
+// A group's level rises only when no server can still be running an older version.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { GroupLevel, spokenLevels } from "../../src/agent/serving/group-level.ts";
@@ -12,7 +12,7 @@ interface Fake {
   write(command: { level: number }): Promise<unknown>;
 }
 
-/** A leader "a" of the servers named, in a build that speaks levels 1 and 2. */
+/** A group of these servers, led by "a", in a build that supports levels 1 and 2. */
 function leaderOf(...ids: string[]): { level: GroupLevel; server: Fake } {
   const server: Fake = {
     leading: true,
@@ -31,7 +31,7 @@ test("the group's level rises when every server has spoken the higher one twice 
   const { level, server } = leaderOf("a", "b", "c");
   await level.heard(round({ b: says(2, "b1"), c: says(2, "c1") }));
   assert.equal(server.state.level, 1, "asked once");
-  // One was restarted between the rounds: it may have been of an older version meanwhile, and the other one too.
+  // One server restarted between the rounds. Either server may have run an older version in the meantime.
   await level.heard(round({ b: says(2, "b2"), c: says(2, "c1") }));
   assert.equal(server.state.level, 1, "another life");
   await level.heard(round({ b: says(2, "b2"), c: says(2, "c1") }));
@@ -45,7 +45,7 @@ test("the group's level waits for a server that is down, of an older version, or
   follower.server.leading = false;
   for (let i = 0; i < 3; i += 1) {
     await silent.level.heard(round({ b: says(2, "b1") }));
-    // Version 0.1.0 says nothing of levels.
+    // Version 0.1.0 reports no level.
     await old.level.heard(round({ b: says(2, "b1"), c: undefined }));
     await follower.level.heard(round({ b: says(2, "b1"), c: says(2, "c1") }));
   }

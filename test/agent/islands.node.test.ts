@@ -1,14 +1,14 @@
-// Agents that were started while the network was cut have found some others, and so have ended their `retry_join`. When the cut is over they
-// are to find all: nobody of either side remembers anybody of the other. On virtual time.
+// Agents that start during a partition find a few peers and finish their `retry_join`. After it heals, they must find
+// all the others, although neither side has ever heard of the other. Runs on virtual time.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { testConfig } from "../support/agent.ts";
 import { Cluster, type ClusterOptions, Node, type NodeKind } from "../server/cluster.ts";
 
-/** Longer than a call of a join waits for its answer, so that each has ended with whom it could reach. */
+/** Longer than a join's timeout, so that each join finishes with only the reachable agents. */
 const CUT_MS = 15_000;
 const TOGETHER_MS = 10_000;
-/** Gossip goes as slowly as Consul's by default: a `-dev` agent's would be most of the test. */
+/** Consul's default gossip timings. The fast `-dev` timings would dominate the test's run time. */
 const LAN = {
   ...testConfig({ flags: ["-dev"] }).gossipLan,
   gossipIntervalMs: 200,
@@ -24,7 +24,7 @@ const options = (seed: number): ClusterOptions => ({
 const aliveIn = (node: Node): string =>
   (node.running?.agent.members(false) ?? []).flatMap(({ Name, Status }) => (Status === 1 ? [Name] : [])).join();
 
-/** Each agent knows exactly these. */
+/** True if each of these agents knows exactly this set. */
 const knowEachOther = (nodes: readonly Node[]): boolean => {
   const names = nodes.map(({ name }) => name).sort();
   return nodes.every((node) => aliveIn(node) === names.join());
@@ -37,7 +37,7 @@ async function reunite(cluster: Cluster, island: readonly Node[]): Promise<void>
   await cluster.until(() => knowEachOther(cluster.nodes), "all are in one pool", TOGETHER_MS);
 }
 
-/** Puts machines beside those of the cluster, cuts them off, and starts them. */
+/** Adds agents to the cluster, cuts them off from it, and starts them. */
 async function startApart(cluster: Cluster, kinds: readonly NodeKind[]): Promise<Node[]> {
   const island = kinds.map((kind, at) => new Node(cluster, cluster.nodes.length + at, kind));
   cluster.nodes.push(...island);

@@ -1,4 +1,4 @@
-// What a client agent still says when all its servers are gone, on virtual time:
+// A client agent's cached answers when all its servers are down, on virtual time:
 // https://developer.hashicorp.com/consul/api-docs/features/caching.
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -25,7 +25,7 @@ const PATHS = [
 ];
 const cached = (path: string): string => `${path}${path.includes("?") ? "&" : "?"}cached`;
 
-/** A datacenter with an instance of a service, and a client of it. */
+/** A datacenter with one service instance and one client agent. */
 async function withClient(
   seed: number,
   dns: Partial<ReturnType<typeof testConfig>["dns"]>,
@@ -61,7 +61,7 @@ test("kept answers: with all servers gone ?cached says what they said last, and 
     for (const path of PATHS) {
       const reply = await ask(cached(path));
       assert.equal(reply.status, 200, path);
-      // The two forms of a node share one answer.
+      // The two node routes share one cache entry.
       if (!path.includes("node-services")) assert.equal(reply.header("x-cache"), "MISS", path);
       before.set(path, reply.text);
     }
@@ -79,10 +79,10 @@ test("kept answers: with all servers gone ?cached says what they said last, and 
       assert.ok(Math.abs(Number(reply.header("age")) - 60) <= 2, `${path}: ${reply.header("age")}`);
       assert.ok(cluster.nowMs - startedMs < 10, `${path}: answered at once`);
     }
-    // Nobody asked to be given an older one.
+    // Without `?cached`, no cached answer is used.
     assert.equal((await ask("/v1/health/service/web")).status, 500);
     assert.equal((await ask("/v1/health/service/other?cached")).status, 500);
-    // How old an answer may be that nothing keeps up to date is for who asks to say.
+    // For answers without background refresh, the client sets the maximum age.
     const execute = cached("/v1/query/q/execute");
     for (const [control, status] of [
       ["max-age=30", 500],

@@ -13,7 +13,7 @@ const OLD = "AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8=";
 const NEW = "ICEiIyQlJicoKSorLC0uLw==";
 const FILE = "serf/local.keyring";
 const PATH = "/v1/operator/keyring";
-/** Several in each step of a rotation. */
+/** Frequent enough for several writes in each step of a rotation. */
 const WRITE_EVERY_MS = 50;
 
 interface Row {
@@ -41,7 +41,7 @@ async function list(cluster: Cluster, node: Node, query = ""): Promise<Row[]> {
   return structuredClone(reply.json()) as Row[];
 }
 
-/** Each pool in short: who, keys and counts, the ones that encrypt; by name. */
+/** Summarises each pool, sorted by name: its keys with their counts, and its primary keys. */
 const short = (rows: readonly Row[]): string[] =>
   rows
     .map(({ WAN, Datacenter, Keys, PrimaryKeys, NumNodes, Error }) => {
@@ -117,7 +117,7 @@ test("keyring: a key is rotated in three datacenters, at a server and at a clien
     assert.deepEqual(failed, []);
     for (const node of [...cluster.servers, client]) assert.deepEqual(await stored(node), [NEW]);
 
-    // Who is started again has the new one, though the files name the old one.
+    // A restarted agent uses the new key, although its configuration names the old one.
     const third = cluster.serversOf("dc3")[0] as Node;
     await third.crash();
     await third.restart();
@@ -141,9 +141,9 @@ test("keyring: what cannot be: to use what is not installed, to remove what encr
       const reply = await ask(cluster, first, "POST", PATH, { Key });
       assert.deepEqual([reply.status, reply.text.split(":")[0]], [400, "Invalid key"]);
     }
-    // What nobody has is removed already.
+    // Removing a key that no agent has succeeds.
     await done(cluster, first, "DELETE", NEW);
-    // One datacenter uses another key meanwhile: it is not locked out by those that would remove its key.
+    // One datacenter still uses the old key. Removing that key must not lock it out.
     await done(cluster, first, "POST", NEW);
     await done(cluster, first, "PUT", NEW);
     const one = cluster.serversOf("dc2")[1] as Node;
@@ -176,7 +176,7 @@ test("keyring: a datacenter that cannot be reached is named, the others are done
     assert.deepEqual([row?.NumNodes, row?.Keys], [0, {}]);
     assert.match(row?.Error ?? "", /^Remote DC has no server currently reachable: datacenter 'dc2'/);
 
-    // It knows only the old key: it is found, asked and changed all the same.
+    // It has only the old key, but can still be reached, queried and updated.
     cluster.heal();
     await cluster.untilFederated();
     assert.equal((await ask(cluster, first, "PUT", "/v1/kv/a?dc=dc2", {})).text, "true");

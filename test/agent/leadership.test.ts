@@ -16,7 +16,7 @@ class SlowLog extends MemoryLogStore {
   }
 }
 
-/** Anti-entropy looks within this when a server has appeared, and after 15 seconds at the earliest when it failed. */
+/** Anti-entropy runs within this time after a server appears. A retry after a failure takes at least 15 seconds. */
 const SERVER_UP_MS = 3000;
 
 test("a server that comes to lead is soon told what it does not know", async () => {

@@ -1,4 +1,4 @@
-// A leaf and its anchor's address, on virtual time: when it calls, and when not any more.
+// When a leaf calls its anchor and when it stops, on virtual time.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { encodeMessage } from "../../src/agent/pool/leaf-messages.ts";
@@ -12,7 +12,7 @@ import { VirtualTime } from "./local-fixture.ts";
 
 const ANCHOR = "https://edge.example";
 
-/** A leaf that its anchor lets in, and how often it has called. */
+/** A leaf whose anchor accepts it, with a count of its calls. */
 class Setting {
   readonly time = new VirtualTime();
   calls = 0;

@@ -1,4 +1,4 @@
-// The agent's local state: what registrations make of it, what it tells, and how the API shows it.
+// The agent's local state: the effects of registrations, change notifications, and the API's view of it.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { LocalState } from "../../src/agent/local/local-state.ts";
@@ -17,7 +17,7 @@ import { changesOf, check, service } from "./local-fixture.ts";
 const newState = (more: Partial<ConstructorParameters<typeof LocalState>[0]> = {}): LocalState =>
   new LocalState({ nodeName: "n1", ...more });
 
-/** As JSON shows it. */
+/** The value after a round trip through JSON. */
 const json = (value: unknown): unknown => JSON.parse(JSON.stringify(value));
 
 const refusal =
@@ -204,7 +204,7 @@ test("checks: a registration again keeps the state, and a service's checks stay 
   const { Status, Output } = local.requireCheck("a").check;
   assert.deepEqual([Status, Output], ["passing", "fine"]);
   local.addService(service({ Name: "web", Check: { CheckID: "a", TTL: "2s" } }, "remote", true));
-  // Maintenance is the operator's: it is no check that a registration could replace.
+  // The maintenance check belongs to the operator, so a registration does not replace it.
   assert.deepEqual([...local.checks.keys()], ["a", "_service_maintenance:web"]);
   assert.deepEqual([...local.removedChecks.keys()], ["b"]);
   local.addCheck(check({ ID: "a", Name: "a", ServiceID: "web", TTL: "3s" }), "", "remote");
@@ -234,7 +234,7 @@ test("removal: a service goes with its checks, which need no removal of their ow
     "check-removed node persist",
   ]);
   assert.deepEqual([[...local.removedServices.keys()], [...local.removedChecks.keys()]], [["web"], ["node"]]);
-  // Registered again, nothing is to be removed any more.
+  // Registering again cancels the pending removals.
   local.addService(service({ Name: "web", Check: { TTL: "1s" } }));
   local.addCheck(check({ Name: "node", TTL: "1s" }), "", "remote");
   assert.deepEqual([local.removedServices.size, local.removedChecks.size], [0, 0]);

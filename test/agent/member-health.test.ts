@@ -9,9 +9,9 @@ import type { LogBatch } from "../../src/platform.ts";
 import { concat } from "../../src/util/bytes.ts";
 import { startTestAgent, type TestAgent } from "../support/agent.ts";
 
-// What the leader's catalog says of a member that the pool speaks of.
+// How the leader reflects gossip about a member in the catalog.
 
-/** A disk that may stand still: what is written meanwhile is durable when it is released. */
+/** A disk that can stall. Pending writes become durable when it is released. */
 class HeldLog extends MemoryLogStore {
   #held = Promise.resolve();
   release: () => void = () => {};
@@ -32,7 +32,7 @@ class HeldLog extends MemoryLogStore {
 const RECONCILE_MS = 60_000;
 const ID = "00000001-1111-1111-1111-111111111111";
 
-/** Another member tells the agent this. */
+/** Sends the agent gossip updates from another member. */
 async function tell({ running }: TestAgent, ...updates: Update[]): Promise<void> {
   const message = encodeRequest({ type: "rumours", from: "c2", updates });
   await running.agent.peer(

@@ -10,7 +10,7 @@ import { testConfig } from "../support/agent.ts";
 const DEFAULTS = testConfig({}).telemetry;
 const START_MS = Date.UTC(2026, 0, 2, 15, 4, 3);
 
-/** Metrics on a clock that is turned by hand. */
+/** Metrics on a manual clock. */
 function metricsAt(telemetry: Partial<TelemetryConfig> = {}) {
   let nowMs = 0;
   const platform = {

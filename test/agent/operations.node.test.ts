@@ -1,5 +1,5 @@
-// What an operator does to a datacenter that runs: servers taken out, sent away and back again, and snapshots restored under
-// sessions and blocking queries, on virtual time.
+// Operator tasks on a running datacenter, on virtual time: removing servers, leaving and rejoining, and restoring
+// snapshots while sessions and blocking queries are active.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Cluster, type Node } from "../server/cluster.ts";
@@ -81,7 +81,7 @@ test("remove-peer: of the leader itself makes another one lead, which takes it i
 
 test("remove-peer: down to one server, which cannot be removed and works on alone", async () => {
   await withDatacenter(53, async (cluster, leader, client) => {
-    // Servers introduce themselves again when they have heard which cluster they are of; one that is removed meanwhile is taken in.
+    // Servers announce themselves again once they learn their cluster id. One removed before that would be re-added.
     await cluster.advance(1000);
     for (const node of cluster.servers.filter((other) => other !== leader)) {
       assert.equal(await said(cluster, client, "DELETE", `/v1/operator/raft/peer?id=${node.id}`), "200 ");
@@ -136,7 +136,7 @@ test("leave: a server is out of the group and of the catalog, the quorum counts 
       await gone.restart();
       const isBack = (): boolean => cluster.leader !== null && votersOf(cluster.leader).includes(gone.id);
       await cluster.until(isBack, "it is back with a vote", 60_000);
-      // It counts: without another one the group goes on.
+      // It is a voter again, so the group survives the loss of another server.
       await cluster.untilEqual();
       await (stay.find((node) => node !== cluster.leader) as Node).crash();
       await put(cluster, gone, "a", "back");
@@ -147,7 +147,7 @@ test("leave: a server is out of the group and of the catalog, the quorum counts 
 test("force-leave: a dead server is out of the group at once; -prune takes it off the list of members", async () => {
   await withDatacenter(56, async (cluster, leader, client) => {
     const [first] = cluster.servers.filter((node) => node !== leader) as [Node];
-    // A minimum keeps autopilot from doing it by itself.
+    // MinQuorum stops autopilot from removing the server by itself.
     const config = { CleanupDeadServers: true, MinQuorum: 3, LastContactThreshold: "200ms", MaxTrailingLogs: 250 };
     assert.equal((await send(cluster, client, "PUT", "/v1/operator/autopilot/configuration", config)).status, 200);
     await first.crash();
@@ -178,7 +178,7 @@ test("stale: at a follower that is cut off the last contact grows and no leader 
     };
     assert.deepEqual((await contact(follower)).slice(0, 2), ["1", "true"]);
     cluster.cut(cluster.servers.filter((node) => node !== follower));
-    // The client stays with the follower: it moves to it as the others answer no more.
+    // The client agent is on the follower's side, and switches to it when the other servers stop replying.
     await cluster.advance(20_000);
     for (const node of [follower, client]) {
       const [value, known, first] = await contact(node);
@@ -188,7 +188,7 @@ test("stale: at a follower that is cut off the last contact grows and no leader 
       const [, , second] = await contact(node);
       assert.ok(second >= first + 2900, `${node.name}: ${first}, then ${second} ms`);
     }
-    // Too old: the leader would have to say it, and nobody leads here.
+    // The data is too stale, so the read needs a leader, and this side has none.
     const beyond = await send(cluster, follower, "GET", "/v1/kv/a?raw&max_stale=5s");
     assert.equal(beyond.status, 500, beyond.text);
     assert.equal((await send(cluster, follower, "GET", "/v1/kv/a?raw&max_stale=10m")).text, "1");
@@ -246,7 +246,7 @@ for (const through of ["follower", "client", "leader"]) {
       );
       const lock = (await send(cluster, node, "GET", "/v1/kv/lock")).json() as { Session: string }[];
       assert.equal(lock[0]?.Session, kept);
-      // The leader keeps its time: it ends when nobody renews it.
+      // The leader tracks the restored session's TTL, so it expires unless renewed.
       await cluster.advance(15_000);
       assert.equal((await send(cluster, node, "PUT", `/v1/session/renew/${kept}`)).status, 200);
       await cluster.advance(30_000);

@@ -1,4 +1,4 @@
-// What the agent remembers over a restart, with blobs in memory that can fail and be damaged.
+// The local state that survives a restart, with in-memory blobs that can fail or be corrupted.
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { test } from "node:test";
@@ -30,7 +30,7 @@ class Disk extends MemoryBlobs {
   }
 }
 
-/** An agent's local part on a disk; another one on the same disk is it restarted. */
+/** An agent's local state on a disk. Creating another on the same disk simulates a restart. */
 class Agent {
   readonly time = new VirtualTime();
   readonly local = new LocalState({ nodeName: "n1", scriptChecks: { local: true, remote: true } });
@@ -160,7 +160,7 @@ test("files: what they define is not remembered, what they take over is forgotte
   assert.deepEqual(await names(disk), []);
   assert.equal(second.local.requireService("web").service.Port, 2);
   assert.deepEqual([second.local.services.size, second.local.checks.size], [1, 2]);
-  // The same at a reload.
+  // The same applies to a reload.
   second.local.addService(service({ Name: "api", Check: { TTL: "1s" } }));
   await second.persistence.settled();
   assert.equal((await names(disk)).length, 2);
@@ -196,7 +196,7 @@ test("ttl: a state counts until it runs out, of configured checks too", async ()
       const { Status, Output } = second.local.requireCheck(id).check;
       assert.deepEqual([Status, Output], [status, output], `${id} after ${laterMs}`);
     }
-    // Restored, it has its whole time again; run out, it is forgotten.
+    // A restored state gets its full TTL again. An expired one is deleted.
     await second.time.advance(14_999);
     assert.equal(second.local.requireCheck("mem").check.Status, status);
     assert.equal((await disk.list("checks/state/")).length, status === "passing" ? 2 : 0);
@@ -212,7 +212,7 @@ test("last state: a check that the API registered shows it again until it has ru
   const second = await Agent.start(disk, 9e9);
   const { Status, Output } = second.local.requireCheck("h").check;
   assert.deepEqual([Status, Output], ["passing", "HTTP GET http://a/: 200 OK Output: "]);
-  // Without a state it is critical: nothing is taken to be well.
+  // Without a saved state, the check starts as critical rather than assumed healthy.
   for (const name of await disk.list("checks/state/")) await disk.delete(name);
   const third = await Agent.start(disk);
   assert.equal(third.local.requireCheck("h").check.Status, "critical");
@@ -302,7 +302,7 @@ for (const [what, damage] of damages) {
         name,
       );
     }
-    // It is kept for whoever wants to look, and written anew when it is registered again.
+    // The damaged blob is kept for inspection, and overwritten by the next registration.
     assert.equal((await names(disk)).length, 5);
     second.local.addService(service({ Name: "bad", Check: { TTL: "1h" } }));
     await second.persistence.settled();

@@ -37,7 +37,7 @@ test("pool: a killed member has failed in the time the formulas say, and a resta
     () => rest.every((member) => member.statusOf(victim) === "failed"),
     "all see it failed",
   );
-  // At the latest: its turn in everybody's ring, one interval for the probe, a suspicion that nobody confirms, and the news.
+  // The upper bound adds up a full probe cycle, one probe interval, an unconfirmed suspicion and the time to spread.
   const suspicionMs = suspicionTimeoutMs(4, 5, 1000);
   assert.ok(tookMs >= suspicionMs, `${tookMs} ms is less than the suspicion of ${suspicionMs}`);
   assert.ok(tookMs <= 2 * 4 * 1000 + 1000 + 6 * suspicionMs + 2000, `${tookMs} ms`);
@@ -227,7 +227,7 @@ test("pool: agents of another datacenter, of the other pool, or with a taken nod
   assert.match(await textOf(wan, "10.0.0.1:8301"), /no calls to \/gossip\/1\/wan are answered there/);
   assert.match(await textOf(twin, "10.0.0.1"), /conflicting node ID/);
   assert.match(await textOf(client, wan.address), /Member 'client.dc1' is not a server/);
-  // Were they to come to the right place all the same, the envelope says it.
+  // Even if such a call reaches the port, its header gets it refused.
   const bytes = await network.members[0]!.pool.handle("10.0.0.9", requestHead({ kind: "wan", datacenter: "dc1" }));
   const answer = decodeAnswer(openAnswer(bytes)!);
   assert.ok(

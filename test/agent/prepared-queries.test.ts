@@ -13,7 +13,7 @@ import { OperationalError } from "../../src/types/error.ts";
 import type { PreparedQuery } from "../../src/types/records.ts";
 import { recordingLogger, VirtualTime } from "./local-fixture.ts";
 
-/** What a datacenter does when it is asked: after so many milliseconds, with so many instances or an error. */
+/** How a datacenter replies: after a delay, with a number of instances or an error. */
 type Behaviour = { afterMs: number; instances: number } | { afterMs: number; error: string };
 
 const query = (parts: Partial<PreparedQuery["Service"]["Failover"]>): PreparedQuery =>
@@ -45,7 +45,7 @@ class Datacenters {
     this.#behaviours = behaviours;
   }
 
-  /** Runs the walk of a server of dc1 to its end, and says when that was. */
+  /** Runs a failover on a dc1 server, and returns the result and the time it finished. */
   async walk(failover: Partial<PreparedQuery["Service"]["Failover"]>): Promise<FailoverResult & { atMs: number }> {
     const { time, asked } = this;
     const router = {

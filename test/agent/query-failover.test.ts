@@ -21,7 +21,7 @@ async function run(cluster: Cluster, node: Node, path: string): Promise<Executed
   return { ...(reply.json() as Executed), tookMs: cluster.nowMs - fromMs };
 }
 
-/** An instance of `web` in each datacenter, whose port tells which, and in dc1 a check of it and queries with failover. */
+/** Each datacenter has a `web` instance, identified by its port. dc1 also has a check for it and failover queries. */
 async function withWeb(body: (cluster: Cluster, server: Node, client: Node) => Promise<void>): Promise<void> {
   const cluster = await Cluster.federate(["dc1", "dc2", "dc3"], 1, { seed: 21 });
   try {
@@ -81,7 +81,7 @@ test("failover: while the own datacenter has an instance that one is the answer;
       assert.deepEqual(await found("targets"), ["dc2", 1, ["dc2 8002"]]);
       assert.deepEqual(await found("none"), ["dc1", 0, []]);
     }
-    // Asked from elsewhere, it is dc1 that runs it, with the distances from there.
+    // A query forwarded to dc1 uses the distances from dc1.
     const [other] = cluster.serversOf("dc2") as [Node];
     assert.equal((await run(cluster, other, "/v1/query/nearest/execute?dc=dc1")).Datacenter, "dc3");
     await setStatus(cluster, server, "dc3", 8003, "critical");

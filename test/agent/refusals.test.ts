@@ -5,7 +5,7 @@ import type { AgentConfig } from "../../src/config/agent-config.ts";
 import { text } from "../../src/util/bytes.ts";
 import { Cluster, type Node } from "../server/cluster.ts";
 
-/** Two datacenters of one server each, `a` and `b`, that do not know each other; `configOf` says what they call themselves. */
+/** Two unconnected single-server datacenters, `a` and `b`. `configOf` sets their names. */
 async function withStrangers(
   configOf: (name: string) => Partial<AgentConfig>,
   body: (cluster: Cluster, one: Node, other: Node) => Promise<void>,
@@ -108,7 +108,7 @@ test("not refused: a server that is new in the place of one of the same name; a 
   } finally {
     await cluster.stop();
   }
-  // A datacenter of one server that loses everything is another cluster afterwards, and takes its own place.
+  // A single-server datacenter that loses all its data becomes a new cluster, which replaces the old one.
   const single = await Cluster.federate(["dc1", "dc2"], 1, { seed: 43 });
   try {
     const [, second] = single.servers as [Node, Node];

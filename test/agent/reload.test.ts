@@ -1,4 +1,4 @@
-// What a reload changes of other datacenters, on virtual time: those behind one address, and the keys that are taken over.
+// Reloading the settings for gateway datacenters and key replication, on virtual time.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { AgentConfig, RemoteDatacenter } from "../../src/config/config-types.ts";
@@ -23,7 +23,7 @@ function reload(node: Node, change: Partial<AgentConfig>): void {
 
 const times = (node: Node, text: string): number => node.logs.filter(({ message }) => message === text).length;
 
-/** dc1 that knows of nobody, and two datacenters behind gateways. */
+/** dc1 with no remote datacenters configured, and two datacenters behind gateways. */
 async function withGateways(body: (cluster: Cluster, first: Node, client: Node) => Promise<void>): Promise<void> {
   const cluster = new Cluster({
     seed: 61,
@@ -43,7 +43,7 @@ async function withGateways(body: (cluster: Cluster, first: Node, client: Node) 
 
 test("reload: remote_datacenters come, go and change without a restart, and the others are not disturbed", async () => {
   await withGateways(async (cluster, first, client) => {
-    // Which of the two is nearer is chance here.
+    // Sort, because their order by distance is random here.
     const names = async (): Promise<unknown> =>
       ((await ask(cluster, client, "GET", "/v1/catalog/datacenters")).json() as string[]).sort();
     assert.equal((await ask(cluster, client, "GET", "/v1/kv/a?dc=east")).text, "No path to datacenter");
@@ -53,7 +53,7 @@ test("reload: remote_datacenters come, go and change without a restart, and the 
     await cluster.advance(2000);
     assert.equal(times(first, "remote datacenter is reachable"), 1);
 
-    // A blocking query is under way to the one while another is added.
+    // Add one datacenter while a blocking query to the other is in flight.
     const index = (await ask(cluster, client, "GET", "/v1/kv/a?dc=east")).header("x-consul-index") as string;
     const waiting = client.fetch("GET", `/v1/kv/a?dc=east&raw&index=${index}`);
     await cluster.advance(1000);
@@ -64,17 +64,17 @@ test("reload: remote_datacenters come, go and change without a restart, and the 
     assert.equal((await ask(cluster, client, "PUT", "/v1/kv/a?dc=east", "y")).text, "true");
     assert.equal((await cluster.run(waiting)).text, "y");
 
-    // Another token is the wrong one at once, and the right one is so again.
+    // A changed token takes effect immediately.
     reload(first, { remoteDatacenters: [remote("west"), remote("east", undefined, "another-token-altogether")] });
     await cluster.advance(100);
     assert.match((await ask(cluster, client, "GET", "/v1/kv/a?dc=east")).text, /it answered 401/);
     assert.equal((await ask(cluster, client, "PUT", "/v1/kv/a?dc=west", "z")).text, "true");
-    // The token there is changed by a reload there.
+    // Reload the remote side with the same token.
     reload(cluster.serversOf("east")[0] as Node, { gatewayToken: "another-token-altogether" });
     await cluster.advance(5000);
     assert.equal((await ask(cluster, client, "GET", "/v1/kv/a?dc=east&raw")).text, "y");
 
-    // Another address.
+    // Change the address.
     cluster.gateways.set("https://elsewhere.example", cluster.serversOf("west")[0] as Node);
     reload(first, { remoteDatacenters: [remote("west", "https://elsewhere.example")] });
     cluster.gateways.delete("https://west.example");
@@ -141,7 +141,7 @@ test("reload: rules of kv_replication come, change and go without a restart; wha
       [...(cluster.leaderOf("dc2")?.server.federation.links ?? [])].find(({ name }) => name.prefix === "one/")?.status
         .batches;
     const batches = written();
-    // Another one beside it, twice in a row, and back and forth: the last word counts.
+    // Add a second rule, remove it and add it again. The last reload wins.
     setRules([copy("two/", "copy/"), copy("one/")]);
     setRules([copy("one/")]);
     setRules([copy("two/", "copy/"), copy("one/")]);
@@ -149,13 +149,13 @@ test("reload: rules of kv_replication come, change and go without a restart; wha
     assert.equal(written(), batches, "the first one was not begun anew");
     const refused = await ask(cluster, servers[0] as Node, "PUT", "/v1/kv/copy/b", "x");
     assert.equal(refused.status, 403);
-    // A new leader goes on with what was reloaded.
+    // A new leader uses the reloaded rules.
     const before = cluster.leaderOf("dc2") as Node;
     await before.crash();
     await cluster.until(() => cluster.leaderOf("dc2") !== null && cluster.leaderOf("dc2") !== before, "a new leader");
     await ask(cluster, source, "PUT", "/v1/kv/two/a", "3");
     await has("copy/a", "3");
-    // Without the rule the keys stay, and are the datacenter's own.
+    // After the rule is removed, the keys remain and can be written locally.
     setRules([copy("one/")]);
     const up = servers.find(({ running }) => running !== null) as Node;
     await cluster.until(() => cluster.leaderOf("dc2")?.server.federation.status.links.length === 2, "one link less");

@@ -1,4 +1,5 @@
-// Checks that others run, on virtual time and rows in memory: orders that get lost, regions that disagree or fall silent, and sleeps.
+// Checks run by remote checkers, on virtual time with in-memory rows. Covers lost assignments, regions that disagree or
+// stop reporting, and sleep.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createTables } from "../../runtimes/cloudflare/storage/schema.ts";
@@ -147,7 +148,7 @@ test("what a checker did not take is sent until it does, also after a sleep", as
   world.checker("weur").isReachable = true;
   await world.time.advance(60_000);
   assert.deepEqual([...world.checker("weur").tasks.keys()], ["a"]);
-  // A removal likewise: what is registered anew meanwhile stays.
+  // A removal is retried too, but must not remove a check that was registered again in the meantime.
   world.checker("weur").isReachable = false;
   world.remove("a");
   await world.time.advance(1000);

@@ -1,4 +1,4 @@
-// Agents that look for others by themselves.
+// Agents that find other agents automatically.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { OperationalError } from "../../src/types/error.ts";

@@ -51,7 +51,7 @@ test("nothing happens before the start, which is a full synchronisation", () => 
   run.input({ type: "start" });
   run.input({ type: "start" });
   assert.deepEqual(run.taken(), ["0 full"]);
-  // One at a time: no deadline while it is under way.
+  // Only one sync runs at a time, so there is no deadline during it.
   assert.equal(run.machine.deadline, null);
 });
 
@@ -103,7 +103,7 @@ test("a failure is mended by a full one 15 to 30 seconds later, and changes wait
     run.input({ type: "done", ok: true });
     run.input({ type: "changed" });
     assert.deepEqual(run.taken(), [`${retry} partial`]);
-    // A partial one that fails is mended likewise.
+    // A failed partial sync is retried in the same way.
     run.input({ type: "done", ok: false });
     const again = run.machine.deadline as number;
     assert.ok(again >= retry + 15_000 && again < retry + 30_000);

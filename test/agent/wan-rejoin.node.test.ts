@@ -1,16 +1,16 @@
-// Datacenters that lost sight of each other find each other again: by the addresses of `retry_join_wan`, and by what servers
-// remember of a former life, whatever a third datacenter has given up meanwhile. On virtual time, with the product's own interval.
+// Datacenters that lose contact must rejoin, through `retry_join_wan` or the members saved before a restart. This must
+// work even if a third datacenter has given up on one of them. Runs on virtual time, with the default retry interval.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { AgentConfig } from "../../src/config/agent-config.ts";
 import { testConfig } from "../support/agent.ts";
 import { Cluster, type Node } from "../server/cluster.ts";
 
-/** What `retry_interval_wan` is when nobody sets it. */
+/** The default of `retry_interval_wan`. */
 const INTERVAL_MS = 30_000;
-/** A call between datacenters, and the news of it among the servers of each. */
+/** Time for one call between datacenters, and for gossip to spread the result. */
 const NEWS_MS = 4000;
-/** Who has failed is remembered for so long (`reconnect_timeout_wan`). */
+/** How long failed members are remembered (`reconnect_timeout_wan`). */
 const LONG_MS = 72 * 3_600_000;
 const SHORT_MS = 60_000;
 const WAN = testConfig({ flags: ["-dev"] }).gossipWan as NonNullable<AgentConfig["gossipWan"]>;
@@ -20,7 +20,7 @@ const wanStatus = (node: Node, name: string): number | undefined =>
 
 const said = (node: Node, text: string): number => node.logs.filter(({ message }) => message.includes(text)).length;
 
-/** Datacenters of two servers each; those of dc2 and the later ones are told of these addresses. */
+/** Starts datacenters with two servers each. All but dc1 join through these addresses. */
 async function withDatacenters(
   names: readonly string[],
   addresses: readonly string[],
@@ -42,7 +42,7 @@ async function withDatacenters(
   }
 }
 
-/** dc2 is cut off until dc1 has given it up; dc3 is restarted meanwhile, and finds dc1 alone. */
+/** Cuts off dc2 until dc1 gives up on it. Meanwhile dc3 restarts and finds only dc1. */
 async function estrange(cluster: Cluster, change: (node: Node) => void): Promise<void> {
   cluster.cutLink("dc1", "dc2");
   cluster.cutLink("dc2", "dc3");
@@ -65,7 +65,7 @@ test("wan: who joined through a datacenter that had given a third one up finds t
   for (const seed of [51, 52])
     await withDatacenters(["dc1", "dc2", "dc3"], ["10.0.0.1:8302"], seed, LONG_MS, async (cluster) => {
       await estrange(cluster, () => {});
-      // Only this link: dc1 goes on holding dc2 for gone, and so brings no news.
+      // Keep dc1 and dc2 apart, so that dc3 cannot learn of dc2 through dc1.
       cluster.heal();
       cluster.cutLink("dc1", "dc2");
       const third = cluster.serversOf("dc3");
@@ -83,7 +83,7 @@ test("wan: servers that remember nothing find each datacenter by the addresses t
     const third = cluster.serversOf("dc3");
     for (const node of third) {
       assert.equal(wanStatus(node, "s3.dc2"), undefined);
-      // Once, however often it is tried.
+      // The message is logged once, regardless of retries.
       assert.equal(said(node, "(WAN) an address cannot be joined, will keep trying"), 1);
     }
     cluster.heal();

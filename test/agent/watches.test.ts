@@ -19,7 +19,7 @@ const done = (output = "", exitCode: number | null = 0): ExecResult => ({
   outputTotal: output.length,
 });
 
-/** Runs no program, and remembers what it was asked to run. */
+/** Records the requested programs without running them. */
 class Programs {
   readonly calls: Call[] = [];
   result: (call: Call) => ExecResult | Promise<ExecResult> = () => done();
@@ -31,7 +31,7 @@ class Programs {
     this.calls.push(call);
     return this.result(call);
   };
-  /** What was passed since this was asked last. */
+  /** Returns the values passed since the last call. */
   take(): unknown[] {
     return this.calls.splice(0).map(({ value }) => value);
   }
@@ -41,7 +41,7 @@ class Programs {
 async function watching(programs: Programs, ...watches: object[]): Promise<TestAgent> {
   const settings = { watches: watches.map((watch, at) => ({ args: [`handler${at}`], ...watch })) };
   const agent = await startTestAgent({ settings, platform: { exec: programs } });
-  // The agent's own registration comes before all that a test does.
+  // Let the agent register itself before the test starts.
   await agent.advance(0);
   return agent;
 }

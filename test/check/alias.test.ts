@@ -1,4 +1,4 @@
-// The state of alias checks: a table.
+// Table-driven tests of alias check states.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type AliasedCheck, aliasOutcome } from "../../src/check/alias.ts";

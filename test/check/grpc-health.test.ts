@@ -1,4 +1,4 @@
-// Questions and answers of gRPC's health checking protocol.
+// Requests and replies of gRPC's health checking protocol.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { healthOutcome, healthRequest } from "../../src/check/grpc-health.ts";

@@ -1,4 +1,4 @@
-// What is kept of outputs, and what outcomes say: tables.
+// Table-driven tests of output truncation and outcome messages.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { capturedOutput, expiredOutput, pushedOutput } from "../../src/check/output.ts";

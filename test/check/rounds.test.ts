@@ -1,4 +1,4 @@
-// A checker's rounds on a virtual clock: bursts, thresholds over sleeps, late and repeated alarms, and how many run at a time.
+// A checker's rounds on a virtual clock: bursts, thresholds across sleeps, late and repeated alarms, and concurrency.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type KeptResult, CheckRounds, type RoundsEffect, type RoundsInput } from "../../src/check/rounds.ts";
@@ -12,7 +12,7 @@ const task = (id: string, given: CheckSpec, revision = 1): RoundsInput & { type:
   task: { id, revision, spec: given },
 });
 
-/** A checker that can be put to sleep: `kept` is what outlives it. */
+/** A checker that can be put to sleep. `kept` survives the sleep. */
 class World {
   rounds: CheckRounds;
   now = 1_000_300;
@@ -32,7 +32,7 @@ class World {
     this.#take(this.rounds.step(this.now, task(id, given)));
   }
 
-  /** Wakes at the deadline, `lateMs` after it, and ends what runs. */
+  /** Wakes `lateMs` after the deadline, and completes the checks that start. */
   ring(lateMs = 0): void {
     const { deadline } = this.rounds;
     assert.ok(deadline !== null);

@@ -1,4 +1,4 @@
-// The scheduler of checks, driven on a virtual clock: transcripts of what it asks for, and properties over many checks.
+// The check scheduler on a virtual clock: transcripts of its effects, and properties over many checks.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { AliasedCheck } from "../../src/check/alias.ts";
@@ -39,7 +39,7 @@ class Clock {
     this.input({ type: "add", id, serviceId, spec: given, status, output });
   }
 
-  /** Ends the run of `id` that is under way. */
+  /** Completes the current run of `id`. */
   result(id: string, status: CheckStatus, output = "", bypass = false): void {
     let run = 0;
     for (const { effect } of this.effects) if (effect.type === "run" && effect.id === id) run = effect.run;
@@ -246,7 +246,7 @@ test("ttl: it turns critical once, with the last output, and comes back", () => 
   clock.input({ type: "ttl-update", id: "t", status: "passing", output: "fine" });
   clock.advance(14_999);
   assert.deepEqual(clock.taken(), ['75000 status t passing "fine" now', '75000 renewed t passing "fine" for 15000']);
-  // The same again shows nothing new, and is still a renewal.
+  // An identical update changes nothing, but still renews the TTL.
   clock.input({ type: "ttl-update", id: "t", status: "passing", output: "fine" });
   assert.deepEqual(clock.taken(), ['89999 renewed t passing "fine" for 15000']);
   clock.advance(15_000);
@@ -285,7 +285,7 @@ test("output: a change of output alone is deferred by half to one and a half upd
     const until = clock.machine.deadline as number;
     assert.ok(until >= 151_000 && until < 451_000, `${until}`);
     clock.now = 2000;
-    // A later output does not put it off.
+    // A later output does not postpone the deadline.
     clock.input({ type: "ttl-update", id: "t", status: "passing", output: "2" });
     assert.equal(clock.machine.deadline, until);
     clock.taken();
@@ -315,7 +315,7 @@ test("deregister: a service goes at the first look after its time, which is a mu
   assert.deepEqual(clock.taken(), [
     '6000 status c critical "TTL expired" now',
     "120000 deregister web by c after 90000",
-    // Nobody has removed it: it is said again at the next look.
+    // The service was not removed, so the effect repeats at the next sweep.
     "150000 deregister web by c after 90000",
     "180000 deregister web by c after 90000",
   ]);
@@ -373,7 +373,7 @@ test("alias: it is watched from the start, and shows its target", () => {
   clock.input({ type: "alias-target", id: "a", checks: [check], serviceExists: true });
   clock.input({ type: "alias-failed", id: "a", why: "no leader" });
   clock.input({ type: "alias-target", id: "a", checks: [], serviceExists: false });
-  // A result is not how an alias learns.
+  // An alias check ignores `result` inputs.
   clock.input({ type: "result", id: "a", run: 1, status: "passing", output: "", bypass: false });
   assert.deepEqual(clock.taken(), [
     '0 status a warning "Aliased check \\"x\\" failing: hm" now',
@@ -403,13 +403,13 @@ test("times: told when they change, and what is added with them goes on where it
   const times = (effects: CheckEffect[]): unknown[] => effects.flatMap((e) => (e.type === "times" ? [e.times] : []));
   const add = (id: string, given: CheckSpec, more: object = {}): CheckEffect[] =>
     machine.step(0, { type: "add", id, serviceId: "web", spec: given, status: "critical", output: "", ...more });
-  // A TTL that began before the sleep ends when it would have.
+  // A TTL that began before the sleep keeps its deadline.
   assert.deepEqual(times(add("ttl", ttl(60_000), { times: { dueAt: 5000, criticalSince: null } })), []);
   assert.equal(machine.deadline, 5000);
   assert.deepEqual(times(machine.step(1000, { type: "ttl-update", id: "ttl", status: "passing", output: "" })), [
     { dueAt: 61_000, criticalSince: null },
   ]);
-  // A run that was due during the sleep is due now; its time is told when it has ended, not before.
+  // A run that fell due during the sleep starts now. Its next due time is reported only when it finishes.
   add("tcp", tcp(), { times: { dueAt: -100, criticalSince: null } });
   const started = machine.step(2000, { type: "timeout" });
   const run = started.find((e) => e.type === "run");
@@ -424,7 +424,7 @@ test("times: told when they change, and what is added with them goes on where it
     bypass: true,
   });
   assert.deepEqual(times(ended), [{ dueAt: 12_500, criticalSince: 2500 }]);
-  // Critical since before the sleep: the service goes by the sum.
+  // Time spent critical before the sleep counts towards deregistration.
   const deregistering = ttl(3_600_000, { deregisterCriticalServiceAfterMs: 120_000 });
   add("old", deregistering, { times: { dueAt: null, criticalSince: -100_000 } });
   const looked = machine.step(30_000, { type: "timeout" });

@@ -1,4 +1,4 @@
-// Thresholds and aggregation: tables.
+// Table-driven tests of thresholds and aggregation.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { noTiming } from "../../src/check/spec.ts";
@@ -7,20 +7,23 @@ import type { CheckStatus } from "../../src/types/records.ts";
 
 const letters: Record<string, CheckStatus> = { p: "passing", w: "warning", c: "critical" };
 
-/** Success before passing, failures before warning, failures before critical; results; what is shown (`-`: no change). */
+/**
+ * Columns: successes before passing, failures before warning, failures before critical, the results, and the reported
+ * statuses (`-` means no change).
+ */
 const counters: [number, number, number, string, string][] = [
   [0, 0, 0, "pwcp", "pwcp"],
-  // The first result counts at once, whatever the thresholds; the later ones must add up.
+  // The first result applies immediately. Later ones must reach the threshold.
   [3, 0, 0, "pcppp", "pc--p"],
   [0, 3, 3, "cpccc", "cp--c"],
   [2, 2, 3, "ccpcpp", "cc---p"],
   // Below the warning threshold nothing changes, between the two it is a warning.
   [0, 2, 4, "pcccccp", "p-wwccp"],
   [0, 1, 2, "pccpc", "pwcpw"],
-  // A success in between starts the count of failures anew, and a failure that of successes.
+  // A success resets the failure count, and a failure resets the success count.
   [0, 2, 2, "pcpcpcc", "p-p-p-c"],
   [2, 0, 0, "cpcpcpp", "c-c-c-p"],
-  // Warning is a success.
+  // A warning counts as a success.
   [2, 0, 0, "cww", "c-w"],
 ];
 

@@ -1,4 +1,4 @@
-// What several regions say together: a table, and that more regions that fail never make a check look better.
+// Combining the results of several regions. More failing regions must never make a check look healthier.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { isUneasy, type RegionReport, verdict } from "../../src/check/verdict.ts";
@@ -6,7 +6,7 @@ import type { CheckStatus } from "../../src/types/records.ts";
 
 const STATES: Record<string, CheckStatus | null> = { p: "passing", w: "warning", c: "critical", "-": null };
 
-/** A letter a region; a capital one is silent. */
+/** One letter per region. Upper case marks a region that has stopped reporting. */
 function reports(text: string): RegionReport[] {
   return Array.from(text, (letter, at) => ({
     region: `r${at}`,
@@ -24,7 +24,7 @@ const TABLE: [string, CheckStatus | null, boolean][] = [
   ["-", null, false],
   ["C", "critical", true],
   ["P", "passing", true],
-  // Of two, both must say so.
+  // With two regions, both must report a failure.
   ["pp", "passing", false],
   ["pc", "passing", true],
   ["cp", "passing", true],
@@ -32,7 +32,7 @@ const TABLE: [string, CheckStatus | null, boolean][] = [
   ["wc", "warning", true],
   ["ww", "warning", false],
   ["pw", "passing", true],
-  // Who has no result yet, or is silent, does not count.
+  // Silent regions, and those without a result yet, do not count.
   ["-c", "critical", false],
   ["p-", "passing", false],
   ["--", null, false],
@@ -40,7 +40,7 @@ const TABLE: [string, CheckStatus | null, boolean][] = [
   ["Cp", "passing", true],
   ["CP", "passing", true],
   ["CC", "critical", true],
-  // Of three, two.
+  // With three regions, two must agree.
   ["ppc", "passing", true],
   ["pcc", "critical", true],
   ["pwc", "warning", true],
@@ -48,7 +48,7 @@ const TABLE: [string, CheckStatus | null, boolean][] = [
   ["Ppc", "passing", true],
   ["PPc", "critical", true],
   ["wwc", "warning", true],
-  // Of four, three; of five, three.
+  // With four or five regions, three must agree.
   ["ppcc", "passing", true],
   ["pccc", "critical", true],
   ["wpcc", "warning", true],

@@ -1,4 +1,4 @@
-// Every command against a fake agent: words → request → output and exit code.
+// Tests every command against a fake agent: its arguments, requests, output and exit code.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Answer } from "../client/fake-agent.ts";
@@ -6,7 +6,7 @@ import type { FakeIo } from "./fake-io.ts";
 import { run } from "./fake-io.ts";
 
 interface Row {
-  /** Words; a list when one of them has a space. */
+  /** The arguments. Use a list if one contains a space. */
   line: string | string[];
   answer?: Record<string, Answer | unknown[] | string>;
   prepare?(io: FakeIo): void;

@@ -6,7 +6,7 @@ import { FakeIo, until } from "./fake-io.ts";
 
 const dir = "_rexec/session-1/";
 
-/** Starts `exec`; the store has what it needs of sessions and keys, the rest is answered here. */
+/** Starts `exec`. The fake store handles sessions and keys, and this function answers the other requests. */
 function start(words: string[]): { io: FakeIo; store: FakeStore; done: Promise<number>; events: string[] } {
   const store = new FakeStore();
   const events: string[] = [];
@@ -30,7 +30,7 @@ function start(words: string[]): { io: FakeIo; store: FakeStore; done: Promise<n
   return { io, store, done: runCli(io), events };
 }
 
-/** Lets the pause before the event pass. */
+/** Skips the delay before the event is fired. */
 async function fired({ io, events }: { io: FakeIo; events: string[] }): Promise<void> {
   await until(() => [...io.sleeps].some(({ until: at }) => at === 200));
   io.advance(200);

@@ -12,7 +12,7 @@ interface Started {
   done: Promise<number>;
 }
 
-/** Starts `lock` with these words; the child runs until the test ends it, unless `exit` is given. */
+/** Starts `lock` with these arguments. The child runs until the test ends it, unless `exit` is given. */
 function start(
   words: string[],
   options: { store?: FakeStore; exit?: ChildExit; env?: Record<string, string> } = {},

@@ -209,7 +209,7 @@ test("a file must be named", async () => {
   }
 });
 
-/** Places by URL, as a runtime gives them. */
+/** Fakes the runtime's storage by URL. */
 function withPlaces(places: Map<string, Uint8Array>, alter = (bytes: Uint8Array): Uint8Array => bytes) {
   return (io: FakeIo): void => {
     io.storage = async (url) => ({

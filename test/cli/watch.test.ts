@@ -130,7 +130,7 @@ test("the command runs at first and at each change, with the JSON as its input a
 test("a watch of events gives each event once, at first those that the agent still has", async () => {
   const event = (ID: string): object => ({ ID, Name: "deploy", Payload: null });
   const [a, b, c, d] = ["a", "b", "c", "d"].map(event);
-  // The index of a list of events only differs, so it may go back; after a restart the agent has forgotten the old ones.
+  // An event list's index is not ordered, so it may decrease. A restarted agent has forgotten the old events.
   const answers: [index: number, events: unknown[]][] = [
     [9, [a, b]],
     [5, [a, b, c]],

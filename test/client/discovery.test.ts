@@ -44,7 +44,7 @@ const shares = (hosts: string[]): Record<string, number> => {
   return counts;
 };
 const hostsOf = ({ calls }: World): string[] => calls.map(({ host }) => host);
-/** Sends so many requests, one after the other. */
+/** Sends `count` requests in sequence. */
 async function send(world: World, count: number, path = "/"): Promise<void> {
   for (let request = 0; request < count; request += 1) await (await world.web.fetch(path)).text();
 }

@@ -4,7 +4,7 @@ import { test } from "node:test";
 
 const src = new URL("../../src/", import.meta.url);
 
-/** Every file that `file` imports by value, and those that they do; type imports leave no trace in a bundle. */
+/** The transitive value imports of `file`. Type imports do not affect a bundle. */
 function importsOf(file: URL, seen = new Set<string>()): Set<string> {
   if (seen.has(file.href)) return seen;
   seen.add(file.href);

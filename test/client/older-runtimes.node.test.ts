@@ -1,8 +1,8 @@
-// Applications run the client on Node 20 and on browsers of that time: its tests once more, without what came later.
+// The client must run on Node 20 and browsers of the same age. This repeats its tests with newer features removed.
 
 export {};
 
-/** What Node 24 has and Node 20 has not, of the language and of the platform's globals. */
+/** Language features and globals that are in Node 24 but not in Node 20. */
 const LATER: readonly [owner: object, names: readonly string[]][] = [
   [Promise, ["withResolvers", "try"]],
   [Array, ["fromAsync"]],
@@ -40,7 +40,7 @@ const LATER: readonly [owner: object, names: readonly string[]][] = [
   ],
 ];
 for (const [owner, names] of LATER) for (const name of names) Reflect.deleteProperty(owner, name);
-// A reviver is not told how a number was written.
+// Older revivers do not receive a number's source text.
 const { parse } = JSON;
 JSON.parse = (text, reviver) =>
   parse(

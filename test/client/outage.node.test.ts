@@ -1,4 +1,4 @@
-// A real agent is killed under a client: what it has in memory stays, calls to instances go on, and it finds back.
+// Kills a real agent while a client uses it. The client keeps its cache, keeps calling instances, and reconnects.
 import assert from "node:assert/strict";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";

@@ -10,7 +10,7 @@ interface World {
   clock: FakeClock;
   agent: FakeAgent;
   client: Client;
-  /** Answers instead of the agent where it gives something. */
+  /** Overrides the agent's reply, unless it returns undefined. */
   override: { answer?: (asked: Asked) => Answer | Promise<Response> | undefined };
 }
 /** An agent that knows which services are registered. */
@@ -180,7 +180,7 @@ test("close of the client, its signal, and `using` end a registration too", asyn
     assert.equal(registration.error, null);
   }
   assert.equal(gone(byScope), 1);
-  // An agent that is gone does not keep anyone from ending.
+  // An unavailable agent must not block shutdown.
   const dead = world();
   const registration = await dead.client.register({ Name: "web" });
   dead.override.answer = () => ({ status: 500 });

@@ -13,14 +13,14 @@ interface World {
   client: ReturnType<typeof createClient>;
   web(options?: DiscoverOptions): ReturnType<ReturnType<typeof createClient>["discover"]>;
 }
-/** A client and one instance of `web`; `background` unless said otherwise. */
+/** A client and one instance of `web`. The default mode is `background`. */
 function world(options: ClientOptions = {}, clock = new FakeClock()): World {
   const consul = new FakeConsul(clock);
   consul.instances = [{ id: "a" }];
   const client = createClient({ fetch: consul.fetch, clock, ...options });
   return { clock, consul, client, web: (more) => client.discover("web", { background: true, ...more }) };
 }
-/** Waits until so many queries are held; a tenth of a second goes by between two. */
+/** Waits until `count` queries are blocked. The client pauses 100 ms between queries. */
 async function held(consul: FakeConsul, count: number): Promise<void> {
   for (let step = 0; consul.held !== count; step += 1) {
     assert.ok(step < 100, `${consul.held} queries are held, not ${count}`);
@@ -313,7 +313,7 @@ test("without a background: fresh is served, young is served and refreshed, old 
   assert.deepEqual(ids(await web(options).ready({ waitUntil })), ["c"]);
   await clock.advance(6_000);
   consul.instances = [{ id: "d" }];
-  // No `waitUntil`: the look-up itself is the time to ask.
+  // Without `waitUntil`, the refresh happens during the lookup.
   assert.deepEqual(ids(await web(options).ready()), ["d"]);
   assert.deepEqual([consul.requests, clock.sleeps.size], [4, 0]);
   await client.close();
@@ -329,7 +329,7 @@ test("without a background: many at a time are one request, and one that was cut
   const waitUntil = (): void => void (cutOff += 1);
   for (let request = 0; request < 5; request += 1) web(options).lookup({ waitUntil });
   assert.equal(cutOff, 1);
-  // The runtime has ended that request: nothing of it comes any more. Later ones ask again.
+  // The runtime has ended that request, so its refresh never finishes. Later requests must start a new one.
   consul.gone = null;
   consul.instances = [{ id: "b" }];
   await clock.advance(40_000);
@@ -439,7 +439,7 @@ test("without a background: a write to the storage that was cut off holds up nob
   storage.set = () => new Promise(() => {});
   void web(options).ready();
   await settle();
-  // The runtime has ended that request, and its time limits with it.
+  // The runtime has ended that request and cancelled its timers.
   clock.sleeps.clear();
   storage.set = set;
   await clock.advance(61_000);

@@ -1,4 +1,4 @@
-// The weight of the client in somebody's bundle.
+// How much the client adds to an application's bundle.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
@@ -8,7 +8,7 @@ import { buildSync } from "esbuild";
 const root = fileURLToPath(new URL("../../", import.meta.url));
 const MAX = 10 * 1024;
 
-/** Bytes after gzip of a program with these words, in one minified file. */
+/** The size of this program in bytes, after bundling, minifying and gzip. */
 function weigh(program: string): number {
   const { outputFiles } = buildSync({
     stdin: { contents: program, resolveDir: root, sourcefile: "program.ts" },

@@ -1,4 +1,4 @@
-// Watches by a stream: put together from its messages, gone on with from the last id, and given up for long polls where there is none.
+// Streaming watches: assembling messages, resuming from the last id, and falling back to long polling.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createClient, text } from "../../src/client/index.ts";
@@ -18,13 +18,13 @@ const event = (Event: string, ID: string, more: object = {}): string =>
   `event: ${Event}\ndata: ${JSON.stringify({ Event, ID, Index: 7, ...more })}\n\n`;
 const state = (id: string, ...Changes: object[]): string => event("state", id, { Part: 0, More: false, Changes });
 
-/** One connection: what it says, and then it goes on ("open"), ends or breaks. */
+/** One connection's messages, and whether it then stays open, ends or breaks. */
 interface Connection {
   says: string[];
   end: "open" | "ends" | "breaks";
 }
 
-/** A client whose streams are these, one after the other, and what it asked for. */
+/** Returns a client that gets these streams in order, and a log of its requests. */
 function served(...answers: (Connection | Response | Error)[]): {
   client: ReturnType<typeof createClient>;
   asked: string[];
@@ -34,7 +34,7 @@ function served(...answers: (Connection | Response | Error)[]): {
     clock: {
       sleep: (ms, signal) =>
         new Promise((resolve) => {
-          // Pauses are short, time limits never pass.
+          // Pauses end quickly, and timeouts never fire.
           if (ms < 40_000) setTimeout(resolve, 1);
           signal?.addEventListener("abort", () => resolve());
         }),
@@ -48,7 +48,7 @@ function served(...answers: (Connection | Response | Error)[]): {
       const { says, end } = answer ?? { says: [], end: "open" };
       const body = new ReadableStream<Uint8Array>({
         async start(controller) {
-          // Cut in the middle of whatever: messages are not chunks.
+          // Split at arbitrary points, because chunks need not align with messages.
           for (const each of says.join("").match(/[\s\S]{1,17}/g) ?? [])
             controller.enqueue(new TextEncoder().encode(each));
           init.signal?.addEventListener("abort", () => controller.error(new Error("aborted")));
@@ -62,7 +62,7 @@ function served(...answers: (Connection | Response | Error)[]): {
   return { client, asked };
 }
 
-/** The values of a prefix as they come, until there are so many. */
+/** Collects the first `count` states of a prefix. */
 async function seen(client: ReturnType<typeof createClient>, count: number): Promise<Record<string, string>[]> {
   const values: Record<string, string>[] = [];
   const tree = client.kv.followTree("p/", text, { background: true });
@@ -107,7 +107,7 @@ test("a stream that breaks or ends is gone on with from its last id, and nothing
     if (now === "b") break;
   }
   assert.equal(values.at(-1), "b");
-  // `changes` may skip what was there for a moment, but shows nothing that never was.
+  // `changes` may skip brief states, but must never show one that did not exist.
   for (const value of values) assert.match(value, /^(a|a,b|b)$/);
   assert.deepEqual(
     asked.map((line) => line.split(" ")[1]),
@@ -137,7 +137,7 @@ test("a large message in many pieces is joined once, not again for each piece", 
   const says = state("1.x", put("p/a", "x".repeat(30_000)));
   const { client } = served({ says: [says], end: "open" });
   const own = Object.getOwnPropertyDescriptor(String.prototype, "split") as PropertyDescriptor;
-  // oxlint-disable-next-line no-extend-native -- it is put back
+  // oxlint-disable-next-line no-extend-native -- the test restores it
   const become = (value: unknown): unknown => Object.defineProperty(String.prototype, "split", { ...own, value });
   const split = own.value as (separator: string) => string[];
   let searched = 0;

@@ -143,7 +143,7 @@ test("gossip message: second spellings and numbers that are none", () => {
 
 test("gossip message: a tag comes once", () => {
   const bytes = encodeRequest({ type: "rumours", from: "a", updates: [updates[0]!] });
-  // "role" and "dc" become the same text: a reference in place of the second.
+  // Create a duplicate key by replacing "dc" with a reference to "role".
   const at = bytes.findIndex((_, index) => bytes[index] === 2 && bytes[index + 1] === 100 && bytes[index + 2] === 99);
   const twin = concat([bytes.subarray(0, at - 1), Uint8Array.of(4), bytes.subarray(at + 3)]);
   assert.equal(decodeRequest(twin), null);

@@ -200,7 +200,7 @@ test("decode: malformed input is an operational error", () => {
     "dfffffffff00",
     "92 01",
     "81 a161",
-    "81 01 01", // a key that is no text
+    "81 01 01", // a key that is not a string
     "81 c0 01",
     "81",
     "a1ff", // not UTF-8

@@ -9,7 +9,7 @@ const more: readonly InterfaceAddress[] = [
   { name: "eth2", address: "172.16.3.4", prefixBits: 12, loopback: false },
 ];
 
-/** The default route leaves by eth0; eth2 has the larger network, as Docker's bridge has. */
+/** The default route uses eth0. eth2 has the larger network, like Docker's bridge. */
 const routed = more.map((each) => ({ ...each, defaultRoute: each.name === "eth0" }));
 
 const expansions: readonly [string, string][] = [
@@ -88,7 +88,7 @@ const expansions: readonly [string, string][] = [
   }).map(([name, wanted]): [string, string] => [`{{ GetDefaultInterfaces | attr "${name}" }}`, wanted]),
   ['{{ GetAllInterfaces | include "type" "IPv6" | include "name" "eth0" | attr "size" }}', "18446744073709551616"],
   ['{{ GetAllInterfaces | include "address" "^::1$" | attr "string" }}', "::1"],
-  // Reckoning: counted from the address, or in its network, from the end below zero.
+  // Arithmetic: offsets from the address or within its network. Negative network offsets count from the end.
   ['{{ GetDefaultInterfaces | math "address" "+256" | attr "address" }}', "10.0.1.1"],
   ['{{ GetDefaultInterfaces | math "address" "-2" | attr "address" }}', "9.255.255.255"],
   ['{{ GetDefaultInterfaces | math "network" "+4" | join "address" " " }}', "10.0.0.4 fe80::4"],

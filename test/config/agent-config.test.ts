@@ -4,7 +4,7 @@ import type { AgentConfig } from "../../src/config/agent-config.ts";
 import { build, built, errorsOf, type Given, warningsOf } from "./build.ts";
 import { userMap } from "../../src/util/user-map.ts";
 
-/** A client agent that only lacks what a test gives it. */
+/** A minimal client agent, plus the test's settings. */
 const client = (more: Record<string, unknown>): Given => ({ json: { data_dir: "d", ...more } });
 const server = (more: Record<string, unknown>): Given => client({ server: true, ...more });
 const NO_LAN_PORT = "serf-lan-port must be greater than zero (a client may use -1 to accept no incoming calls)";

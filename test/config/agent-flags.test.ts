@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { agentFlagSpecs, agentUsage, parseAgentFlags } from "../../src/config/agent-flags.ts";
 import { configKeys } from "../../src/config/schema.ts";
 
-/** Every flag of the agent with a value and the setting it makes; null for those that make none. */
+/** Every agent flag with a sample value and the setting that it changes, or null if it changes none. */
 const flags: readonly [string, string | null, unknown][] = [
   ["-advertise=1.2.3.4", "advertise_addr", "1.2.3.4"],
   ["-advertise-wan=1.2.3.4", "advertise_addr_wan", "1.2.3.4"],

@@ -1,4 +1,4 @@
-// A client that joins by an address of the web: what the configuration makes of it, and what it refuses.
+// Valid and invalid configurations for a client agent that joins by URL.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { buildConfig } from "../../src/config/agent-config.ts";

@@ -10,7 +10,7 @@ import {
   soleBlock,
 } from "../../src/config/syntax/raw-value.ts";
 
-/** What a text says, as JSON: without prototypes and block lists. */
+/** Parses HCL into plain JSON, without prototypes or block lists. */
 const read = (text: string): unknown => JSON.parse(JSON.stringify(plain(parseHcl(text).root), big));
 const big = (_key: string, value: unknown): unknown => (typeof value === "bigint" ? `${value}n` : value);
 

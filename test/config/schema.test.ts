@@ -6,7 +6,7 @@ import { configBlocks, configKeys, type KeyType } from "../../src/config/schema.
 import { defaultSettings, mergeSettings, type Settings, settingsOf } from "../../src/config/settings.ts";
 import { whyUnused } from "../../src/config/unused-keys.ts";
 
-/** A value of each type, and one that is none. */
+/** A valid and an invalid value for each type. */
 const samples: Readonly<Record<KeyType, { good: unknown; bad: unknown }>> = {
   bool: { good: true, bad: "true" },
   int: { good: 7, bad: 7.5 },

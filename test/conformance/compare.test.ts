@@ -1,4 +1,4 @@
-// The suite must be able to fail: what it takes out of answers, and what it still sees.
+// The suite must be able to fail. These tests show what the comparison ignores and what it still detects.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { acceptedDifferences } from "./accepted.ts";

@@ -1,7 +1,7 @@
-// Every recorded answer of a real Consul, asked of an agent in a process of its own, on each runtime; its command lines on Node alone.
-// Steps that are answered otherwise on purpose stand with their reason in docs/differences.md, at most 3 in 100.
+// Compares an agent process on each runtime with every recorded answer of a real Consul. Command lines run only on
+// Node. docs/differences.md lists and explains the deliberate differences, which may be at most 3% of the steps.
 //
-// CONFORMANCE_RUNTIMES=node,bun and CONFORMANCE_AREAS=kv,dns narrow it down.
+// CONFORMANCE_RUNTIMES=node,bun and CONFORMANCE_AREAS=kv,dns select a subset.
 import assert from "node:assert/strict";
 import { availableParallelism } from "node:os";
 import { describe, test } from "node:test";
@@ -12,7 +12,7 @@ import { type Area, areaNames, loadArea } from "./scenario.ts";
 
 const ACCEPTED_SHARE_MAX = 0.03;
 
-/** Hundreds of command lines, a process each, to one program: test/clients and test/package start it on the other runtimes. */
+/** This area starts hundreds of processes. test/clients and test/package run the same program on the other runtimes. */
 const ONLY_ON_NODE: readonly string[] = ["cli"];
 
 const runtimes = (process.env.CONFORMANCE_RUNTIMES?.split(",") as RuntimeName[] | undefined) ?? RUNTIMES;

@@ -1,4 +1,4 @@
-// What each form of question is answered with, beyond what the recordings of golden.test.ts hold.
+// The answers to each form of question, beyond those recorded for golden.test.ts.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -206,7 +206,7 @@ test("a CNAME into the catalog is followed there, with the TTL of the answer tha
     "A a.node.consul 5 10.0.0.1",
     "CNAME alias.node.consul 5 a.node.consul",
   ]);
-  // Asked for a family that the other end has not: the CNAME alone.
+  // If the target has no address of the requested family, only the CNAME is returned.
   assert.deepEqual(lines(ask(service, "AAAA", "alias.node.consul").answers), [
     "CNAME alias.node.consul 5 a.node.consul",
   ]);

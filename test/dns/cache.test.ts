@@ -1,4 +1,5 @@
-// Replies that are kept: never older than the source, as random as without, and the client's own in what is the client's.
+// Cached replies must never be stale, must be shuffled as well as uncached ones, and must echo each client's own
+// fields.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -209,7 +210,7 @@ test("answers of many records count for what they hold, however small the replie
   const scan = new QueryScan();
   const record: ResourceRecord = { type: "A", name: "web", ttl: 0, address: Uint8Array.of(10, 0, 0, 1) };
   const rows = Array.from({ length: 500 }, (_, at) => ({ key: `${at}`, answers: [record], additionals: [record] }));
-  // A resolver may ask for one name in any letter case (0x20), and each time is another question.
+  // A resolver may randomise a name's letter case (0x20), which makes each question a different cache key.
   for (let i = 0; i < 2000; i += 1) {
     const packet = queryPacket("A", `web-${i}.consul`);
     scan.read(packet);

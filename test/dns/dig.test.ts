@@ -29,7 +29,7 @@ const runtimes: [title: string, runtime: string, command: string[]][] = [
 
 type Dig = (...args: string[]) => Promise<string[]>;
 
-/** Starts a listener; the test's end ends it. Gives what asks it: the lines that dig writes. */
+/** Starts a listener for the duration of the test. Returns a function that runs dig and returns its output lines. */
 async function listener(t: TestContext, runtime: string, command: string[], address: string): Promise<Dig> {
   const child = spawn(command[0]!, [...command.slice(1), program, runtime, address], {
     cwd: root,
@@ -61,7 +61,7 @@ for (const [title, runtime, command] of runtimes) {
     const few = await dig("web.service.consul", "A", "+noedns", "+ignore");
     assert.match(header(few), /qr aa tc rd ra; QUERY: 1, ANSWER: 3,/);
     assert.equal((await dig("web.service.consul", "A", "+short", "+bufsize=4096")).length, 40);
-    // Truncated by UDP, dig asks again by TCP.
+    // The UDP reply is truncated, so dig retries over TCP.
     assert.equal((await dig("web.service.consul", "A", "+short", "+noedns")).length, 40);
     const srv = await dig("v1.web.service.consul", "SRV", "+tcp");
     assert.match(header(srv), /ANSWER: 40, AUTHORITY: 0, ADDITIONAL: 41$/);
@@ -76,7 +76,7 @@ for (const [title, runtime, command] of runtimes) {
       ),
     );
     assert.equal(status(await dig("web.service.consul", "+opcode=NOTIFY")), "NOTIMP");
-    // The recursor, port 1 of this machine, answers nobody.
+    // The recursor is local port 1, where nothing answers.
     assert.equal(status(await dig("www.example.com")), "SERVFAIL");
   });
 

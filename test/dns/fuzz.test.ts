@@ -1,4 +1,4 @@
-// Broken and hostile packets: dropped or told so, never an exception, never a reply that does not fit.
+// Malformed and hostile packets must be dropped or get an error. They must never cause an exception or a bad reply.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

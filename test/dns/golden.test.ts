@@ -53,7 +53,7 @@ for (const { name: scenario, steps } of area.scenarios) {
       const want = golden[id];
       assert.ok(want, `a recording of ${id}`);
       const [type, name] = step.dns.split(" ") as [string, string];
-      // Twice: computed and, if it can be, from the cache.
+      // Ask twice, to test both the computed answer and any cached one.
       for (const turn of ["first", "again"]) {
         const reply = ask(service, type, name, step.edns === undefined ? {} : { edns: step.edns });
         assert.deepEqual(normalised(reply, step), want, `${id}, asked ${turn}`);

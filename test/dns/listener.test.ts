@@ -1,4 +1,4 @@
-// The listener of the runtime that runs the tests, by sockets: what dig does not do.
+// Tests the current runtime's listener with raw sockets, for cases that dig cannot produce.
 
 import assert from "node:assert/strict";
 import { createSocket } from "node:dgram";
@@ -33,7 +33,7 @@ async function listening(
   return listener;
 }
 
-/** Sends packets by UDP and gives the first answer. */
+/** Sends packets over UDP and returns the first answer. */
 async function askUdp(port: number, ...sent: Uint8Array[]): Promise<Uint8Array> {
   const socket = createSocket("udp4");
   const answered = once(socket, "message");
@@ -52,14 +52,14 @@ function framed(packet: Uint8Array): Uint8Array {
 
 async function connected(t: TestContext, port: number): Promise<Socket> {
   const socket = connect(port, HOST);
-  // The server may reset what it drops.
+  // The server may reset connections that it drops.
   socket.on("error", () => {});
   t.after(() => socket.destroy());
   await once(socket, "connect");
   return socket;
 }
 
-/** Waits until a connection is closed, whatever it was closed by. */
+/** Waits until a connection closes, for any reason. */
 function closed(socket: Socket): Promise<void> {
   return new Promise((resolve) => {
     if (socket.closed) resolve();
@@ -163,10 +163,10 @@ test("clients that say nothing, too little, or do not read are dropped; those th
   const dropped = [silent, slow, deaf].map((socket) => closed(socket));
   silent.resume();
   slow.resume();
-  // A byte now and then, never a message.
+  // Trickle bytes without ever completing a message.
   every(t, 100, () => slow.write(Uint8Array.of(0)));
   slow.write(framed(queryPacket("A", "web.service.consul")).subarray(0, 10));
-  // Megabytes of answers that it does not take.
+  // Request megabytes of answers without reading them.
   deaf.pause();
   const question = framed(queryPacket("A", "web.service.consul"));
   const heap = Buffer.concat(Array.from({ length: 2000 }, () => question));
@@ -188,7 +188,7 @@ test("one address has no more than its share of connections", async (t) => {
   const extra = await connected(t, port);
   extra.resume();
   await closed(extra);
-  // A place that is left is given away again.
+  // Closing a connection frees its slot.
   sockets[0]!.end();
   sockets[0]!.resume();
   await closed(sockets[0]!);
@@ -249,7 +249,7 @@ test("a listener that is closed lets its port go and its connections end", async
   await listening(t, answerNow, { port: listener.port });
 });
 
-/** A recursor that answers by UDP as told and by TCP with the packet made an answer. */
+/** A recursor that answers UDP with `react`. Over TCP it echoes the packet as a response. */
 async function recursor(t: TestContext, react: (packet: Uint8Array) => Uint8Array[]): Promise<string> {
   const server = createServer((socket) => {
     socket.on("error", () => {});
@@ -304,7 +304,7 @@ test("a silent recursor times out, one that is not there is unreachable", async 
 });
 
 test("a recursor to which the network has no way is an error like any other", async () => {
-  // No socket may send to this address unless it says so, as none may send anywhere while the network is down.
+  // Without the broadcast option this send fails, just as any send does while the network is down.
   const question = queryPacket("A", "www.example.com");
   await assert.rejects(recurse(question, "udp", "255.255.255.255:53", 500), OperationalError);
 });

@@ -27,7 +27,7 @@ function message(fields: Partial<Message>): Message {
   };
 }
 
-/** One record of each kind, and as dns-packet shows it. */
+/** One record of each kind, with dns-packet's decoding of it. */
 const samples: [ResourceRecord, unknown][] = [
   [{ type: "A", name: "a.consul", ttl: 1, class: 1, address: Uint8Array.of(10, 0, 0, 1) }, "10.0.0.1"],
   [
@@ -157,7 +157,7 @@ test("compression points back to whole names and their ends, never inside an SRV
   const asked = message({ questions: [{ name: "db.service.consul", type: TYPE.SRV, class: 1 }], answers });
   const short = encodeMessage(asked);
   const full = encodeMessage(asked, { compress: false });
-  // Owner of the SRV: 2 bytes for 19. Owner of the A: 2 bytes for 20. The target in full both times.
+  // The SRV owner shrinks from 19 bytes to 2, and the A owner from 20 to 2. The target is never compressed.
   assert.equal(full.length - short.length, 17 + 18);
   assert.deepEqual(decodeMessage(short), decodeMessage(full));
 });
@@ -228,7 +228,7 @@ test("pointers that loop, lead forward or out of the message make it malformed",
 });
 
 test("a name grown past 255 bytes by pointers is malformed", () => {
-  // Each question's name is 60 bytes before a pointer to the one before.
+  // Each question's name is a 60-byte label followed by a pointer to the previous name.
   const bytes = [0, 1, 0x80, 0, 0, 5, 0, 0, 0, 0, 0, 0];
   let before = -1;
   for (let i = 0; i < 5; i += 1) {

@@ -13,7 +13,7 @@ function changed(...changes: [at: number, value: number][]): Uint8Array {
   return copy;
 }
 
-/** The plain question with records behind it. */
+/** The plain question followed by records. */
 function withRecords(count: number, ...records: number[][]): Uint8Array {
   return Uint8Array.from([...changed([11, count]), ...records.flat()]);
 }

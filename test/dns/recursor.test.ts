@@ -1,4 +1,4 @@
-// Questions for the recursors: which, in what order, with what taken from them.
+// Forwarding to recursors: which questions are sent, in what order, and what is used from the replies.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -19,7 +19,7 @@ interface Asked {
 
 type Reaction = (query: Message, transport: Transport) => Partial<Message> | null | Uint8Array;
 
-/** A catalog with recursors that react as told; null is silence. */
+/** A catalog with scripted recursors. Null means no reply. */
 function recursing(reactions: Record<string, Reaction>): { source: MemorySource; asked: Asked[] } {
   const asked: Asked[] = [];
   const source = new MemorySource().register({ Node: "a", Address: "10.0.0.1", Service: { Service: "web" } });

@@ -102,7 +102,7 @@ test("every target in a cut answer has its address beside it", () => {
 test("without compression names are in full and fewer records fit", () => {
   const full = counts({ disableCompression: true }, "A", { edns: 1000 });
   const short = counts({}, "A", { edns: 1000 });
-  // 34 bytes an answer for 16.
+  // Each answer takes 34 bytes without compression, and 16 with it.
   assert.equal(full.answers, Math.floor((992 - 36) / 34));
   assert.equal(short.answers, Math.floor((992 - 36) / 16));
 });

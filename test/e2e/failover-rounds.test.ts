@@ -1,5 +1,5 @@
-// The short form of failover-rounds.ts. The limits are those of the project's aims (docs/performance.md) times three, and the best
-// round counts: a busy machine is no failure, a group that waits for something it need not wait for does so in every round.
+// A short run of failover-rounds.ts. The limits are three times the targets in docs/performance.md. Only the best round
+// counts, because a busy machine slows some rounds, while a real regression slows all of them.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { failoverRounds, type Kind, quantile } from "./failover-rounds.ts";
@@ -23,7 +23,7 @@ test("the longest gap is the one between acknowledgements of whichever writer, a
   const gap = (since: number, ...writers: SteadyWriter[]): Gap => longestGap(writers, since);
   assert.deepEqual(gap(25, writer(0, 10, 20, 30, 90, 100)), { fromMs: 30, toMs: 90 });
   assert.deepEqual(gap(25, writer(0, 10, 20, 30, 90, 100), writer(5, 60)), { fromMs: 30, toMs: 60 });
-  // One that began before the event counts from its beginning.
+  // A gap that began before the event is measured from its start.
   assert.deepEqual(gap(50, writer(0, 40, 90), writer(45, 95)), { fromMs: 45, toMs: 90 });
   assert.equal(lengthOf(gap(95, writer(0, 80, 90))), 0);
 });

@@ -5,7 +5,7 @@ import { GroupProcesses, type ServerProcess } from "./group.ts";
 
 const WRITERS = 4;
 
-/** Writes one key after the other at one server until told to end; gives the keys that were acknowledged. */
+/** Writes keys to one server until told to stop, and reports each acknowledged key. */
 async function write(
   server: ServerProcess,
   prefix: string,
@@ -58,7 +58,7 @@ for (const runtimes of [
         isOver = true;
         await Promise.all(writers);
         for (const server of group.servers) {
-          // The restarted one is asked only what it answers as soon as it is there again.
+          // Retry until the restarted server answers.
           const until = Date.now() + 30_000;
           let keys: string[] = [];
           while (keys.length === 0) {

@@ -1,4 +1,4 @@
-// The clients of history.ts against a store that is right, and against stores that are not: they must notice.
+// The clients of history.ts must accept a correct store and detect faulty ones.
 import assert from "node:assert/strict";
 import { createServer, type IncomingMessage, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
@@ -11,10 +11,13 @@ interface Kept {
   readonly value: string;
   readonly index: number;
 }
-/** The old values of a key, the newest last; null: absent. */
+/** A key's versions, oldest first. Null means absent. */
 type Versions = (Kept | null)[];
 
-/** @param read which of a key's versions a read is answered with; @param loses true for a write that is acknowledged only. */
+/**
+ * @param read picks the version that a read returns
+ * @param loses returns true to acknowledge a write without storing it
+ */
 async function faultsOf(
   read: (versions: Versions) => Kept | null | undefined,
   loses: () => boolean,

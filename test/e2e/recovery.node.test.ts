@@ -1,5 +1,5 @@
-// Two of three servers are lost for good: one command makes a group out of the survivor, as an operator does it, and those
-// who come back all the same are turned away (docs/operating/cluster.md).
+// Two of three servers are lost. One command turns the survivor into a new group, and the lost servers are refused if
+// they return (docs/operating/cluster.md).
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { test } from "node:test";
@@ -10,7 +10,7 @@ import { GroupProcesses, type ServerProcess } from "./group.ts";
 
 const run = promisify(execFile);
 
-/** The command line, asked of one server; what it printed. @throws when it fails. */
+/** Runs a command against one server and returns its output. @throws if it fails. */
 async function cli(server: ServerProcess, ...words: string[]): Promise<string> {
   const [program, ...before] = toolCommand("node");
   const env = childEnvironment({ CONSUL_HTTP_ADDR: server.base });
@@ -47,7 +47,7 @@ test(
       assert.equal(await valueOf(survivor, "before"), "kept");
       assert.equal((await survivor.send("PUT", "/v1/kv/after", "written")).text, "true");
 
-      // Both come back, and would be a majority of the group of old.
+      // Both come back. Together they would be a majority of the old group.
       for (const server of lost) server.start();
       for (const server of lost) {
         await eventually(`${server.name} stops`, async () => !server.isRunning, 30_000);

@@ -1,4 +1,4 @@
-// The writers of kill-rounds.ts against stores that lose, invent and turn back: they must notice.
+// The writers of kill-rounds.ts must detect stores that lose, invent or roll back data.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { HttpConnection, Received } from "./http-connection.ts";
@@ -9,7 +9,7 @@ interface Kept {
   index: number;
 }
 
-/** As much of an agent as a writer asks. Dies after so many answers. */
+/** The part of an agent that a writer uses. It dies after a set number of replies. */
 class FakeAgent {
   keys = new Map<string, Kept>();
   catalog = new Map<string, Kept>();
@@ -90,7 +90,7 @@ interface Operation {
   KV: { Verb: string; Key: string; Value?: string };
 }
 
-/** A writer that has written to an agent until it died; then something happens to what the agent keeps. */
+/** Writes to an agent until it dies, lets `happens` alter its data, and returns the writer's findings. */
 async function faultsAfter(happens: (agent: FakeAgent) => void): Promise<string[]> {
   const writer = new Writer("w0", 5);
   const agent = new FakeAgent(500);
@@ -145,7 +145,7 @@ for (const [what, happens, fault] of FAULTS)
 
 test("a transaction that is there by half is a fault, all of it or none is not", async () => {
   for (const keep of [0, 1, 2]) {
-    // The first write is a transaction if its seed is this one; its answer never comes.
+    // With this seed, the first write is a transaction. It gets no reply.
     const writer = new Writer("w0", seedOfTransaction());
     const agent = new FakeAgent(0);
     const sent: Operation[] = [];
@@ -163,7 +163,7 @@ test("a transaction that is there by half is a fault, all of it or none is not",
   }
 });
 
-/** A seed with which a writer begins with a transaction that only sets keys, two at least. */
+/** Finds a seed whose first write is a transaction that only sets keys, at least two. */
 function seedOfTransaction(): number {
   for (let seed = 1; ; seed++) {
     const agent = new FakeAgent(0);

@@ -382,7 +382,7 @@ const remoteKeys = (more: object): object => ({
   JSONWebKeySet: { Remote: { URI: "https://k/", ...more } },
 });
 
-/** A value that a field of the right type must not have, for each field that has such values, and what is said of it. */
+/** For each field, a value that has the right type but is invalid, and the expected error. */
 const badValues: readonly (readonly [given: object, said: RegExp])[] = [
   [defaults({ Protocol: "udp" }), /\* Protocol must be one of tcp, http, http2, grpc, not "udp"/],
   [upstream({ Protocol: "udp" }), /UpstreamConfig\.Defaults\.Protocol must be one of/],
@@ -582,7 +582,7 @@ test("permissive mutual TLS: needs the mesh's leave", () => {
 });
 
 test("an entry that was stored and would be refused now: is listed, read, replaced and deleted", () => {
-  // As the released version wrote it, and as replication between datacenters writes it.
+  // Bypass validation, as the released version and cross-datacenter replication do.
   const entry = { ...subset("A b"), Kind: "service-resolver", Name: "w", ConnectTimeout: "-5s" };
   const [entries, others] = [new Entries(), new Entries()];
   for (const { state } of [entries, others])
@@ -591,7 +591,7 @@ test("an entry that was stored and would be refused now: is listed, read, replac
   assert.deepEqual(Object.keys(configEntryShape(listed!)["Subsets"] as object), ["A b"]);
   const [command] = entriesBatch([listed!], [])!.commands;
   assert.deepEqual(plain(command), { type: "config.set", entry, cas: null });
-  // Other entries of its chain are judged by themselves.
+  // Other entries in its chain are validated independently.
   entries.set(defaults({ Protocol: "http" }));
   assert.equal(entries.remove("service-resolver", "w"), true);
   assert.equal(others.set(subset("a-b"), 5), true);

@@ -10,7 +10,7 @@ const instance = (node: string, tags: readonly string[]): InstanceHealth =>
     Checks: [],
   }) as unknown as InstanceHealth;
 
-/** A list that counts what is looked at in it. */
+/** An array that counts how many items are scanned. */
 class Counted extends Array<string> {
   looked = 0;
   override includes(item: string): boolean {

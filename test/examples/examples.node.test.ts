@@ -15,7 +15,7 @@ import { type AgentProcess, eventually, startAgent } from "../support/process.ts
 
 const root = fileURLToPath(new URL("../../", import.meta.url));
 
-/** An example as one module; the package is its sources. */
+/** Bundles an example into one module, resolving the package to its sources. */
 async function bundle(path: string): Promise<string> {
   const { outputFiles } = await build({
     entryPoints: [join(root, "examples", path)],

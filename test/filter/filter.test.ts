@@ -68,7 +68,7 @@ test("compileFilter: what an instance of a service answers", () => {
     ["v2 not in Service.Tags", true],
     ["Service.Tags is empty", false],
     ["Service.Tags is not empty", true],
-    // `in` on a text is a part of it
+    // `in` on a string tests for a substring
     ["eb in Service.Service", true],
     ["Service.Service contains x", false],
     ["eb not in Service.Service", false],
@@ -97,7 +97,7 @@ test("compileFilter: what an instance of a service answers", () => {
     ["Service.TaggedAddresses.lan.Port == 8080", true],
     ["Service.TaggedAddresses.wan.Port == 8080", false],
     ["Service.TaggedAddresses.wan.Port != 8080", true],
-    // lists of objects: one that passes is enough
+    // lists of objects: one match is enough
     ["Checks.Status == critical", true],
     ["Checks.Status == passing", true],
     ["Checks.Status == warning", false],
@@ -110,14 +110,14 @@ test("compileFilter: what an instance of a service answers", () => {
     ["Service.Proxy.Upstreams is not empty", true],
     ["Service.Proxy.Expose.Paths is empty", true],
     ["Service.Proxy.Expose.Paths.Path == x", false],
-    // regular expressions are searched for
+    // regular expressions are not anchored
     ["Service.Service matches `^w`", true],
     ["Service.Service matches eb", true],
     ["Service.Service matches `^eb`", false],
     ["Service.Service not matches `^eb`", true],
     ["Service.Service matches `(?i)WEB`", true],
     ["Service.Kind matches `^$`", true],
-    // joined
+    // boolean operators
     ["Node.Meta.rack == r1 and v1 in Service.Tags", true],
     ["Node.Meta.rack == r2 or Service.Port == 8080", true],
     ["not (Node.Meta.rack == r1 and Service.Port == 8080)", false],
@@ -249,7 +249,7 @@ test("compileFilter: literals of unsigned and narrow integers", () => {
 });
 
 test("compileFilter: no pattern makes a search take more than linear work", () => {
-  // Each of these against such texts keeps a backtracking engine busy past the end of the world: to end is to pass.
+  // A backtracking engine would practically never finish these, so finishing is the test.
   const text = `${"a".repeat(3000)}!`;
   for (const pattern of [
     "(a+)+$",

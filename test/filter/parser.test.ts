@@ -139,7 +139,7 @@ test("parseExpression: nesting is bounded, length is not", () => {
 });
 
 test("parseExpression: failing expressions end too, however they nest", () => {
-  // A parser that tries each alternative anew at every level would need 2^128 steps and more for these.
+  // A parser that retries each alternative at every level would need 2^128 steps or more for these.
   for (const text of [
     `${"(".repeat(120)}a == 1`,
     `${"not (".repeat(60)}a == 1 and${")".repeat(60)}`,

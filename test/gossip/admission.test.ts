@@ -39,7 +39,7 @@ test("members that must agree: hosts always count, a guest only while it is the 
   for (const [record, table, joiner, veto] of [
     [other, [host], "other", "other is not of host's"],
     [stale, [host], "stale", "stale is not of host's"],
-    // The same seen by the guest, which asks to be let in.
+    // The same case from the side of the member that asks to join.
     [host, [stale], "stale", "host is not of stale's"],
     // Somebody else's guest, or one that is in the pool, blocks nobody.
     [stale, [host], "newcomer", undefined],

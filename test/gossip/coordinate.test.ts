@@ -50,7 +50,7 @@ function evaluate(clients: readonly CoordinateClient[], truth: Matrix): { averag
   return { average: sum / count, max };
 }
 
-/** The bounds are those of one run of Serf's: the best of a few must keep them. Its clients. */
+/** Serf's bounds come from a single run, so the best of a few runs must meet them. Returns that run's clients. */
 function check(truth: Matrix, average: number, max: number, dimensions = 8): CoordinateClient[] {
   const runs = SEEDS.map((seed) => {
     const clients = clientsOf(truth.length, dimensions);
@@ -101,7 +101,7 @@ test("coordinates of a circle around a node that is far from all: its height say
       radius * (Math.sin(angle(i)) - Math.sin(angle(j))),
     );
   };
-  // In two dimensions the circle fits exactly, and the centre nowhere but above it.
+  // The circle fits exactly in two dimensions, so the centre can only fit by using its height.
   const clients = check(matrix(25, rtt), 0.0028, 0.064, 2);
   for (const [i, { own }] of clients.entries()) {
     if (i === 0) assert.ok(own.Height >= 0.97 * radius, `centre ${own.Height}`);
@@ -132,7 +132,7 @@ test("coordinates do not drift away as a whole", () => {
     [1, 1],
     [1, 0],
   ] as const;
-  // One diagonal is as short as a side: no place fits, as in a real network.
+  // One diagonal is as short as a side, so no exact layout exists, as in a real network.
   const truth = matrix(4, (i, j) => (i === 0 && j === 2 ? Math.SQRT2 * dist : dist));
   const clients = at.map(
     (corner, i) =>

@@ -162,7 +162,7 @@ test("logarithms: exact where a power is hit, which Math.log10 is not on every e
 test("logarithms: no value of the domain lies where engines could round it unlike", () => {
   for (let n = 2; n <= 100_000; n += 1) {
     const billionths = Math.log10(n) * 1e9;
-    // Rounded at 10^-9 and cut at 10^-3: only a value just below a multiple would tell engines apart.
+    // Values are rounded to 10^-9, then truncated to 10^-3. Engines could differ only just below a multiple.
     const toNext = 1e6 - (billionths % 1e6);
     assert.ok(Math.abs(toNext - 0.5) > 1e-3, String(n));
   }

@@ -20,7 +20,7 @@ import { Random } from "../../src/util/random.ts";
 import { optionsOf } from "./network.ts";
 import { recordOf } from "./transcript.ts";
 
-// What no right member sends, and what a host should not do: dropped, counted, answered, never thrown.
+// Invalid messages and host mistakes are dropped, counted or answered. They never cause an exception.
 
 function machine(...members: string[]): Gossip {
   const gossip = new Gossip(optionsOf("me"));

@@ -196,7 +196,7 @@ test("reconnect: a failed member that runs again without joining is found", () =
   const network = settled(3);
   network.kill(network.host("m2"));
   until(network, 60_000, () => network.host("m0").gossip.counts.failed === 1, "failed");
-  // Longer than it is told of its death.
+  // Wait until the others have stopped gossiping to the dead member.
   network.run(60_000);
   network.add("m2");
   until(network, 120_000, () => isConverged(network, 3), "found");
@@ -222,7 +222,7 @@ test("a member restarted on another address gets its name once it has been dead 
 test("a member that starts anew on another address is found there by all, though a helper of those that probe the old one reaches it", () => {
   const network = settled(3);
   network.kill(network.host("m1"));
-  // Somebody who has not known it before takes it in at once.
+  // A member that never knew it accepts it immediately.
   const late = network.add("late");
   join(network, network.add("m1", { address: "moved:8301" }), "late:8301");
   network.run(1000);
@@ -577,7 +577,7 @@ test("a leaf that hears old news of itself says what is so, and keeps its name",
     const updates = [{ type: "alive", incarnation, member: old }] as const;
     network.step(leaf, { type: "request", id: 0, from: "m1:8301", message: { type: "rumours", from: "m1", updates } });
   };
-  // Three times may be what a cut pool remembers.
+  // Up to three such claims may be leftovers from a partitioned pool.
   for (let times = 1; times <= 3; times += 1) {
     const incarnation = leaf.gossip.self.incarnation + 1;
     hear(incarnation);
@@ -591,7 +591,7 @@ test("a leaf that hears old news of itself says what is so, and keeps its name",
 test("a leaf and its anchor may probe at other intervals than each other: neither takes the other for silent", () => {
   const often = { ...LAN_TIMINGS, probeIntervalMs: 100, probeTimeoutMs: 50, gossipIntervalMs: 100 };
   const seldom = { ...LAN_TIMINGS, probeIntervalMs: 10_000 };
-  // A development agent and a browser's; and one that was told to be sparing.
+  // Mix timings, such as those of a development agent, a browser, and an agent configured to gossip rarely.
   for (const [ofAnchor, ofLeaf] of [
     [often, LAN_TIMINGS],
     [LAN_TIMINGS, seldom],

@@ -5,11 +5,11 @@ import { CONFIGURATIONS, play } from "./lifeguard.ts";
 import type { Network } from "./network.ts";
 import { isConverged, startPool } from "./network.ts";
 
-// Pools of the size of a datacenter on a virtual clock; lifeguard.ts plays the whole table.
+// Datacenter-sized pools on a virtual clock. lifeguard.ts runs the full table.
 
 const MEMBERS = 128;
 
-/** A pool in which all know all, and nothing is left to be told. */
+/** A converged pool with no queued updates. */
 function settledPool(options: Parameters<typeof startPool>[1]): Network {
   const network = startPool(MEMBERS, options);
   network.runUntil(15_000);
@@ -22,7 +22,7 @@ function median(values: readonly number[]): number {
   return values.toSorted((a, b) => a - b)[values.length >> 1]!;
 }
 
-/** What becomes of one that is killed, in milliseconds: first and last to say that it failed. */
+/** Kills a member, and returns when the first and last members reported its failure, in milliseconds. */
 function detect(network: Network): { firstMs: number; lastMs: number; others: number } {
   const victim = network.hosts[1 + network.random.below(MEMBERS - 1)]!;
   const killedMs = network.now;
@@ -52,7 +52,7 @@ test("128 members that join through one know each other within a second, and the
   }
   const { messages } = network;
   network.run(10_000);
-  // One probe a second, asked and answered; and push-pull every 90 s.
+  // One probe and one reply per second, plus a push-pull every 90 s.
   const perSecond = (network.messages - messages) / MEMBERS / 10;
   assert.ok(perSecond > 1.9 && perSecond < 2.1, `${perSecond} messages a second`);
   for (const { name, gossip } of network.hosts) assert.equal(gossip.healthScore, 0, name);

@@ -7,7 +7,7 @@ import { VirtualClock } from "./virtual-clock.ts";
 type Input = string;
 type Effect = string;
 
-/** Says each input back, twice, and asks for a time when told `at N`. */
+/** Echoes each input twice. The input `at N` sets a deadline. */
 class Echo implements Machine<Input, Effect> {
   deadline: number | null = null;
   step(now: number, input: Input): Effect[] {

@@ -1,4 +1,4 @@
-// The stores in memory pass the suites of all stores, and do what is theirs: they are durable at once, and outlive `close`.
+// The in-memory stores pass the shared suites. Their writes are also durable immediately, and survive `close`.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MemoryBlobs, MemoryLogStore } from "../../src/host/memory-store.ts";

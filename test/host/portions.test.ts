@@ -4,7 +4,7 @@ import { WorkSlicer } from "../../src/host/work-slicer.ts";
 import { Timers } from "../../src/host/timers.ts";
 import { VirtualClock } from "./virtual-clock.ts";
 
-/** Adds ten items; gives how many were done after each turn. */
+/** Adds ten items, and returns how many were done after each turn. */
 function turns(size: number, cost: number, takesMs: number): number[] {
   const clock = new VirtualClock();
   const timers = new Timers(clock);

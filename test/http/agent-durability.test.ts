@@ -1,4 +1,4 @@
-// Registrations on a disk that fails: nothing of one that was refused is left, in memory or on the disk.
+// Registrations on a failing disk. A refused one must leave no trace in memory or on disk.
 import assert from "node:assert/strict";
 import { after, before, beforeEach, test } from "node:test";
 import { MemoryBlobs } from "../../src/host/memory-store.ts";
@@ -51,7 +51,7 @@ for (const [what, path, body] of refusals) {
     assert.match(reply.text, /failed to persist (services|checks)\/.*: no space left on device/);
     assert.deepEqual(await state(), before);
     blobs.failure = null;
-    // What could not be put back either is tried again with the next change.
+    // If the rollback also failed, it is retried with the next change.
     await agent.fetch("PUT", "/v1/agent/service/register", { Name: "next" });
     await agent.fetch("PUT", "/v1/agent/service/deregister/next");
     assert.deepEqual(

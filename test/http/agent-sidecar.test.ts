@@ -1,4 +1,4 @@
-// Services that ask for a sidecar: what is registered beside them, and how it comes and goes.
+// Services with a sidecar: its definition, registration and removal.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { MemoryBlobs, MemoryLogStore } from "../../src/host/memory-store.ts";

@@ -38,7 +38,7 @@ test("paths: dots are resolved, double slashes redirected, what cannot be printe
   assert.equal((await fetch("GET", "/v1/kv/b/%2e%2e/a?raw")).text, "1");
   const moved = await fetch("GET", "/v1//kv/a?raw");
   assert.deepEqual([moved.status, moved.header("location")], [307, "/v1/kv/a?raw"]);
-  // 307 keeps the method and the body: a write that is sent on must not become a read, or write nothing.
+  // 307 preserves the method and body, so a redirected write cannot become a read or an empty write.
   for (const method of ["PUT", "DELETE"]) assert.equal((await fetch(method, "/v1/kv//a", "2")).status, 307);
   assert.equal((await fetch("GET", "/v1/kv/a%0ab")).status, 400);
   assert.equal((await fetch("GET", "/v1/kv/a?raw")).text, "1");
@@ -183,7 +183,7 @@ for (const { name, method, headers, status } of pages) {
   test(`web pages: ${name}, ${method}: ${status}`, async () => {
     const { fetch } = await start();
     await fetch("PUT", "/v1/kv/a", "1");
-    // Twice, so that the second is one that was kept.
+    // Ask twice, so that the second reply comes from the cache.
     for (const round of [1, 2]) {
       const reply = await fetch(method, "/v1/kv/a", method === "PUT" ? "2" : undefined, headers);
       assert.equal(reply.status, status, `${reply.text} (${round})`);

@@ -82,7 +82,7 @@ const proxy = (more: object, given: object = {}): object => ({
   Proxy: { DestinationServiceName: "web", ...given },
 });
 
-/** What the agent refuses of its own services, the catalog refuses too. */
+/** The catalog refuses the same invalid services as the agent. */
 const cannotBe: readonly (readonly [service: object, said: string | RegExp])[] = [
   [
     { Meta: { "a b": "c" } },

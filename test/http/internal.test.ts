@@ -230,7 +230,7 @@ test("gateways: /v1/catalog/gateway-services and /v1/health/ingress say what the
   );
   assert.deepEqual(await get("/v1/health/ingress/nobody"), []);
 
-  // Two gateways offer it: the nearest instance comes first, whosever it is.
+  // Two gateways offer it. The nearest instance comes first, whichever gateway it belongs to.
   await put({ Kind: "ingress-gateway", Name: "other", Listeners: [{ Port: 1, Services: [{ Name: "web" }] }] });
   for (const [name, service, ms] of [
     ["a", "edge", 9],

@@ -100,7 +100,10 @@ test("a restore: outlives a restart", async () => {
 const archive = (state: Uint8Array): Uint8Array =>
   gzipSync(concat(packSnapshotArchive({ Version: 1, ID: "x", Index: 5, Term: 1 }, [state], 0)));
 
-/** The state of an archive with a record in it that no command could have made: such a one would stop every server for good. */
+/**
+ * Forges an archive's state with a record that no command could create. Restoring it would stop every server
+ * permanently.
+ */
 function forged(good: Uint8Array): Uint8Array {
   const [reader, writer] = [new FrameReader(), new FrameWriter()];
   const frames = reader.push(unpackTar(gunzipSync(good)).get("state.bin") as Uint8Array).map((frame) => {

@@ -4,7 +4,7 @@ import { canonicalTarget, collapsedTarget, redacted } from "../../src/http/targe
 import { WebRequest } from "../../src/http/web-request.ts";
 import { OperationalError } from "../../src/types/error.ts";
 
-/** What was sent, and the one form of it. */
+/** Each raw target and its canonical form. */
 const forms: readonly [string, string][] = [
   ["/", "/"],
   ["/v1/kv/a", "/v1/kv/a"],

@@ -1,4 +1,4 @@
-// /v1/watch: the present, then each change, from a place on, and never more kept for a reader than one message.
+// /v1/watch sends the current state and then each change. It can resume, and buffers at most one message per reader.
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, test } from "node:test";
 import { startTestAgent, type TestAgent } from "../support/agent.ts";
@@ -240,7 +240,7 @@ test("a service: its instances, one more, one that fails, one that is gone", asy
   await agent.fetch("PUT", "/v1/catalog/deregister", { Node: "w1" });
   assert.deepEqual(keys(await events.next()), ["delete w1/w1"]);
   await events.close();
-  // As it is at that place: nothing is told again. After a change all of it is.
+  // Resuming sends nothing if the state is unchanged, and the full state otherwise.
   const again = await Events.open("health/service/web?passing", { "last-event-id": events.id });
   assert.equal((await again.next()).event, "progress");
   await again.close();

@@ -1,4 +1,4 @@
-// Bodies that are no JSON, or not the JSON that a route takes.
+// Bodies that are not JSON, or have the wrong shape for their route.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { routes } from "../../src/http/routes.ts";
@@ -22,7 +22,7 @@ const JSON_ROUTES: readonly (readonly [method: string, path: string])[] = [
   ["PUT", "/v1/config"],
   ["PUT", "/v1/operator/autopilot/configuration"],
 ];
-/** They end the agent, or wait for what no test agent has. */
+/** These stop the agent, or wait for something that a test agent lacks. */
 const LEFT_OUT: ReadonlySet<string> = new Set([
   "/v1/agent/leave",
   "/v1/agent/reload",
@@ -48,7 +48,7 @@ const MALFORMED: readonly (readonly [what: string, body: string])[] = [
   ["20,000 levels", `{"Name":${"[".repeat(20_000)}${"]".repeat(20_000)}}`],
   ["200,000 levels, never closed", "[".repeat(200_000)],
 ];
-/** JSON that no route takes as it is. */
+/** Valid JSON that no route accepts. */
 const WRONG: readonly (readonly [what: string, body: string])[] = [
   ["a string", '"web"'],
   ["a number", "42"],
@@ -165,7 +165,7 @@ const UNKNOWN: readonly (readonly [method: string, path: string, body: object, f
   ["PUT", "/v1/operator/keyring", { Key: "a", Keys: [] }, "Keys"],
   ["DELETE", "/v1/operator/keyring", { Key: "a", Keys: [] }, "Keys"],
 ];
-/** Consul lets unknown fields of a session through. */
+/** Consul ignores unknown fields in a session. */
 const LENIENT = "/v1/session/create";
 
 test("a field that a body does not have is 400, the answer names it, and nothing is written", async () => {
@@ -183,7 +183,7 @@ test("a field that a body does not have is 400, the answer names it, and nothing
   assert.equal((await agent.fetch("PUT", LENIENT, { Name: "s", Nonsense: 1 })).status, 200);
 });
 
-/** Bodies as Consul's Go client 1.34 and py-consul 1.8 send them when their user has said little. */
+/** The bodies that Consul's Go client 1.34 and py-consul 1.8 send for minimal input. */
 const AS_CLIENTS_SEND: readonly (readonly [method: string, path: string, body: string])[] = [
   [
     "PUT",
@@ -270,7 +270,7 @@ test("a value in a transaction that is no base64 is 400, and the answer says whe
     assertRefused(reply, 400, Value, /base64/);
   }
   assert.equal((await agent.fetch("GET", "/v1/kv/input/base64")).status, 404);
-  // Line breaks are let through, as Go lets them through.
+  // Line breaks are allowed, as in Go.
   assert.equal(
     (await agent.fetch("PUT", "/v1/txn", [{ KV: { Verb: "set", Key: "input/base64", Value: "YW\r\nJj" } }])).status,
     200,

@@ -1,4 +1,4 @@
-// Names that are long, or mean something to JavaScript: they are names like any other.
+// Long names, and names that are special in JavaScript, must work like any other.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { startTestAgent, type TestAgent } from "../support/agent.ts";
@@ -34,7 +34,7 @@ after(async () => {
   await agent.stop();
 });
 
-/** As JSON text: an object literal with `__proto__` in it would say something else. */
+/** Built as JSON text, because `__proto__` is special in an object literal. */
 const pair = (name: string, value: unknown): string => `{${JSON.stringify(name)}: ${JSON.stringify(value)}}`;
 const own = (record: object, name: string): unknown => Object.getOwnPropertyDescriptor(record, name)?.value;
 const escaped = (name: string): string => encodeURIComponent(name);
@@ -86,7 +86,7 @@ for (const name of NAMES) {
       "GET",
       `/v1/catalog/service/${escaped(name)}?filter=${escaped(`ServiceMeta[${text}] == ${text}`)}`,
     );
-    // Not every name can be written in a filter; what can be answers, and nothing breaks.
+    // Not every name can be written in a filter, but none may cause an internal error.
     assert.ok(byMeta.status === 200 || byMeta.status === 400 || byMeta.status === 500, byMeta.text);
     assert.doesNotMatch(byMeta.text, /internal error/i);
     assert.equal((await agent.fetch("PUT", "/v1/catalog/deregister", `{"Node": ${text}}`)).status, 200);

@@ -1,4 +1,4 @@
-// Parameters with values that mean nothing: refused in words, or taken as if they were not there, but never a bug.
+// Invalid parameter values must be refused with a message or ignored. They must never cause an internal error.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { routes } from "../../src/http/routes.ts";
@@ -62,7 +62,7 @@ const REFUSED: readonly (readonly [method: string, target: string, status: numbe
 for (const [method, target, status, words] of REFUSED)
   test(`${method} ${target.length > 80 ? `${target.slice(0, 80)}…` : target} is ${status}`, async () => {
     const reply = await agent.fetch(method, target, method === "PUT" ? "{}" : undefined);
-    // A bad filter is told with the status that the recordings of Consul have for its route.
+    // A bad filter gets the status that Consul's recordings show for its route.
     assertRefused(reply, /filter=/.test(target) ? [400, 500] : status, target, words);
   });
 
@@ -157,10 +157,10 @@ test("no parameter of any route takes a value that is a bug", async () => {
     const target = path.endsWith("/*") ? `${path.slice(0, -1)}input` : path;
     for (const param of [...params, "dc", "pretty", "token"])
       for (const value of values) {
-        // A blocking query with an index of the future would wait for it.
+        // A future index would make the query block.
         if (param === "index" && value.startsWith("1")) continue;
         const asked = agent.send(method, `${target}?${param}=${value}`, method === "GET" ? undefined : "{}");
-        // A stream that finds nothing wrong goes on until its reader has gone.
+        // A stream with valid parameters runs until its reader disconnects.
         if (path.startsWith("/v1/watch/")) {
           await agent.settle();
           asked.gone();

@@ -1,4 +1,4 @@
-// What one client may hold of a server that gives requests rather than connections.
+// Per-client limits on runtimes whose servers expose requests rather than connections.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { WebAnswers } from "../../runtimes/web-answers.ts";
@@ -8,7 +8,7 @@ interface Held {
   answer(reply: Reply): void;
 }
 
-/** Answers that wait until they are told; each context is an address. */
+/** Replies are held until the test releases them. Each context is a client address. */
 function setUp(max: number): { answers: WebAnswers<string>; held: Held[]; silent: string[] } {
   const held: Held[] = [];
   const silent: string[] = [];

@@ -44,11 +44,11 @@ describe("commands", { concurrency: 2 }, () => {
         );
       await eventually("nothing listens any more", async () => !(await answers()));
     } finally {
-      // npm has ended by now; what it left behind, if anything, is in its group.
+      // npm has exited by now. Any leftover children are in its process group.
       try {
         process.kill(-(process_.pid as number), "SIGKILL");
       } catch {
-        // Nothing.
+        // No processes were left.
       }
       await process_.stop();
     }

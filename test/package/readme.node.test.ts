@@ -11,7 +11,7 @@ import { childEnvironment, freePorts, startAgentProcess, toolCommand } from "../
 import { eventually } from "../support/process.ts";
 import { checkTour, plain, root, section, tour, type } from "./console-examples.ts";
 
-/** The page's ports, exchanged for others. */
+/** Replaces the page's ports with the test's. */
 const withOther = (text: string, ports: ReadonlyMap<string, number>): string =>
   text.replaceAll(/\b8\d{3}\b/g, (port) => String(ports.get(port) ?? port));
 
@@ -53,7 +53,7 @@ test(
       CLOUDFLARE_CF_FETCH_ENABLED: "false",
       PATH: join(root, "node_modules/.bin") + delimiter + process.env.PATH,
     });
-    // As they are typed, save that `npm ci` was done, the datacenter has a port of its own and none of the state of before.
+    // Run the commands as written, but skip `npm ci`, and give the datacenter its own port and empty state.
     const typed = programs.map((program, at) =>
       at > 0
         ? program
@@ -84,7 +84,7 @@ test(
       const leads = (status: number, text: string): boolean => status === 200 && text !== '""';
       await eventually("the datacenter answers", () => answers(portOf("8787"), "/v1/status/leader", leads), 60_000);
       await eventually("the service answers", () => answers(portOf("8790"), "/", (status) => status === 200), 60_000);
-      // Not asked before the service is there: it would remember for some seconds that there is none.
+      // Do not query before the service exists, or the empty result would be cached for a few seconds.
       await eventually("the app listens", () => listens(portOf("8788")), 60_000);
       const printed = await type(
         lines.map(({ command }) => withOther(command, ports)),
@@ -130,7 +130,7 @@ test(
     const ports = new Map(written.map((port, at) => [port, free[at] as number]));
     const dir = mkdtempSync(join(tmpdir(), "proconsul-readme-"));
     const environment = childEnvironment({ PATH: join(root, "node_modules/.bin") + delimiter + process.env.PATH });
-    // All of them are one group of processes, which ends as a whole.
+    // Use one process group, so that all of them can be stopped together.
     const shell = spawn("bash", ["-u"], {
       cwd: root,
       env: environment,

@@ -12,7 +12,7 @@ test(`a group under faults keeps Raft's promises and recovers, seeds ${first} to
     for (const [what, times] of Object.entries(playSeed(seed, 1500).counts)) counts[what] = (counts[what] ?? 0) + times;
   }
   if (count < 60) return;
-  // The run is worth something only if all of this happened.
+  // The run is meaningful only if it covered all of these.
   for (const what of [
     "crash",
     "freeze",

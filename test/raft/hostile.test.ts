@@ -1,5 +1,4 @@
-// What comes from the network may be late, doubled, or made by somebody who means no good. It is thrown away and counted; it
-// never throws, and never changes what is committed.
+// Late, duplicated and malicious messages are dropped and counted. They never throw or change committed entries.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { DropReason, Message, RaftInput } from "../../src/raft/types.ts";

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { Log } from "../../src/raft/log.ts";
 import type { Entry } from "../../src/raft/types.ts";
 
-/** A log after a base, of these terms; each entry holds `bytes` bytes. */
+/** A log with entries of these terms after `base`. Each entry has `bytes` bytes. */
 function logOf(base: { index: number; term: number }, terms: readonly number[], bytes = 10): Log {
   const entries = terms.map((term, i): Entry => ({
     index: base.index + 1 + i,

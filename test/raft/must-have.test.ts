@@ -1,5 +1,5 @@
-// What goes wrong in consensus groups when one thing is missing: each of these has happened somewhere. The scenes that need
-// several servers are transcripts (testdata/); what they show in the large is pinned here in the small.
+// Safeguards whose absence has caused real failures in consensus systems. These tests check each on one machine. The
+// multi-server scenarios are transcripts in testdata/.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { RaftEffect } from "../../src/raft/types.ts";
@@ -79,7 +79,7 @@ test("one thread of control (hashicorp/raft #695): an acknowledgement names the 
     ],
   );
   assert.equal(machine.raft.termAt(2), 3);
-  // What the first write made durable is no longer in the log: it counts for nothing.
+  // The first write's entries have been truncated, so they do not count as stable.
   assert.equal(machine.raft.stableIndex, 2);
 });
 
@@ -136,7 +136,7 @@ test("the lease counts from the beginning of the round, and only as long as a ma
   machine.from("b", ok(2, { round: 2 }));
   assert.equal(machine.raft.canReadLocally(electedMs + 49), true);
   assert.equal(machine.raft.canReadLocally(electedMs + 50), false);
-  // An answer to no round at all lengthens nothing.
+  // A reply that belongs to no round does not extend the lease.
   machine.from("c", ok(2, { round: 0 }));
   assert.equal(machine.raft.canReadLocally(electedMs + 50), false);
 });
@@ -185,7 +185,7 @@ test("read index (etcd #20418): an answer to an earlier round confirms no later 
     only(first, "read-ready").map((effect) => effect.refs),
     [[1]],
   );
-  // The second came while the round of the first was under way, so it has one of its own.
+  // The second read arrived during the first one's round, so it needs its own.
   assert.deepEqual(only(machine.from("c", ok(2, { round: 2 })), "read-ready"), []);
   assert.deepEqual(
     only(machine.from("c", ok(2, { round: 3 })), "read-ready").map((effect) => effect.refs),
@@ -310,7 +310,7 @@ test("amnesia: what a voter has lost counts no more for the commit", () => {
   machine.step({ type: "timeout" });
   assert.deepEqual(only(machine.from("b", refusal), "peer-lost-data"), [{ type: "peer-lost-data", peer: "b" }]);
   assert.deepEqual(committed(machine.write()), []);
-  // It is not given the log again, however often it says so.
+  // The log is not resent, however often the follower refuses.
   assert.deepEqual(
     sent(machine.from("b", { ...refusal, round: 2 }), "b").filter(
       (m) => m.type === "append-entries" && m.entries.length > 0,
@@ -347,7 +347,7 @@ test("overload: proposals are rejected when too much waits for commit, but one b
   assert.equal(only(machine.propose("x"), "accepted").length, 1);
   assert.equal(only(machine.propose("123456789"), "accepted").length, 1);
   assert.equal(only(machine.propose("x"), "rejected")[0]?.reason, "overloaded");
-  // A busy log never has nothing under way: what is larger than the limit would not be let in at all.
+  // A busy log always has entries in flight, so an entry above the limit would otherwise never be accepted.
   assert.equal(only(machine.propose("a text of more than ten bytes"), "accepted").length, 1);
   assert.equal(only(machine.propose("a text of more than ten bytes"), "rejected")[0]?.reason, "overloaded");
 });
@@ -371,7 +371,7 @@ test("a stalled process lets waiting messages in before it gives up on others", 
   assert.equal(machine.raft.role, "follower");
   machine.from("b", append({ round: 2 }));
   assert.ok(machine.raft.deadline! >= machine.now + 50);
-  // With nothing waiting it campaigns soon.
+  // If no message is queued, it campaigns soon.
   machine.now = machine.raft.deadline! + 500;
   machine.step({ type: "timeout" });
   assert.equal(machine.raft.deadline, machine.now + 10);

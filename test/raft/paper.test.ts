@@ -51,7 +51,7 @@ test("§3.4: a follower that hears no leader for an election timeout campaigns; 
   assert.equal(machine.raft.role, "follower");
   machine.now = machine.raft.deadline!;
   machine.step({ type: "timeout" });
-  // What came while it could not listen is let in first.
+  // It first allows time for messages that arrived while it could not listen.
   assert.deepEqual([machine.raft.role, machine.raft.deadline], ["follower", machine.now + 2]);
   machine.after(2);
   assert.equal(machine.raft.role, "pre-candidate");
@@ -220,7 +220,7 @@ test("§3.5: a follower commits what the leader says is committed, as far as it 
   const machine = new Machine();
   const effects = machine.from("b", append({ commit: 9, entries: commands(2, 2, 2) }));
   assert.deepEqual(committed(effects), [1, 2, 3]);
-  // A heartbeat vouches for what is up to its own place, not for what is after it.
+  // A heartbeat confirms the log only up to its own index.
   const other = new Machine({ terms: [1, 1, 1] });
   assert.deepEqual(committed(other.from("b", append({ commit: 3 }))), [1]);
 });
@@ -312,7 +312,7 @@ test("§3.8: a vote leaves when term and vote are durable, in one record", () =>
   const [persist] = only(effects, "persist");
   assert.deepEqual(persist?.hardState, { term: 2, vote: "b" });
   assert.deepEqual(persist?.then.length, 1);
-  // Asked again meanwhile, it still says nothing before.
+  // A repeated request also gets no reply until the vote is durable.
   assert.deepEqual(sent(machine.from("b", ask)), []);
   assert.equal(sent(machine.write()).length, 2);
 });

@@ -1,4 +1,5 @@
-// A witness (src/raft/witness.ts): it votes and holds the log, campaigns for those who ask only, and is spoken to when it is needed.
+// A witness (src/raft/witness.ts) votes and stores the log. It campaigns only on request, and is contacted only when
+// needed.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { applyChange, decodeConfiguration, encodeConfiguration } from "../../src/raft/configuration.ts";
@@ -19,7 +20,7 @@ const asked = (fields: Partial<RequestVote>): RequestVote => ({
   ...fields,
 });
 
-/** The leader `a`, which both others have answered, and whose first heartbeat is due. */
+/** The leader `a`, after both others have replied and with its first heartbeat due. */
 function leader(): Machine {
   const a = new Machine({ configuration });
   a.lead("b", "w");
@@ -65,7 +66,7 @@ test("who asks for its vote with an older log has it campaign, with a pre-vote f
     { type: "vote-response", term: 2, preVote: true, granted: false },
     asked({ term: 3, lastIndex: 3, lastTerm: 2 }),
   ]);
-  // Nobody answers: it is done, until it is asked again.
+  // Without replies, it stops campaigning until it is asked again.
   w.now = w.raft.deadline!;
   w.step({ type: "timeout" });
   assert.equal(w.raft.role, "follower");
@@ -142,7 +143,7 @@ test("a leader whose other servers answer leaves the witness in peace, but for w
   for (let i = 0; i < 100; i += 1) told += heartbeat(a, true).length;
   assert.equal(told, 1);
   a.from("w", ok(3, { round: a.raft.term }));
-  // Then it has everything: it is only asked whether it is still there.
+  // Once it has caught up, it gets only occasional liveness checks.
   told = 0;
   for (let i = 0; i < 6010; i += 1) told += heartbeat(a, true).length;
   assert.equal(told, 1);

@@ -1,4 +1,4 @@
-// A data directory that version 0.1.0 wrote opens whole, and goes on to be one that version 0.1.0 can open.
+// This version must load all of a data directory from 0.1.0, and leave it readable by 0.1.0.
 import assert from "node:assert/strict";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -20,7 +20,7 @@ for (const runtime of RUNTIMES)
       writeFileSync(join(dataDir, name), Buffer.from(content, "base64"));
     }
     try {
-      // Today's version, and back.
+      // Upgrade, then downgrade.
       for (const tool of [undefined, releasedTool()]) {
         const agent = await launchAgent({ runtime, dataDir, config: RECORDED_CONFIG, ...(tool && { tool }) });
         try {

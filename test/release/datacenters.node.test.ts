@@ -56,7 +56,7 @@ for (const [name, tools] of [
         assert.equal((await from.send("PUT", `/v1/kv/from-${from.name}?dc=${to}`, "x")).text, "true");
         assert.equal((await from.send("GET", `/v1/kv/from-${from.name}?dc=${to}&raw`)).text, "x");
       }
-      // A secondary sends its configuration entries to the primary, and gets all that there are.
+      // A secondary forwards configuration writes to the primary, and replicates all entries from it.
       const entry = JSON.stringify({ Kind: "service-defaults", Name: "web", Protocol: "http" });
       assert.equal((await dc2.send("PUT", "/v1/config", entry)).text, "true");
       for (const server of [dc1, dc2]) await until(server, "/v1/config/service-defaults/web", /"Protocol": ?"http"/);

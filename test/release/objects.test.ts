@@ -1,5 +1,5 @@
-// A deployed Worker is upgraded under its data: what version 0.1.0 has written into the tables of its objects is all there, as that version
-// showed it. The objects and the Worker in front run in this process, on the recorded tables, at the hour of the recording.
+// Upgrading a Worker must preserve all data that version 0.1.0 wrote to its objects, and give the same answers. The
+// Worker and its objects run in this process on the recorded tables, with the clock set to the recording time.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { CheckerObject } from "../../runtimes/cloudflare/checker/checker-object.ts";
@@ -18,7 +18,7 @@ const { fetch: network } = globalThis;
 before(() => {
   const ago = now() - recording.atMs;
   Date.now = () => now() - ago;
-  // What was checked is well, and nobody else is asked.
+  // All HTTP checks pass, and no real request is sent.
   globalThis.fetch = () => Promise.resolve(new Response("well"));
 });
 after(() => {

@@ -41,7 +41,7 @@ test("release: random commands come to the same results, state and snapshot in v
       `seed ${seed}: the snapshot`,
     );
     assert.deepEqual(encode(own.mark()), released.encode(theirs.mark()), `seed ${seed}: what stands beside the tables`);
-    // Each goes on with what the other has written.
+    // Each version continues from the other's snapshot.
     theirs = released.StateStore.restore(records.map((record) => released.decode(record) as never));
     own = StateStore.restore(records.map((record) => decode(record) as never));
     assert.equal(own.hash(), theirs.hash());

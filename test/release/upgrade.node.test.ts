@@ -1,4 +1,5 @@
-// A datacenter of the released version is upgraded one agent at a time, and two of its servers go back, while clients write at every agent.
+// Upgrades a datacenter from the released version one agent at a time, then downgrades two servers. Clients write to
+// every agent throughout.
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
@@ -10,13 +11,13 @@ import { toolFile } from "../support/built.ts";
 import { releasedTool } from "./released.ts";
 
 /**
- * The longest time in which one agent may acknowledge no write. A change of leader takes about a second; this leaves room for a machine that
- * is busy with other tests, and is less than the 15 s after which a call between agents that do not understand each other is given up.
+ * The longest allowed gap between an agent's acknowledged writes. A leader change takes about a second, and the rest
+ * allows for a busy machine. It stays below the 15 s timeout that a call between incompatible agents would hit.
  */
 const GAP_MAX_MS = 12_000;
 const PAUSE_MS = 10;
 
-/** Appends numbers to keys of its own at one agent, each key once, and remembers which were acknowledged. */
+/** Writes numbered keys to one agent, each once, and records which were acknowledged. */
 class Writer {
   readonly name: string;
   readonly acknowledged: string[] = [];
@@ -24,7 +25,7 @@ class Writer {
   #isOver = false;
   readonly #port: number;
   #ended: Promise<void> = Promise.resolve();
-  /** The agent itself is down: the time does not count. */
+  /** Set while the agent itself is down, so that the gap does not count. */
   isPaused = false;
 
   constructor({ name, httpPort }: ServerProcess) {
@@ -122,7 +123,7 @@ test("release: servers and a client of the released version are upgraded one by 
     await answers(client);
     for (const writer of writers) writer.start();
     for (const agent of agents) await replace(agent, toolFile());
-    // The leader last, so that each kind of leader has followers of the other.
+    // The leader goes last, so that each version leads followers of the other.
     const leader = await group.leader();
     const back = [...group.servers].filter((server) => server !== leader).slice(0, 1);
     for (const server of [...back, leader]) await replace(server, released);

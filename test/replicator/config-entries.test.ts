@@ -1,4 +1,4 @@
-// What a secondary writes to have the primary's configuration entries: a table of differences, and its bounds.
+// The writes with which a secondary copies the primary's configuration entries, and their size limits.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type EntriesBatch, entriesBatch } from "../../src/replicator/config-entries.ts";

@@ -1,10 +1,10 @@
-// Which word about the primary is believed: a table.
+// Table-driven tests of which claims about the primary are accepted.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { primaryBatch } from "../../src/replicator/primary.ts";
 import type { Primary } from "../../src/types/records.ts";
 
-/** Moved by the datacenter `From`. */
+/** `From` is the datacenter that moved the primary. */
 const primary = (Datacenter: string, Epoch: number, Family = "dc1", From = "dc1"): Primary => ({
   Datacenter,
   Epoch,
@@ -14,7 +14,7 @@ const primary = (Datacenter: string, Epoch: number, Family = "dc1", From = "dc1"
 
 interface Row {
   title: string;
-  /** Who hears it, and what it knows. */
+  /** The receiving datacenter, and what it already knows. */
   here: string;
   known: Primary;
   from: string;

@@ -1,4 +1,4 @@
-// The machine alone: transcripts of what it does when its source answers, fails, is silent, or has more.
+// Transcripts of the replicator machine, with a source that answers, fails, hangs or has more data.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Kind, Plan, Problem } from "../../src/replicator/kind.ts";
@@ -7,7 +7,7 @@ import { Random } from "../../src/util/random.ts";
 
 const TIMINGS: ReplicatorTimings = { retryMinMs: 100, retryMaxMs: 1000, paceMs: 50, answerMs: 5000 };
 
-/** Numbers that the source has and that are copied two at a time. */
+/** Replicates the source's numbers, two at a time. */
 class Numbers implements Kind<number, readonly number[], readonly number[]> {
   readonly here: number[] = [];
   index = 0;
@@ -58,7 +58,7 @@ class Play {
   fail(reason: string): this {
     return this.step({ type: "failed", call: this.call, reason });
   }
-  /** Time passes until it wants a step. */
+  /** Advances to the machine's next deadline. */
   wait(): this {
     const { deadline } = this.machine;
     assert.ok(deadline !== null, "it wants a step at some time");
@@ -140,7 +140,7 @@ test("a replicator: an answer that never comes counts as a failure, and is dropp
 
 test("a replicator: a write that fails has it read anew where it stands", () => {
   const play = new Play().step({ type: "start" }).answer(1, 2, 3);
-  // It was written after all; only the word of it got lost.
+  // The write succeeded, but its acknowledgement was lost.
   play.kind.here.push(1, 2);
   play.fail("outcome unknown").wait().answer(1, 2, 3);
   assert.deepEqual(play.take(), [

@@ -1,4 +1,4 @@
-// What is kept of answers, and for how long.
+// Which answers are cached, and for how long.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { AnswerCache } from "../../src/rpc/answer-cache.ts";
@@ -9,18 +9,18 @@ import { VirtualTime } from "../agent/local-fixture.ts";
 const HOUR_MS = 3_600_000;
 const NOW: QueryOptions = { consistency: "default", index: 0, waitMs: 0 };
 
-/** Servers whose answer is how often they were asked, and a cache in front of them. */
+/** A cache in front of fake servers, which answer with their request count. */
 class Setting {
   readonly time = new VirtualTime();
   readonly cache: AnswerCache;
-  /** Every question that came to the servers: its name and index. */
+  /** The name and index of every query that reached the servers. */
   readonly asked: string[] = [];
   error: OperationalError | null = null;
   /** How many records an answer has. */
   records = 1;
-  /** How long the servers take to answer what does not wait. */
+  /** The servers' latency for non-blocking queries. */
   slownessMs = 0;
-  /** Breaks off what waits at the servers. */
+  /** Callbacks that fail the blocked queries. */
   readonly #waiting = new Set<(error: OperationalError) => void>();
 
   constructor(canFollow = true) {
@@ -53,13 +53,13 @@ class Setting {
     return this.cache.ask({ key, datacenter: "", isSimple, ask }, { ...NOW, ...options });
   }
 
-  /** The servers are gone. */
+  /** Simulates the loss of all servers. */
   fail(): void {
     this.error = gone;
     for (const reject of this.#waiting) reject(gone);
   }
 
-  /** Whether it was asked for anew: the age of a kept answer in seconds, "new", or the error. */
+  /** Returns a cached answer's age in seconds, "new" for a fresh answer, or the error. */
   async told(key: string, cache?: CacheUse, isSimple = false): Promise<string | number> {
     let told: string | number = "nothing";
     const answer = Promise.resolve(this.ask(key, cache === undefined ? {} : { cache }, isSimple));
@@ -130,7 +130,7 @@ test("answer cache: what nobody asks for any more is not followed, and goes afte
   assert.ok(asked <= 5, `${asked} questions`);
   await setting.time.advance(HOUR_MS);
   assert.equal(setting.asked.length, asked);
-  // Still known when nobody else has an answer, then at once.
+  // The cached answer is still used if the servers fail, and without delay from then on.
   setting.error = gone;
   const age = await setting.told("a");
   assert.ok(typeof age === "number" && age > 6000, `${age}`);
@@ -182,7 +182,7 @@ test("answer cache: servers that take long have until the resolver's patience en
   setting.fail();
   await setting.time.advance(0);
   setting.error = null;
-  // Who gave none the last time is not waited for so long.
+  // Servers that did not answer last time get a shorter wait.
   ageMs = undefined;
   void Promise.resolve(setting.ask("a")).then((answer) => (ageMs = answer.ageMs));
   await setting.time.advance(600);

@@ -1,4 +1,4 @@
-// The servers of another datacenter: what the WAN pool says of them is old news beside what they say themselves.
+// For servers in another datacenter, their own replies take precedence over what the WAN pool reports.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Timers } from "../../src/host/timers.ts";
@@ -69,7 +69,7 @@ test("datacenter servers: that one was silent before says nothing of a request t
   const { servers, state } = makeServers([server("s1", true)], () => false);
   const peer = (await servers.choose()) as Peer;
   servers.failed(peer, "connection refused");
-  // Its time is over: it is asked again.
+  // Its backoff has expired, so it is tried again.
   state.nowMs = 40_000;
   assert.equal((await servers.choose()).id, "s1");
   assert.equal(servers.lost(peer, 40_000), null);

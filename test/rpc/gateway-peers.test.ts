@@ -1,4 +1,4 @@
-// What a call to a gateway gives for each thing that may happen to a web request.
+// The result of a gateway call for each possible outcome of its HTTP request.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Timers } from "../../src/host/timers.ts";
@@ -39,7 +39,7 @@ test("gateway peers: a call is a POST with the token, bytes there and back; othe
   assert.equal(request?.method, "POST");
   assert.equal(request?.headers.get("authorization"), "Bearer secret");
   assert.deepEqual(await peers.call("10.0.0.1:8300", "/p", Uint8Array.of(), 1000), Uint8Array.of(9));
-  // An address that no file names gets no token, and no web request.
+  // An address that is not configured gets neither a token nor an HTTP request.
   await peers.call("https://other.example", "/p", Uint8Array.of(), 1000);
   assert.deepEqual(others, ["10.0.0.1:8300", "https://other.example"]);
   assert.equal(timers.pending, 0);

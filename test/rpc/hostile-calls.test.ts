@@ -1,6 +1,6 @@
-// What comes in by the peer door may be anything: noise, halves of calls, right calls with one byte or one field made wrong. The
-// agent answers each, with an error where it cannot do better, and goes on: no call is called a bug in its log, nothing it
-// keeps grows without bound, and prototypes stay as they are.
+// Calls from other agents may contain anything: noise, truncated calls, or valid calls with one corrupt byte or field.
+// The agent must reply to each, with an error if necessary, and keep running. It must log no bug, keep its memory
+// bounded, and leave prototypes unchanged.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { encodeBatch, encodeMessage } from "../../src/codec/raft-message.ts";
@@ -60,7 +60,7 @@ function call(path: string, body: Uint8Array, from = "22222222-2222-2222-2222-22
   return concat([encodeRequestHead({ datacenter: "dc1", from, address: "10.0.0.2:8300", to: "", path }), body]);
 }
 
-/** Every value that is not what it should be, one field at a time. */
+/** Invalid values, which are tried in one field at a time. */
 const WRONG: readonly unknown[] = [null, true, -1, 1.5, 2 ** 60, "", "x", [], [null], {}, new Uint8Array(3)];
 function variants(right: Record<string, unknown>): Record<string, unknown>[] {
   return Object.keys(right).flatMap((key) => [
@@ -69,7 +69,7 @@ function variants(right: Record<string, unknown>): Record<string, unknown>[] {
   ]);
 }
 
-/** @param argumentsToo when the arguments of an endpoint are wrong too, what it makes of them may be called a bug. */
+/** @param argumentsToo allows logged bugs, for tests that also corrupt an endpoint's arguments. */
 async function withAgent(body: (agent: TestAgent) => Promise<void>, argumentsToo = false): Promise<void> {
   const agent = await startTestAgent();
   try {
@@ -81,7 +81,7 @@ async function withAgent(body: (agent: TestAgent) => Promise<void>, argumentsToo
         bugs.map(({ fields }) => (fields?.error as Error | undefined)?.stack),
         [],
       );
-    // What one part of a call did must not end the agent.
+    // No call may stop the agent.
     assert.equal(agent.stopped, null);
     assert.equal(({} as Record<string, unknown>).polluted, undefined);
     // It still does its work.
@@ -91,7 +91,7 @@ async function withAgent(body: (agent: TestAgent) => Promise<void>, argumentsToo
   }
 }
 
-/** The code of the error that the agent answers with; null for an answer. Time passes where it waits. */
+/** Returns the error code of the agent's reply, or null on success. */
 async function answer(agent: TestAgent, path: string, bytes: Uint8Array): Promise<string | null> {
   const reply = agent.running.peer(path, bytes, "203.0.113.9");
   await agent.settle();
@@ -138,7 +138,7 @@ for (const [path, right] of [
   test(`hostile calls: ${path} with a field that is another thing is refused or answered`, async () => {
     await withAgent(async (agent) => {
       for (const value of [...WRONG, ...variants(right)])
-        // Arguments are what the endpoint makes of them.
+        // Skip invalid arguments, which each endpoint handles itself.
         if (path !== CALL || (value as typeof query | null)?.args === query.args || typeof value !== "object")
           await answer(agent, path, call(path, encode(value)));
       if (path === CALL)

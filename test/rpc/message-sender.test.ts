@@ -1,4 +1,4 @@
-// Which of Raft's messages to another server wait for which.
+// Which Raft messages to a server must wait for earlier ones.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { decodeBatch, encodeBatch } from "../../src/codec/raft-message.ts";

@@ -1,4 +1,4 @@
-// The door of requests of an agent, on virtual time.
+// An agent's request routing, on virtual time.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { catalogNode } from "../../src/endpoint/catalog.ts";

@@ -1,4 +1,4 @@
-// A server's way to other datacenters, on virtual time.
+// A server's routing to other datacenters, on virtual time.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { PING_PATH } from "../../src/rpc/call.ts";

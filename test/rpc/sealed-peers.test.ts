@@ -27,7 +27,7 @@ function pair(): { network: Network; a: SealedAgent; b: SealedAgent } {
   return { network, a: new SealedAgent(network, "a"), b: new SealedAgent(network, "b") };
 }
 
-/** A call that came through, with the bytes that were on the wire. */
+/** Makes one successful call, and returns its bytes from the wire. */
 async function acquainted(): Promise<{ network: Network; a: SealedAgent; b: SealedAgent; sent: Uint8Array }> {
   const { network, a, b } = pair();
   await a.peers.call("b", PATH, BODY, TIMEOUT_MS);
@@ -269,7 +269,7 @@ test("sealed: keys that change while agents speak lose no call, and who has anot
   };
   const steps: [SealedAgent, Uint8Array[]][] = [
     [a, [OTHER_KEY, KEY]],
-    // One uses the new key before the other has it: it goes on with the old one there.
+    // One agent switches to the new key before the other has it, and falls back to the old key for that peer.
     [a, [KEY, OTHER_KEY]],
     [b, [OTHER_KEY, KEY]],
     [b, [KEY, OTHER_KEY]],
@@ -282,7 +282,7 @@ test("sealed: keys that change while agents speak lose no call, and who has anot
     await speak();
   }
   assert.equal(a.handled.length, steps.length + 1);
-  // A call that was under way when its key was taken away is answered; a notice, which anybody may write, has no second try.
+  // A call in flight is still answered if its key is removed. A notice can be forged, so it never causes a retry.
   a.seal.setKeys([KEY, OTHER_KEY]);
   await speak();
   network.onReply = (reply) => (b.seal.setKeys([OTHER_KEY]), reply);

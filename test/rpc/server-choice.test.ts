@@ -14,7 +14,7 @@ const server = (id: string, distanceMs: number | null = null, isAlive = true): K
   distanceMs,
 });
 
-/** Servers with a clock, and those of them that answer a ping. */
+/** A set of servers, a clock, and the subset that answers pings. */
 function make(known: KnownServer[], seed = 1) {
   const clock = { now: 0 };
   const answering = new Set<string>();
@@ -65,7 +65,7 @@ test("servers of a datacenter: when none answers each is pinged, once in a while
   await assert.rejects(Promise.resolve(servers.choose()));
   assert.equal(pings.length, 2, "they are not pinged again at once");
   clock.now += 2001;
-  // The pool still holds it for failed.
+  // The pool still considers it failed.
   answering.add("b");
   assert.equal((await servers.choose()).id, "b");
   assert.equal((await servers.choose()).id, "b");

@@ -1,4 +1,4 @@
-// The servers that a client agent knows: it stays with one, moves when that fails, and spreads with others like it.
+// A client agent sticks to one server, and switches when it fails. Different client agents spread across the servers.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Timers } from "../../src/host/timers.ts";
@@ -14,7 +14,7 @@ interface Clock {
   wakeAtMs: number | null;
 }
 
-/** @param ping answers, or does not. */
+/** @param ping simulates a ping, which may fail. */
 function makeList(seed: number, now: Clock = { ms: 0, wakeAtMs: null }, ping: () => Promise<void> = async () => {}) {
   const timers = new Timers({
     now: () => now.ms,

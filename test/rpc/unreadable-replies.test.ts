@@ -1,5 +1,5 @@
-// A reply that cannot be read says nothing about what was done: never that the request was at fault, never that it may be sent
-// again. A call that cannot be read was not carried out.
+// An unreadable reply means that the outcome is unknown. It must not be reported as a bad request or as safe to retry.
+// An unreadable call was not carried out.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { encode } from "../../src/codec/value.ts";

@@ -1,4 +1,4 @@
-// Checks of `localhost` while names are not resolved: Node looks up two at a time, and DNS servers may be silent.
+// Checks of `localhost` must work while name resolution hangs. Node runs two lookups at a time, and DNS may not reply.
 import assert from "node:assert/strict";
 import dns from "node:dns";
 import { createServer } from "node:http";

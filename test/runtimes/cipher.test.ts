@@ -1,5 +1,5 @@
-// The platform's AES-256-GCM on each runtime, by the vectors of the GCM specification (McGrew and Viega, test cases 14 and 16),
-// and its two ways, at once and later, against each other.
+// Tests each runtime's AES-256-GCM with vectors from the GCM specification (McGrew and Viega, test cases 14 and 16).
+// Also compares the synchronous and asynchronous implementations.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { cipher } from "../../runtimes/node/cipher.ts";

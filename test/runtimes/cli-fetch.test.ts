@@ -1,4 +1,4 @@
-// The command line's way to an agent, and through what stands before one. Passes on Node, Bun and Deno.
+// The command line's connection to an agent, directly or through a proxy. Passes on Node, Bun and Deno.
 import assert from "node:assert/strict";
 import { createServer } from "node:http";
 import { after, before, test } from "node:test";

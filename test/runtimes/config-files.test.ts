@@ -1,4 +1,4 @@
-// Files as people save them, read by the agent and by `validate`: both must give the same.
+// The agent and `validate` must agree on real-world configuration files.
 import assert from "node:assert/strict";
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -15,7 +15,7 @@ after(() => rmSync(folder, { recursive: true, force: true }));
 
 const io = nodeCliIo([], { version: "", revision: "", buildDate: "" }, () => Promise.resolve(0));
 
-/** The services' owners, or what is wrong, as the agent and as `validate` have it. */
+/** Reads a file as both the agent and `validate` do. Returns the services' owners, or the error. */
 async function read(path: string, ...words: string[]): Promise<string> {
   const flags = parseAgentFlags([`-config-file=${join(folder, path)}`, "-bind=127.0.0.1", ...words]);
   assert.ok(!("error" in flags));

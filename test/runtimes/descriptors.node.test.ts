@@ -1,4 +1,4 @@
-// An agent that may open few files, and more clients than it has room for.
+// An agent with a low file descriptor limit and too many clients.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { RUNTIMES, startAgentProcess, toolCommand } from "../conformance/agent-process.ts";
@@ -26,9 +26,9 @@ for (const runtime of RUNTIMES) {
       }
       await eventually("it refuses some", () => /Too many open files: refused/.test(agent.log()));
       assert.ok(clients.some(({ closed }) => !closed));
-      // What reads its own memory, which takes a descriptor.
+      // This route reads the process's memory usage, which needs a descriptor.
       kept.write(request("/v1/agent/metrics"));
-      // Bun cannot tell who was there before.
+      // Bun cannot distinguish existing connections from new ones.
       assert.equal((await kept.next())?.status, runtime === "bun" ? 503 : 200);
       for (const client of clients) client.close();
       await eventually("it takes new clients", async () => {

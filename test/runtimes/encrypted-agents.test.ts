@@ -36,7 +36,7 @@ class Real {
     this.name = name;
   }
 
-  /** Listens for servers and for gossip, before there is anybody to answer. */
+  /** Opens the server and gossip ports before the agent starts. */
   async listen(): Promise<Ports> {
     const answer = (path: string, bytes: Uint8Array, from: string): Promise<Uint8Array> =>
       this.#running?.peer(path, bytes, from) ?? Promise.reject(new Error("not started"));

@@ -1,4 +1,4 @@
-// What an agent says to who starts it for the first time without what it needs.
+// The messages that an agent prints when something is missing at its first start.
 import assert from "node:assert/strict";
 import { spawn, spawnSync } from "node:child_process";
 import { test } from "node:test";

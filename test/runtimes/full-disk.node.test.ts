@@ -1,4 +1,4 @@
-// A server whose disk is full before it starts: a small file system in memory stands for the disk.
+// A server whose disk is full before it starts. A small in-memory file system acts as the disk.
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { appendFileSync, rmSync } from "node:fs";

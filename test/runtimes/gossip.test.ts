@@ -1,4 +1,4 @@
-// Gossip by real sockets: the listener of a pool, the client that keeps few connections, and pools that find each other.
+// Gossip over real sockets: the listener, the client and its connection limit, and joining pools.
 import assert from "node:assert/strict";
 import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
 import { test } from "node:test";
@@ -137,7 +137,7 @@ test("gossip calls: no answer in time is a timeout", async () => {
   );
 });
 
-/** A server that plays with its clients. */
+/** Runs a raw TCP server that the test scripts. */
 async function withServer(serve: (socket: Socket) => void, body: (address: string) => Promise<void>): Promise<void> {
   const open = new Set<Socket>();
   const server: Server = createServer((socket) => {

@@ -30,7 +30,7 @@ async function listening(server: Server | ReturnType<typeof createTlsServer>): P
   return (server.address() as AddressInfo).port;
 }
 
-/** Says what it was sent, redirects, or does as the path says. */
+/** Echoes the request, redirects, or acts as the path specifies. */
 function serve(request: IncomingMessage, response: ServerResponse): void {
   const chunks: Uint8Array[] = [];
   request.on("data", (chunk: Uint8Array) => chunks.push(chunk));
@@ -73,7 +73,7 @@ const asked = (path: string, more: Partial<HttpProbeRequest> = {}): HttpProbeReq
   ...more,
 });
 
-/** The whole answer. */
+/** Sends a request and reads the whole reply. */
 async function ask(
   path: string,
   more: Partial<HttpProbeRequest> = {},

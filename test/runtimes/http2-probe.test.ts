@@ -17,7 +17,7 @@ const verify = { tlsServerName: "", tlsSkipVerify: false };
 let servers: ChildProcess;
 let plain = 0;
 let secure = 0;
-/** Takes connections and never says a word. */
+/** Accepts connections but never replies. */
 let deaf: Server;
 
 before(async () => {

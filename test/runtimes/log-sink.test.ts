@@ -16,7 +16,7 @@ test("log_rotate_max_files: as many old files are kept as it says, and no fewer 
     for (let i = 0; i < 7; i++) {
       sink.report({ type: "log", level: "info", module: "test", message: `line ${i}` });
       counts.push((await readdir(dir)).length - 1);
-      // Files are named by the millisecond.
+      // File names have millisecond resolution.
       await setTimeout(2);
     }
     assert.deepEqual(counts, [0, 1, 2, 3, 4, 4, 4]);
@@ -36,7 +36,7 @@ test("log_file: one that somebody has deleted is made anew when it is rotated, a
     say("one");
     await rm(path);
     say("two");
-    // It gets the number that was closed last.
+    // This reuses the descriptor number that was just closed.
     descriptor = openSync(other, "w");
     assert.match(await readFile(path, "utf8"), /two/);
     say("three");

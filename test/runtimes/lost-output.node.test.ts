@@ -1,4 +1,4 @@
-// An agent whose standard output takes nothing more: a file on a full disk, a terminal that was closed.
+// An agent that can no longer write to stdout, because the disk is full or the terminal was closed.
 import assert from "node:assert/strict";
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -7,7 +7,7 @@ import { RUNTIMES, startAgentProcess, toolCommand } from "../conformance/agent-p
 import { eventually, temporaryDir } from "../support/process.ts";
 
 const FULL = "/dev/full";
-/** Runs a command in a terminal of its own, which is gone when it ends (util-linux). */
+/** Runs a command in its own terminal, which closes when `script` exits (util-linux). */
 const SCRIPT = "/usr/bin/script";
 
 for (const runtime of RUNTIMES) {

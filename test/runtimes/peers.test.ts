@@ -184,7 +184,7 @@ test("peers: what is none of its paths is not found there", async () => {
 const nothing = new Uint8Array(0);
 type TestPeers = ReturnType<typeof httpPeers>;
 
-/** Calls until the stream is open on which the next call will go. */
+/** Keeps calling until a stream is open for the next call. */
 async function untilOpen(peers: TestPeers, address: string, path = "/rpc/1/call", count = 1): Promise<void> {
   const until = performance.now() + TIMEOUT_MS;
   while (peers.open < count) {
@@ -347,7 +347,7 @@ for (const [what, bytes] of BROKEN) {
           socket.on("close", () => resolve());
           socket.on("end", () => resolve());
           socket.on("data", (data: Uint8Array) => {
-            // The head of the answer has come; its last chunk ends the answer as well as the connection's end does.
+            // After the headers, either the last chunk or a closed connection ends the reply.
             if (isSent && /(?:^|\n)0\r\n\r\n$/.test(new TextDecoder("latin1").decode(data))) resolve();
             if (!isSent) socket.write(bytes, "latin1");
             isSent = true;

@@ -1,4 +1,4 @@
-// The file that names the process is there as long as the process, so that nobody signals another one by it.
+// The pid file must not outlive the process, or it could be used to signal an unrelated one.
 import assert from "node:assert/strict";
 import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

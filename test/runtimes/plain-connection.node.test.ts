@@ -1,4 +1,4 @@
-// What is read straight off a connection, and what is handed on to node:http, are answered alike and in order.
+// Requests parsed directly from the socket and those passed to node:http must get the same replies, in order.
 import assert from "node:assert/strict";
 import { connect } from "node:net";
 import { buffer } from "node:stream/consumers";
@@ -27,7 +27,7 @@ async function answer(request: HttpRequest): Promise<Reply> {
     await new Promise<void>((resolve) => {
       half = resolve;
     });
-  // A stream that is there only when its reader has gone.
+  // A stream that is returned only after its reader has disconnected.
   if (request.target === "/late") {
     await new Promise<void>((resolve) => void request.onGone(resolve));
     return reply(200, [], new ReadableStream({ cancel: drop }));

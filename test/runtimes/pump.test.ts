@@ -5,7 +5,7 @@ import { pump } from "../../runtimes/node/stream-body.ts";
 
 test("pump: a body is cancelled whose client went away while a piece of it came", async () => {
   let isCancelled = false;
-  // What is destroyed says "close" only once its handle is closed: here, never.
+  // A destroyed stream emits "close" only after its handle closes, which never happens here.
   const client = new Writable({ destroy: () => {} });
   const body = new ReadableStream<Uint8Array>({
     pull(controller) {

@@ -1,4 +1,4 @@
-// Bytes above ASCII on their way to node:http: those of targets are encoded, and no others.
+// Non-ASCII bytes are percent-encoded before they reach node:http, but only in request targets.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { listenNodeHttp } from "../../runtimes/node/http.ts";
@@ -7,7 +7,7 @@ import { jsonReply } from "../../src/http/reply.ts";
 import { RawConnection, requestBytes } from "../support/raw-http.ts";
 
 const CHUNKED = "Host: h\r\nTransfer-Encoding: chunked\r\n\r\n";
-/** What is sent, and what comes out when it is not the same. */
+/** Each input, and its output if that differs. */
 const REQUESTS: readonly (readonly [sent: string, encoded?: string])[] = [
   ["GET /\xc3\xa9?a=\xc3\xa9 HTTP/1.1\r\nX: \xc3\xa9\r\n\r\n", "GET /%c3%a9?a=%c3%a9 HTTP/1.1\r\nX: \xc3\xa9\r\n\r\n"],
   [requestBytes("PUT", "/a", "\xc3\xa9\r\n\r\nGET /\xc3\xa9 HTTP/1.1\r\n\r\n")],
@@ -38,7 +38,7 @@ test("what cannot be told to be a request line goes on as it is", () => {
   }
 });
 
-// Bun's agents have no use for its node:http, which reads past the stream.
+// Bun's node:http bypasses the stream, and agents on Bun do not use it.
 test("node:http takes such targets, on a connection that stays", { skip: "Bun" in globalThis }, async () => {
   const listener = await listenNodeHttp(({ target }) => jsonReply(`"${target}"`), {
     address: "127.0.0.1",

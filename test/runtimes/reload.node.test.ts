@@ -1,4 +1,4 @@
-// SIGHUP has an agent read its files again: what is wrong with them is said, and it goes on.
+// SIGHUP reloads the configuration. If it is invalid, the agent logs the errors and keeps running.
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";

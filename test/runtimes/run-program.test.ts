@@ -1,4 +1,4 @@
-// Programs by `node:child_process`. Passes on Node, Bun and Deno.
+// Runs programs with `node:child_process`. Passes on Node, Bun and Deno.
 import assert from "node:assert/strict";
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -12,23 +12,23 @@ import { text, utf8 } from "../../src/util/bytes.ts";
 const folder = mkdtempSync(join(tmpdir(), "run-program-"));
 after(() => rmSync(folder, { recursive: true }));
 
-/** Far longer than any of these takes: a run that needs it has hung. */
+/** So generous that only a hung program reaches it. */
 const LONG_MS = 20_000;
 
 const sh = (script: string, options: Partial<ExecOptions> = {}): Promise<ExecResult> =>
   runProgram(["/bin/sh", "-c", script], { timeoutMs: LONG_MS, outputBytes: 4096, ...options });
 
-/** Waits until `holds`; the test's own time limit is what ends it otherwise. */
+/** Polls until `holds` is true, or the test times out. */
 async function until(holds: () => boolean): Promise<void> {
   while (!holds()) await new Promise((resolve) => setTimeout(resolve, 5));
 }
 
-/** The process of a pid that a script wrote to a file: whether it is still there. */
+/** True if the process whose pid is in the file is still running. */
 function isRunning(pidFile: string): boolean {
   const pid = readFileSync(pidFile, "utf8").trim();
   try {
     process.kill(Number(pid), 0);
-    // A zombie that nobody has waited for runs no more; only Linux tells which one is.
+    // A zombie does not count as running. Only Linux lets us detect one.
     const stat = `/proc/${pid}/stat`;
     return !existsSync(stat) || !/\) Z /.test(readFileSync(stat, "utf8"));
   } catch {

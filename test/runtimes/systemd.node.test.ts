@@ -1,5 +1,5 @@
-// Under a unit as Consul's (Type=notify, and so NotifyAccess=main): systemd hears from the main process that the API answers. Where
-// nothing can be sent, the log says what to write into the unit.
+// Under a unit like Consul's (Type=notify, which implies NotifyAccess=main), the main process must notify systemd when
+// the API is ready. If it cannot, the log says what to add to the unit.
 import assert from "node:assert/strict";
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";

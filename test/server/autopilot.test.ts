@@ -5,7 +5,7 @@ import { Timers } from "../../src/host/timers.ts";
 import type { Raft } from "../../src/raft/raft.ts";
 import { HealthMonitor, type ServerMember } from "../../src/server/group/server-health.ts";
 
-/** A leader `a` with voters `b` and `c`, as its Raft machine and the pool see them; a test turns what it likes. */
+/** A leader `a` with voters `b` and `c`, as its Raft machine and the pool see them. Tests can change any field. */
 class Group {
   nowMs = 0;
   woken: number | null = null;
@@ -51,7 +51,7 @@ class Group {
     this.autopilot.changed();
   }
 
-  /** Lets the servers be heard and time pass. */
+  /** Advances time and records contact with these servers. */
   pass(ms: number, heard: readonly string[] = ["b", "c"]): void {
     this.nowMs += ms;
     for (const id of heard) this.heardMs.set(id, this.nowMs);
@@ -63,7 +63,7 @@ class Group {
   }
 }
 
-/** What the group's leader says of itself. */
+/** The leader's Raft state. */
 function raftOf(group: Group): Raft {
   return {
     id: "a",
@@ -125,7 +125,7 @@ test("a full disk: its server is not healthy, the leader nor one that is heard a
   group.lastIndex += 10;
   group.match.set("b", group.lastIndex);
   for (let i = 0; i < 4; i++) {
-    // Who is slow stores something each time.
+    // The slow server still makes progress in each round.
     if (i > 0) group.match.set("b", (group.lastIndex += 10) - 1);
     group.pass(2000);
   }

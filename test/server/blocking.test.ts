@@ -164,7 +164,7 @@ test("an answer is shared until what it shows changes, and never afterwards", as
   assert.equal((await agent.fetch("GET", "/v1/kv/a?raw")).text, "2");
 });
 
-/** Has `count` queries wait for a service, changes it, and gives how many still wait after that turn of the event loop. */
+/** Blocks `count` queries on a service and changes it. Returns how many still wait after one event loop turn. */
 async function leftAfterOneTurn(count: number, parameters: string): Promise<number> {
   const register = (Port: number): Promise<unknown> =>
     agent.fetch("PUT", "/v1/catalog/register", { Node: "x", Address: "10.0.0.1", Service: { Service: "web", Port } });

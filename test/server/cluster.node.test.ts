@@ -382,7 +382,7 @@ test("cluster: a single server whose node id was lost leads on under the new one
       assert.equal(refused.status, 500);
       for (const text of [refused.text, server.logs.findLast(({ level }) => level === "error")?.message ?? ""])
         assert.match(text, new RegExp(`a group of ${id} .* write its former id into the file node-id`));
-      // As it says.
+      // Follow the error message's advice.
       await server.crash();
       server.id = id;
       await server.restart();

@@ -15,7 +15,7 @@ test("calls that arrive twice: a forwarded write is applied once, and a later wr
     };
     for (let i = 0; i < 20; i += 1) {
       await put(follower, `forwarded ${i}`);
-      // This one is written before the echo of the first arrives.
+      // This write lands before the duplicate of the first one arrives.
       await put(leader, `own ${i}`);
       await cluster.advance(100);
       const reply = await cluster.run(leader.fetch("GET", "/v1/kv/a?raw"));
@@ -42,7 +42,7 @@ test("calls that come again after their receiver was restarted and another leads
     await cluster.untilLeader();
     const client = await cluster.join("client");
     await cluster.advance(2000);
-    // Something between the client and its server, which waits for the answers that it passes on.
+    // Acts as a proxy between the client agent and its server, and waits for the replies that it relays.
     const sent: { to: Node; bytes: Uint8Array; answer: Promise<Uint8Array> }[] = [];
     const carry = cluster.carry.bind(cluster);
     cluster.carry = (sender, address, path, bytes, timeoutMs) => {

@@ -1,5 +1,5 @@
-// The primary datacenter and its secondaries on virtual time: writes that go there, entries that come from there, links that are
-// lost, leaders that change, and a primary that moves.
+// A primary datacenter and its secondaries on virtual time: forwarded writes, replicated entries, lost links, leader
+// changes and moving the primary.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { AgentConfig } from "../../src/config/agent-config.ts";
@@ -92,7 +92,7 @@ test("a secondary: its writes of configuration entries happen in the primary, an
     for (const datacenter of cluster.datacenters) await untilEntries(cluster, datacenter, "a http, b http");
     const gone = await ask(cluster, follower, "DELETE", "/v1/config/service-defaults/a");
     assert.equal(gone.status, 200, gone.text);
-    // In another secondary by name: there it goes on to the primary as well.
+    // A write addressed to another secondary is also forwarded to the primary.
     assert.equal((await ask(cluster, follower, "PUT", "/v1/config?dc=dc3", defaults("c", "grpc"))).text, "true");
     for (const datacenter of cluster.datacenters) await untilEntries(cluster, datacenter, "b http, c grpc");
     const { PrimaryDatacenter, Links } = await status(cluster, "dc2");
@@ -129,7 +129,7 @@ test("a secondary whose primary is away: reads go on, writes say so, and all is 
     assert.equal((await ask(cluster, here, "GET", "/v1/config/service-defaults/a")).status, 200);
     await ask(cluster, leader(cluster, "dc1"), "PUT", "/v1/config", defaults("b"));
     await ask(cluster, leader(cluster, "dc1"), "DELETE", "/v1/config/service-defaults/a");
-    // Longer than any backoff, and with another leader on both sides.
+    // Wait longer than any backoff. The leader also changes on both sides.
     await cluster.advance(60_000);
     const { Links } = await status(cluster, "dc2");
     const link = Links.find(({ ReplicationType }) => ReplicationType === "config-entries");
@@ -195,7 +195,7 @@ async function plan(cluster: Cluster, node: Node, to: string): Promise<Plan> {
 const move = (cluster: Cluster, node: Node, to: string, force = ""): Promise<TestReply> =>
   ask(cluster, node, "PUT", `/v1/operator/primary?to=${to}${force}`);
 
-/** Whom each datacenter's leader takes for the primary. */
+/** The primary according to each datacenter's leader. */
 const primaries = (cluster: Cluster): string =>
   cluster.datacenters
     .map((name) => {
@@ -286,7 +286,7 @@ test("a move: is refused to who cannot be reached, is behind, is the primary, or
     assert.equal(primaries(cluster), "dc1: dc1 0, dc2: dc1 0, dc3: dc3 0");
     cluster.heal();
     await cluster.advance(60_000);
-    // It holds something that the primary has not.
+    // Give dc2 an entry that the primary lacks.
     const entry = { Kind: "service-defaults", Name: "stray", Protocol: "tcp" };
     const stray = leader(cluster, "dc2").server.write({ type: "config.set", entry, cas: null });
     await cluster.run(Promise.resolve(stray));
@@ -378,7 +378,7 @@ test("a move by force: the old primary that comes back gives way, and says what 
     assert.equal(forced.status, 200, forced.text);
     await untilPrimaries(cluster, "dc1: dc1 0, dc2: dc2 1, dc3: dc2 1");
     assert.equal((await ask(cluster, leader(cluster, "dc3"), "PUT", "/v1/config", defaults("new"))).text, "true");
-    // Nobody told it: it still takes writes of its own clients, and they are lost, but not in silence.
+    // The old primary does not know yet, and still accepts local writes. They are lost, but the loss is reported.
     assert.equal((await ask(cluster, leader(cluster, "dc1"), "PUT", "/v1/config", defaults("late"))).text, "true");
     cluster.heal();
     await untilPrimaries(cluster, "dc1: dc2 1, dc2: dc2 1, dc3: dc2 1", 120_000);

@@ -26,7 +26,7 @@ import { Cluster, type ClusterOptions, type Node } from "./cluster.ts";
 const NOW: QueryOptions = { consistency: "default", index: 0, waitMs: 0 };
 const LEADER: Peer = { id: "leader", address: "10.0.0.1:8300" };
 
-/** A follower whose leader is the test: it answers the calls in its own time. */
+/** A follower, with the test acting as its leader and deciding when to reply. */
 class Follower {
   readonly clock = new VirtualClock();
   readonly timers = new Timers(this.clock);
@@ -167,7 +167,7 @@ test("follower reads: a blocking query waits here, and asks again when it wakes"
   follower.apply(7, "a", "2");
   await settle();
   assert.equal(follower.calls.length, 2);
-  // Before the answer has come, more has happened.
+  // Another write is applied before the reply arrives.
   follower.apply(8, "a", "3");
   follower.calls[1]?.answer(8);
   assert.equal(await read, "3");
@@ -215,7 +215,7 @@ test("follower reads: discovery_max_stale and dns_config say how stale catalog, 
   }
 });
 
-/** A cluster of three with a key that all hold; gives a server that does not lead, and the one that does. */
+/** Starts three servers that all hold one key, and passes a follower and the leader to `body`. */
 async function withFollower(
   body: (cluster: Cluster, follower: Node, leader: Node) => Promise<void>,
   options: ClusterOptions = {},

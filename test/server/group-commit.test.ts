@@ -24,7 +24,7 @@ class SlowLog extends MemoryLogStore {
     });
   }
 
-  /** Everything so far is durable, and what follows from it. */
+  /** Completes all pending writes, and any that they trigger. */
   async flush(): Promise<void> {
     while (this.writes.length > 0) {
       for (const { durable } of this.writes.splice(0)) durable();
@@ -91,7 +91,7 @@ async function startAlone(): Promise<Host> {
   return host;
 }
 
-/** The leader of three, whose others are the test. */
+/** Starts the leader of three servers. The test acts as the other two. */
 async function startLeader(): Promise<Host> {
   const host = new Host("a");
   host.consensus.start(makeConfiguration(SERVERS.map((id) => ({ id, address: `${id}:1`, voter: true }))));
@@ -108,7 +108,7 @@ async function startLeader(): Promise<Host> {
   return host;
 }
 
-/** The follower `b` holds all that was sent to it. */
+/** Follower `b` acknowledges everything that it was sent. */
 async function acknowledge(host: Host): Promise<void> {
   const { raft } = host.consensus;
   const rounds = host.sent.flatMap(({ message }) => (message.type === "append-entries" ? [message.round] : []));
@@ -162,7 +162,7 @@ test("group commit: what comes in one turn goes to each follower in one message,
   for (const text of ["4", "5"]) host.propose(text);
   host.clock.advance(1);
   assert.deepEqual(sizesSentTo(host, "b"), [3], "they wait");
-  // The followers need the leader's disk for nothing: with two of them it is committed.
+  // Two followers form a majority, so the commit does not wait for the leader's disk.
   await acknowledge(host);
   host.consensus.received("c", [
     {
@@ -178,7 +178,7 @@ test("group commit: what comes in one turn goes to each follower in one message,
   ]);
   await settle();
   assert.deepEqual(host.commands, ["1", "2", "3"]);
-  // Who was answered asks again.
+  // A client that got its reply sends the next write.
   host.propose("6");
   host.clock.advance(0);
   assert.deepEqual(sizesSentTo(host, "b"), [3, 3]);
@@ -321,7 +321,7 @@ test("reply: it waits for a slow disk only so long, and the answer then goes by 
 
 test("reply: a heartbeat is answered at once, whatever is being written", async () => {
   const host = await startFollower();
-  // The leader's term is new: that is written first.
+  // The follower must persist the leader's new term first.
   host.consensus.received("b", [entries(2, 0)]);
   await host.log.flush();
   host.sent.length = 0;

@@ -10,7 +10,7 @@ const KEYS = ["a", "b"];
 const OPERATIONS = 12;
 const TRUE = "true";
 
-/** A client that works on random keys at random servers, and notes what it was told. */
+/** A client that uses random keys on random servers, and records the results. */
 class Client {
   readonly #cluster: Cluster;
   readonly #random: Random;
@@ -25,7 +25,7 @@ class Client {
   }
 
   async work(): Promise<void> {
-    /** Values and indexes read last, by key: what a swap builds on. */
+    /** The last value and index read for each key, for use in compare-and-swap. */
     const known = new Map<string, { value: string | null; index: string }>();
     for (let i = 0; i < OPERATIONS; i += 1) {
       await this.#pause();
@@ -37,7 +37,7 @@ class Client {
       if (choice === 0)
         await this.#write(node, key, `/v1/kv/${key}`, value, (ok) => (ok ? { kind: "put", value } : null));
       else if (choice === 1 && seen !== undefined) {
-        // The index stands for the value: no two writes of this test write the same one.
+        // An index identifies a value, because this test never writes a value twice.
         const { value: expected, index } = seen;
         await this.#write(node, key, `/v1/kv/${key}?cas=${index}`, value, (ok) => ({
           kind: "cas",
@@ -92,7 +92,7 @@ class Client {
   }
 }
 
-/** Kills, cuts and mends at random while the clients work. */
+/** Randomly crashes, partitions and heals servers while the clients run. */
 async function trouble(cluster: Cluster, random: Random): Promise<void> {
   for (let i = 0; i < 6; i += 1) {
     await new Promise<void>((resolve) => cluster.at(cluster.nowMs + 300 + random.float() * 900, resolve));

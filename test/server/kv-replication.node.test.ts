@@ -1,5 +1,5 @@
-// Keys between datacenters on virtual time: copies and both directions, lost links, leaders that change, forgotten tombstones,
-// many keys, rings.
+// Key replication between datacenters on virtual time: one-way and two-way rules, lost links, leader changes, reaped
+// tombstones, many keys and rings.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { OperationalError } from "../../src/types/error.ts";
@@ -267,7 +267,7 @@ test("both directions: of two writes that knew nothing of each other the later o
     for (const datacenter of cluster.datacenters)
       await untilKeys(cluster, datacenter, "s/", "s/a=second, s/same=x", 120_000);
     await cluster.advance(15_000);
-    // Whoever meets both versions first counts it, and sends the one that stays: maybe both do at once.
+    // The first datacenter to see both versions counts the conflict and sends the winner. Both may do so at once.
     const counts: number[] = [];
     for (const datacenter of cluster.datacenters) counts.push((await link(cluster, datacenter)).Conflicts);
     assert.ok(Math.max(...counts) === 1, `one conflict, counted ${counts.join(" and ")} times`);
@@ -383,7 +383,7 @@ for (const seed of [101, 103])
         "all hold the same",
         300_000,
       );
-      // And they stay so.
+      // They must stay equal.
       const [held] = contents();
       await cluster.advance(60_000);
       assert.deepEqual(contents(), [held, held, held]);

@@ -43,7 +43,7 @@ test("a lock that is asked for while its holder's end is in the log and not appl
     const reply = await taken.reply;
     if (isTxn) assert.match(reply.text, /already held/);
     else assert.equal(reply.text, "false");
-    // The delay goes by, and only then it is free.
+    // The lock is free only after the delay.
     assert.equal((await agent.fetch("PUT", `/v1/kv/k?acquire=${other}`, "2")).text, "false");
     await agent.advance(16_000);
     assert.equal((await agent.fetch("PUT", `/v1/kv/k?acquire=${other}`, "2")).text, "true");

@@ -1,10 +1,10 @@
-// A server whose disk was replaced by an empty one (raft/DESIGN.md, "Amnesia"): it has no weight under its old id, both servers
-// say what to do, and both ways back lead to three voters.
+// A server whose disk was wiped (raft/DESIGN.md, "Amnesia"). It does not count towards a quorum under its old id. Both
+// servers log what to do, and both recovery methods restore three voters.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Cluster, type ClusterOptions, type Node } from "./cluster.ts";
 
-/** Three servers, of which the last one named is a follower that crashed and lost its disk. */
+/** Starts three servers. `wiped` is a follower that has crashed and lost its disk. */
 async function withWiped(
   seed: number,
   body: (cluster: Cluster, leader: Node, other: Node, wiped: Node) => Promise<void>,
@@ -37,14 +37,14 @@ const errors = (node: Node): string =>
     .map(({ message }) => message)
     .join("\n");
 
-/** Name, status and id of each, as an agent lists them. */
+/** Each member's name, status and id, as an agent lists them. */
 async function membersOf(cluster: Cluster, node: Node): Promise<string> {
   const reply = await cluster.run(node.fetch("GET", "/v1/agent/members"));
   const members = reply.json() as { Name: string; Status: number; Tags: { id: string } }[];
   return members.map(({ Name, Status, Tags }) => `${Name} ${Status} ${Tags.id}`).join();
 }
 
-/** It takes part again, with everything, and its vote counts: the group goes on without another. */
+/** Asserts that the wiped server has all data and votes again, so that the group survives losing another. */
 async function isWhole(cluster: Cluster, other: Node, wiped: Node): Promise<void> {
   const settled = (): boolean => {
     const { leader } = cluster;
@@ -75,7 +75,7 @@ test("a server that starts empty under its old id: gets nothing, has no weight i
     await cluster.advance(20_000);
     assert.equal(wiped.server.raft.lastIndex, 0);
     assert.equal(votersOf(leader).length, 3);
-    // With the leader it is no quorum.
+    // It does not form a quorum with the leader.
     const { commitIndex } = leader.server.raft;
     await other.crash();
     void leader.fetch("PUT", "/v1/kv/a", "never acknowledged").catch(() => {});

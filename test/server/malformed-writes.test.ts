@@ -1,5 +1,4 @@
-// Writes that another agent sends on and that no agent should: one of them in the log would stop every server of the datacenter,
-// again at each start.
+// Malformed writes forwarded by another agent must be refused. In the log, one would stop every server on every start.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { catalogDeregister, catalogRegister } from "../../src/endpoint/catalog.ts";
@@ -13,13 +12,13 @@ import { Cluster } from "./cluster.ts";
 
 interface Sender {
   readonly leader: Server;
-  /** Has a client agent send it on, whatever it is. */
+  /** Forwards a write from a client agent, without validating it. */
   send(endpoint: CommandEndpoint<never, unknown>, args: unknown): Promise<unknown>;
-  /** The same of a query. */
+  /** Does the same for a query. */
   ask(endpoint: typeof txnRead, args: unknown): Promise<unknown>;
 }
 
-/** Three servers, which must all live and be equal after `body`. */
+/** Starts three servers. After `body`, all must be running and have the same state. */
 async function withSender(seed: number, body: (sender: Sender) => Promise<void>): Promise<void> {
   const cluster = await Cluster.start(3, { seed });
   try {
@@ -68,7 +67,7 @@ test("a malformed write that is sent on is refused with the name of its field, a
       [txnApply, [op.kv("set", "a"), { ...op.kv("set", "b"), value: "x" }], "operations.1.value"],
     ] as const)
       await assert.rejects(send(endpoint, args), refused(field));
-    // What a leader hears from another datacenter goes this way.
+    // Data replicated from another datacenter takes this path.
     const replicated = { type: "replicate", epoch: 0, commands: [{ type: "config.set", entry: {}, cas: null }] };
     await assert.rejects(leader.write(replicated as never), refused("commands.0.entry.Kind"));
     assert.equal(leader.raft.lastIndex, logged);

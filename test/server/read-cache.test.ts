@@ -5,7 +5,7 @@ import { ReadCache } from "../../src/server/reads/read-cache.ts";
 import { StateStore } from "../../src/state/store.ts";
 import { Watches } from "../../src/state/watch.ts";
 
-/** The same answer under each key. */
+/** An endpoint that returns the same answer for every key. */
 const giving = (value: unknown): QueryEndpoint<number, unknown> =>
   ({ key: String, run: () => ({ value, index: 1, topics: ["nodes"] }) }) as Partial<
     QueryEndpoint<number, unknown>
@@ -21,7 +21,7 @@ test("kept answers: many short ones, of long lists fewer, since any filter makes
     const cache = new ReadCache(watches, 1024);
     const records = Array.from({ length }, () => 0);
     for (let number = 0; number < 3000; number++) cache.run(state, giving(records), number);
-    // Each kept answer watches what it was read from.
+    // Each cached answer holds a watch on its source.
     assert.ok(watches.size >= least && watches.size <= most, `${watches.size} answers of ${length} records`);
   }
 });

@@ -21,7 +21,7 @@ test("consistent reads: each waits for the platform's word that no other instanc
     ["default", () => fetch("GET", "/v1/kv/a")],
     ["stale", () => fetch("GET", "/v1/kv/a?stale")],
     ["consistent", () => fetch("GET", "/v1/kv/a?consistent")],
-    // Which is answered from memory.
+    // This one is answered from the cache.
     ["again", () => fetch("GET", "/v1/kv/a?consistent")],
     ["forwarded", () => forwarded("default")],
     ["forwarded, consistent", () => forwarded("consistent")],

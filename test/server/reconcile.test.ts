@@ -1,4 +1,4 @@
-// What the catalog is told of a member of the LAN pool: pure tables, (member, store) → command or nothing.
+// Table-driven tests of reconciliation, which maps a LAN member and the store to a catalog command, or to none.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { absentMembers, type Member, reconcileMember } from "../../src/server/leader/reconcile.ts";
@@ -21,7 +21,7 @@ const server: Member = {
   server: { port: 8300, meta: toUserMap([["version", "1"]]) },
 };
 
-/** A store that has been told of these members, one after the other. */
+/** A store after reconciling these members in order. */
 function storeAfter(...members: Member[]): StateStore {
   const state = new StateStore();
   let index = 0;

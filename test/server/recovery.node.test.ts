@@ -50,7 +50,7 @@ async function recover(cluster: Cluster, node: Node): Promise<Plan> {
 const votersOf = (node: Node): string[] =>
   node.server.raft.configuration.servers.filter(({ voter }) => voter).map(({ id }) => id);
 
-/** The group has a leader no more. */
+/** Waits until none of these servers knows a leader. */
 async function leaderless(cluster: Cluster, among: readonly Node[]): Promise<void> {
   await cluster.until(() => among.every((node) => node.server.raft.leader === null), "nobody leads");
 }
@@ -76,7 +76,7 @@ for (const seed of [1, 2, 3, 4, 5]) {
       assert.equal(await get(cluster, survivor, "k9"), "9");
       await put(cluster, survivor, "after", "1");
 
-      // Both come back: together they are a majority of the group of old.
+      // Both come back. Together they are a majority of the old group.
       for (const node of gone) {
         node.mayStop = true;
         await node.restart();
@@ -87,7 +87,7 @@ for (const seed of [1, 2, 3, 4, 5]) {
         assert.match(JSON.stringify(node.logs.filter(({ level }) => level === "error")), /server stopped/);
         await assert.rejects(node.restart(), /was left out of its group.*move its data directory away/s);
       }
-      // A restart remembers.
+      // The recovery survives a restart.
       await survivor.crash();
       await survivor.restart();
       await cluster.untilLeader([survivor]);
@@ -109,7 +109,7 @@ for (const seed of [11, 12, 13]) {
       for (const node of [leader, ...others]) await node.crash();
       cluster.heal();
       await leaderless(cluster, [behind, ahead]);
-      // Asked at the one that does not lead.
+      // Send the request to the server that will not lead.
       const found = await recover(cluster, behind);
       assert.equal(found.Lead, ahead.id);
       await cluster.untilLeader([ahead]);
@@ -124,7 +124,7 @@ for (const seed of [11, 12, 13]) {
       await cluster.until(() => [leader, ...others].every((node) => node.stoppedWith === 1), "the three were told");
       assert.equal(cluster.leader, ahead);
       await put(cluster, behind, "c", "1");
-      // One whose data directory was moved away comes in as new.
+      // A server with a fresh data directory joins as a new one.
       leader.wipe();
       leader.renew();
       await leader.start(null);

@@ -28,7 +28,7 @@ async function gathered(): Promise<Uint8Array> {
   return concat(chunks);
 }
 
-/** What a promise comes to while time passes. */
+/** Advances time until the promise settles, and returns its result. */
 async function passing<T>(promise: Promise<T>): Promise<T> {
   const state = { isDone: false };
   const end = promise.finally(() => {
@@ -49,7 +49,7 @@ const parts: RestorePart[] = [0, 1, 2].map((at) => {
   return { type: "server.restore", offset: at * size, isLast: at === 2, data };
 });
 const [first, second, last] = parts as [RestorePart, RestorePart, RestorePart];
-/** Takes parts, each at an entry of a term; `null` is an entry that is none. */
+/** Feeds parts to a reader, each with its term and index. `null` stands for an entry that is not a part. */
 function read(...entries: [part: RestorePart | null, term: number, index: number][]): (StateStore | boolean)[] {
   const reader = new RestoreReader();
   return entries.flatMap(([part, term, index]) => {
@@ -106,7 +106,7 @@ test("a restore: a later one takes its place", () => {
   assert.equal((taken.at(-1) as StateStore).hash(), store.hash());
 });
 
-/** A leader whose log is a list; `refusals` are what its next entries are refused with. */
+/** A fake leader whose log is an array. `refusals` holds the failures for its next writes. */
 class Leader {
   readonly timers = timers;
   leading = true;

@@ -79,7 +79,7 @@ test("an expiry that cannot be written is tried again, later each time, until it
   const pass = async (minutes: number): Promise<void> => {
     for (let minute = 0; minute < minutes; minute++) {
       clock.advance(60_000);
-      // The rejection is noticed in a later job.
+      // The rejection is handled in a later microtask.
       await Promise.resolve();
       await Promise.resolve();
     }

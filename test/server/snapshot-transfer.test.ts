@@ -182,7 +182,7 @@ test("a snapshot that is refused, since all of it is here, does not take this se
     timers: new Timers(new VirtualClock()),
     client,
     electionTimeoutMs: 500,
-    // Its own is written, and the log is about to be cut by it.
+    // The server has written its own snapshot, and is about to compact the log.
     consensus: () => ({ raft: { snapshotIndex: 0, commitIndex: 5 } }) as Consensus,
     address: () => null,
     guard: () => {},
@@ -192,7 +192,7 @@ test("a snapshot that is refused, since all of it is here, does not take this se
   replication.refused(5);
   await setImmediate();
   assert.deepEqual(await blobs.list(""), [NAME]);
-  // What a full disk had no use for goes at once.
+  // A snapshot that was refused because the disk is full is deleted immediately.
   await blobs.write("snapshots/0000000000000009-1.snap", new Uint8Array(1));
   replication.refused(9);
   await setImmediate();

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { utf8 } from "../../src/util/bytes.ts";
 import { Cluster, type Node } from "./cluster.ts";
 
-/** The next write to a store comes out wrong there, as by a fault of memory or a bug. */
+/** Corrupts the next write on this server, as a memory fault or a bug would. */
 function corrupt(node: Node): void {
   const { state } = node.server;
   const apply = state.apply.bind(state);
@@ -47,7 +47,7 @@ for (const [name, pick] of [
       const rest = cluster.nodes.filter((node) => node !== wrong);
       const next = await cluster.untilLeader(rest);
       await put(cluster, next, "c");
-      // The log makes it right: only its memory was wrong.
+      // Only its memory was wrong, so replaying the log repairs it.
       await wrong.restart();
       await cluster.untilEqual();
       assert.equal((await cluster.run(wrong.fetch("GET", "/v1/kv/b?stale&raw"))).text, "v");
@@ -67,7 +67,7 @@ for (const role of ["a follower", "the leader"]) {
       await cluster.untilEqual();
       const wrong = role === "the leader" ? leader : (cluster.nodes.find((node) => node !== leader) as Node);
       wrong.mayStop = true;
-      // As of a newer version's command.
+      // Fail as if the command came from a newer version.
       wrong.server.state.apply = () => {
         throw new TypeError("unknown command");
       };

@@ -1,4 +1,4 @@
-// The place where a witness lives, asked as servers ask it and otherwise (src/server/witness/witness.ts).
+// Tests the witness's host with valid and invalid calls (src/server/witness/witness.ts).
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { decodeBatch, encodeBatch, encodeMessage } from "../../src/codec/raft-message.ts";
@@ -16,7 +16,7 @@ import { WITNESS_PATH } from "../../src/server/witness/witness-orders.ts";
 interface Place {
   readonly witness: Witness;
   order(from: string, order: unknown): Promise<unknown>;
-  /** Says something as a server, and gives back what is said to it. */
+  /** Sends messages as a server, and returns the replies. */
   say(from: string, ...messages: Message[]): Promise<readonly Message[]>;
 }
 
@@ -72,7 +72,7 @@ test("witness: it belongs to the cluster that enlists it first, and keeps id and
   const [answer] = await first.say("a", append);
   assert.equal(answer?.type === "append-response" && answer.success && answer.index, 2);
 
-  // Another life, long after. What it has to say to a server that does not ask waits for that one.
+  // Restart it much later. Its messages for a server are queued until that server calls.
   const next = await makePlace(log, blobs, () => 10_000);
   assert.equal(next.witness.id, id);
   assert.equal(next.witness.raft.lastIndex, 2);
@@ -86,7 +86,7 @@ test("witness: it belongs to the cluster that enlists it first, and keeps id and
     ["request-vote"],
   );
   assert.deepEqual(await next.say("a"), []);
-  // Its group may have come by another name.
+  // Its group's cluster id may have changed.
   assert.deepEqual(await next.order("a", { type: "enlist", cluster: "two" }), { id });
 });
 

@@ -5,7 +5,7 @@ import { StateStore } from "../../src/state/store.ts";
 import { canonical, kv, Log } from "./fixtures.ts";
 
 const sender = (name: string | number): string => String(name).padStart(12, "-");
-/** Applies a set under a name. */
+/** Applies a `kv.set` with a write name. */
 function set(log: Log, value: string, once: WriteName): CommandResult {
   return log.apply({ ...kv.set("k", value), once }).result;
 }
@@ -62,7 +62,7 @@ test("what is known of writes: is bounded, by senders and for each, and a snapsh
   assert.ok(header?.table === "header");
   assert.equal(header.writes?.length, 16_384);
   assert.deepEqual([header.writes[0]![0], header.writes[0]![2].length], [sender("busy"), 8192]);
-  // The first numbers are forgotten, not over: what took long is done.
+  // The earliest numbers are forgotten rather than rejected, so a long-delayed write is still applied.
   for (const store of [log.store, copy]) {
     const at = store.lastIndex;
     const isDone = (index: number, once: WriteName): boolean =>

@@ -1,5 +1,5 @@
-// Of every command, whatever field is missing or another thing: it is refused before it is proposed, with the name of the field, or
-// the store applies it, and all that comes after it, without a throw. What throws there stops every server of a datacenter.
+// Removes or replaces each field of every command. The result must either be refused before it is proposed, with the
+// field's name, or apply without an exception, as must all later commands. An exception would stop every server.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { inspect } from "node:util";
@@ -61,7 +61,7 @@ const version = { Key: "two/a", Value: bytes("x"), Flags: 0, Ms: 2e12, Origin: "
 const position = { Identity: "i", Phase: "follow" as const, Index: 5, After: "", Via: ["dc3"] };
 const seen = { lockIndex: 1, holder: "s1" };
 const VERBS: readonly TxnKVVerb[] = ["set", "cas", "lock", "check-session", "unlock", "get-or-empty", "delete-cas"];
-/** Of the command that is tried, and of those before it that it names. */
+/** The indexes of the command under test, and of the earlier commands that it refers to. */
 const [INDEX, REGISTERED, SET, CONFIGURED, AUTOPILOT] = [11, 3, 5, 8, 9];
 
 const VALID: { readonly [T in Command["type"]]: Extract<Command, { type: T }> } = {
@@ -122,9 +122,9 @@ const BEFORE: readonly Command[] = [
   { type: "config.set", entry: { ...defaults, Name: "api" }, cas: null },
   { type: "autopilot.set", config: autopilot, cas: null },
 ];
-/** Where another datacenter is the primary, configuration comes from there alone. */
+/** If another datacenter is the primary, configuration can only come from there. */
 const ELSEWHERE: Command = { type: "federation.set", datacenter: "dc1", primary };
-/** What touches all that there is, so that a record which nobody can work with is found. */
+/** These commands touch every record, to expose any that is unusable. */
 const AFTER: readonly Command[] = [
   kv.set("two/a", "2"),
   register(n1, { service: { ...web, Port: 82 }, checks: [{ ...c1, Status: "critical" }, held] }),
@@ -144,7 +144,7 @@ function commandsBefore({ type }: Command): readonly Command[] {
   return type === "replicate" ? [...BEFORE, ELSEWHERE] : BEFORE;
 }
 
-/** Gives what came of it. @throws what the store throws. */
+/** Applies a command and returns its result. @throws whatever the store throws. */
 function apply(command: Command): CommandResult {
   const store = new StateStore();
   const before = commandsBefore(command);
@@ -170,7 +170,7 @@ const WRONG: readonly unknown[] = [
   new Uint8Array(3),
 ];
 
-/** The value with one field, wherever it is, missing or another thing; and the path of that. */
+/** Yields copies with one field, at any depth, removed or replaced, along with that field's path. */
 function* damaged(value: unknown, path: string[] = []): Generator<[path: string, value: unknown]> {
   if (typeof value !== "object" || value === null || value instanceof Uint8Array) return;
   for (const [name, field] of Object.entries(value)) {
@@ -193,7 +193,7 @@ for (const [type, valid] of Object.entries(VALID))
     if (type === "txn") assert.equal((result.value as TxnOutcome).Errors, null);
     let refused = 0;
     for (const [path, value] of damaged(valid)) {
-      // As it comes from another agent.
+      // Encode and decode it, as if it came from another agent.
       const command = decode(encode(value)) as Command;
       try {
         checkCommand(command, 2);

@@ -1,4 +1,4 @@
-// The store's part in federation: the record of the primary, the guard of what comes from it, rules and their ends.
+// The store's part in federation: the primary's record, the guard on replicated data, and adding and removing rules.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Command } from "../../src/state/command.ts";

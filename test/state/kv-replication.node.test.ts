@@ -1,5 +1,5 @@
-// Keys between stores, without any network: what a source tells, what a target does with it, and that stores which have heard of
-// the same writes hold the same, whatever the order.
+// Key replication between stores, without a network: what a source sends, and how a target applies it. Stores that
+// receive the same writes must converge, in any order.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { linkKey } from "../../src/state/federation.ts";
@@ -140,16 +140,16 @@ test("stamps: a write is above what it replaced, whatever the clock says", () =>
   log.value({ ...kv.set("s/a", "1"), atMs: 1000 });
   log.value({ ...kv.set("s/a", "2"), atMs: 500 });
   assert.equal(ms(), 1001);
-  // A command of an older version says no time.
+  // A command from an older version has no timestamp.
   log.value(kv.set("s/a", "3"));
   assert.equal(ms(), 1002);
 });
 
-// ----------------------------------------------------------------------------------- what is decided: a table
+// ---------------------------------------------------------------------------------------- conflict resolution
 
 interface Row {
   title: string;
-  /** What is here: value, time and writer. */
+  /** The local value and its timestamp. */
   local: [value: string | null, ms: number] | null;
   incoming: { value: string | null; ms: number; origin: string; seen: Record<string, number> };
   stays: string;
@@ -280,15 +280,15 @@ for (const { title, local, incoming, stays, result } of TABLE)
     assert.deepEqual(ConflictKeys, counts.Conflicts === 0 ? [] : ["s/k"]);
     const entry = log.store.kvGet("s/k").value;
     assert.equal(entry === null ? "-" : text(entry.Value), stays);
-    // Once more: the link has moved on, and nothing is done.
+    // Repeating the command does nothing, because the link has moved on.
     const hash = log.store.hash();
     assert.equal(log.value(command), false);
     assert.equal(log.store.hash(), hash);
   });
 
-// ------------------------------------------------------------------- after any schedule all are equal
+// ------------------------------------------------------------------- convergence under any schedule
 
-/** A datacenter: a store, the rules of its file, and a replicator's kind for each. */
+/** A datacenter: its store, its configured rules, and a `KVKind` for each rule. */
 class Place {
   readonly name: string;
   log = new Log();
@@ -318,14 +318,14 @@ class Place {
       (rule) => new KVKind({ datacenter: this.name, rests: this.#rests, state: () => this.#store }, rule),
     );
   }
-  /** Another server leads: it has the store, by a snapshot, and nothing else. */
+  /** Simulates a new leader, which has only the store from a snapshot. */
   elect(): void {
     this.#store = StateStore.restore(structuredClone([...this.#store.snapshot().records()]));
     this.#lead();
   }
   /**
-   * One question and its answer; `loses` the word of what was written, and `meanwhile` happens while the question is on its way.
-   * Gives whether anything is left to do.
+   * Runs one pull. `loses` drops the write's acknowledgement, and `meanwhile` runs while the request is in flight.
+   * Returns whether there is more to pull.
    */
   pull(kind: KVKind, places: ReadonlyMap<string, Place>, loses: boolean, meanwhile: () => void = () => {}): boolean {
     const question = kind.question();
@@ -355,7 +355,7 @@ const content = ({ store }: Place): string =>
     .value.map(({ Key, Value, Flags }) => `${Key}=${text(Value)}/${Flags}`)
     .join(" ");
 
-/** Runs one schedule and gives what each place holds in the end. */
+/** Runs one schedule and returns each datacenter's final contents. */
 function schedule(seed: number, froms: Readonly<Record<string, readonly string[]>>): string[] {
   const random = new Random(seed);
   const places = new Map<string, Place>();
@@ -372,14 +372,14 @@ function schedule(seed: number, froms: Readonly<Record<string, readonly string[]
   let now = 1000;
   for (let step = 0; step < 120; step += 1) {
     const place = pick(all);
-    // Clocks that differ by far more than the writes are apart.
+    // The clock skew is much larger than the time between writes.
     now += random.below(50);
     const atMs = now + (place.name.length * 7 + place.name.charCodeAt(2) * 13) * 5 - random.below(2000);
     switch (random.below(12)) {
       case 0:
       case 1:
       case 2:
-        // Some say the same by chance.
+        // Some writes have the same value by chance.
         place.apply({ ...kv.set(pick(KEYS), pick(["on", "off", `${place.name}-${step}`]), random.below(2)), atMs });
         break;
       case 3:
@@ -392,7 +392,7 @@ function schedule(seed: number, froms: Readonly<Record<string, readonly string[]
         place.elect();
         break;
       case 6:
-        // Tombstones are nothing that stamped keys rely on.
+        // Stamped keys must not depend on tombstones.
         place.apply({ type: "tombstone.reap", index: place.store.lastIndex });
         break;
       default:

@@ -67,7 +67,7 @@ for (const seed of [1, 2, 3]) {
     const kept: { view: OrderedMapView<Item>; model: Map<string, Item> }[] = [];
     for (let step = 0; step < 12_000; step++) {
       const key = randomKey(next);
-      // Growth first, then decay to nothing, then growth again.
+      // The map grows, shrinks to nothing, and grows again.
       const shrink = step > 6000 && step < 10_000;
       if (next(10) < (shrink ? 8 : 3)) {
         const victim = shrink && model.size > 0 && next(2) === 0 ? (map.first(key) ?? map.first())![0] : key;

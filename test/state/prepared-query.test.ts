@@ -73,7 +73,7 @@ test("a name of many thousand characters: its template is found at once", () => 
   const startMs = performance.now();
   for (let i = 0; i < 20; i++)
     assert.equal(log.store.queryResolve(`geo-eu-${"x".repeat(16_000)}${i}`).value?.query.ID, "b");
-  // By all the prefixes of the name it was a second for each.
+  // Trying every prefix of the name would take a second per lookup.
   assert.ok(performance.now() - startMs < 2000);
   log.value({ type: "query.delete", id: "b" });
   assert.equal(log.store.queryResolve("geo-eu-x").value?.query.ID, "a");

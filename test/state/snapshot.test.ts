@@ -5,7 +5,7 @@ import type { SnapshotRecord } from "../../src/state/snapshot.ts";
 import { StateRestorer, StateStore } from "../../src/state/store.ts";
 import { bytes, check, deregister, kv, Log, query, register, service, session } from "./fixtures.ts";
 
-/** A store with something in every table, and things that are gone. */
+/** A store with rows in every table, and some deleted ones. */
 function filled(): Log {
   const log = new Log();
   log.value(register("n", { service: service("web", { Tags: ["v1"] }), checks: [check("c", { ServiceID: "web" })] }));

@@ -7,7 +7,7 @@ function txn(log: Log, ...operations: TxnOperation[]): TxnOutcome {
   return log.value({ type: "txn", operations }) as TxnOutcome;
 }
 
-/** The results in short. */
+/** Summarises the results. */
 function short(results: TxnResult[] | null): string[] | null {
   if (results === null) return null;
   return results.map((result) => {

@@ -112,7 +112,7 @@ test("parseJson: agrees with the engine on mutated texts", () => {
       const at = random.below(text.length);
       text = text.slice(0, at) + letters[random.below(letters.length)]! + text.slice(at + random.below(2));
     }
-    // Infinity for the engine, and refused here.
+    // JSON.parse returns Infinity for these, but our parser refuses them.
     if (/[eE]\+?\d{3}/.test(text)) continue;
     let expected: unknown;
     try {

@@ -16,7 +16,7 @@ const join = (pieces: readonly Uint8Array[]): Uint8Array => {
 };
 const refused = (error: unknown): boolean => error instanceof OperationalError && error.code === "invalid-request";
 
-/** A header of any kind, by changing a regular one and its checksum. */
+/** Builds any kind of header by modifying a regular one and fixing its checksum. */
 function header(name: string, size: number, change: (block: Uint8Array) => void): Uint8Array {
   const block = tarHeader(name, size);
   change(block);

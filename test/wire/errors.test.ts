@@ -30,7 +30,7 @@ test("W6: a lock for a session that is gone says invalid session", async () => {
     500,
     /^raft apply failed: invalid session "/,
   );
-  // In a transaction it is what the operation's error starts with, in JSON and with 409.
+  // A transaction returns 409 with JSON, and the operation's error starts with the phrase.
   const txn = await agent.fetch("PUT", "/v1/txn", [
     { KV: { Verb: "lock", Key: "w6", Value: "eA==", Session: NO_SUCH_ID } },
   ]);

@@ -1,4 +1,4 @@
-// W5, W15, W16: what every answer says of who gave it and how it was read.
+// W5, W15, W16: the headers that say who answered and with what consistency.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { startTestAgent, type TestAgent } from "../support/agent.ts";
@@ -14,7 +14,7 @@ test("W5: every read says that there is a leader, and how long ago it was heard,
   for (const path of blockingPaths) {
     for (const mode of ["", "stale", "consistent"]) {
       const reply = await agent.fetch("GET", mode === "" ? path : withParam(path, mode));
-      // What its endpoint refuses (an unknown query) has a read's headers with nothing in them, as Consul's have.
+      // A refused read, such as an unknown query, has the read headers with empty values, as in Consul.
       if (reply.status === 404 && reply.text !== "") continue;
       assert.equal(reply.header("x-consul-knownleader"), "true", `${path} ${mode}`);
       assert.match(reply.header("x-consul-lastcontact") ?? "none", /^\d+$/, `${path} ${mode}`);

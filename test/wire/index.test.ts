@@ -28,7 +28,7 @@ test("W2: /v1/event/list says an index of 1 or more before the first event", asy
 
 test("W3: a query that times out says the index that it was asked with", async () => {
   for (const path of blockingPaths) {
-    // A prepared query is read at once, whatever index is asked with.
+    // A prepared query never blocks, whatever the index.
     if (path.startsWith("/v1/query")) continue;
     const index = await indexOf(agent, path);
     const waiting = agent.send("GET", withParam(path, `index=${index}&wait=10s`));

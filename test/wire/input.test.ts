@@ -57,7 +57,7 @@ test("W7: durations take fractions and small units, as Patroni sends them", asyn
     assert.equal((await agent.fetch("PUT", "/v1/session/create", { TTL })).status, 200, TTL);
   const { ID } = (await agent.fetch("PUT", "/v1/session/create", { LockDelay: "0.001s" })).json();
   assert.equal((await agent.fetch("GET", `/v1/session/info/${ID}`)).json()[0].LockDelay, 1e6);
-  // Numbers are nanoseconds, or seconds where they can only be that.
+  // Numbers are nanoseconds, unless they are so small that they must be seconds.
   for (const [sent, kept] of [
     [15e9, 15e9],
     [10, 10e9],

@@ -87,7 +87,7 @@ test("W13: every KV verb of a transaction does what it says", async () => {
   );
   assert.equal(unlocked.status, 200, unlocked.text);
   assert.deepEqual([await has("w13/v/a"), await has("w13/v/b"), await has("w13/v/l")], [false, false, true]);
-  // And each fails, with all that is beside it, when it does not hold.
+  // Each verb fails the whole transaction if its condition does not hold.
   for (const failing of [
     kv("get", "w13/v/none"),
     kv("cas", "w13/v/l", { ...value("x"), Index: 1 }),

@@ -1,4 +1,4 @@
-// The rules that are about bytes, on real agents: the same bytes from Node, Bun and Deno.
+// The byte-level rules, on real agents. Node, Bun and Deno must send the same bytes.
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
 import { type AgentProcess, RUNTIMES, startAgent } from "../support/process.ts";
@@ -62,7 +62,7 @@ for (const runtime of RUNTIMES) {
       const heldMs = performance.now() - from;
       assert.equal(index(answer), before);
       assert.ok(heldMs >= 799, `${heldMs} ms`);
-      // node-consul gives up after half a second more, whatever the wait.
+      // node-consul allows only 500 ms beyond the wait time, however long that is.
       assert.ok(heldMs < 800 + 800 / 16 + 450, `${heldMs} ms`);
     });
 

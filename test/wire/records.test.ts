@@ -1,4 +1,4 @@
-// W9, W10, W14: the shapes of records that clients read without asking whether they are there.
+// W9, W10, W14: the record fields that clients assume are always present.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { startTestAgent, type TestAgent } from "../support/agent.ts";
@@ -81,7 +81,7 @@ test("W14: an address that nobody gave is an empty string, and a check is in a s
   assert.ok(checks.length > 9);
   for (const { Status, CheckID } of checks)
     assert.ok(["passing", "warning", "critical", "maintenance"].includes(Status), `${CheckID}: ${Status}`);
-  // A status that nobody knows is refused.
+  // An unknown status is refused.
   const refused = await agent.fetch("PUT", "/v1/agent/check/update/service:w14:1", { Status: "sleepy" });
   assert.equal(refused.status, 400);
 });

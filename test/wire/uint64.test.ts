@@ -51,7 +51,7 @@ test("W1: a lock with the Go client's flag keeps it, through acquire and release
 });
 
 test("W1: the index of events, past 2^53, is written whole and accepted back", async () => {
-  // The index is made of the event's random ID: of several, one is certainly past 2^53.
+  // The index derives from the event's random ID, so one of several is practically certain to exceed 2^53.
   const seen: bigint[] = [];
   for (let i = 0; i < 8; i++) {
     const fired = await agent.fetch("PUT", `/v1/event/fire/w1-${i}`, "payload");

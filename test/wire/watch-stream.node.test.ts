@@ -1,5 +1,5 @@
-// A stream of changes over real connections, on each runtime: at once, one by one, past what runtimes call idle, to its end.
-// The sign of life of a stream that has nothing to say is in test/http/watch.test.ts, whose clock is turned by hand.
+// Streams changes over real connections on each runtime. They must arrive promptly and one by one, and the stream must
+// outlast the idle timeout. Heartbeats on a quiet stream are tested in test/http/watch.test.ts, with a manual clock.
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { connect } from "node:net";
@@ -11,7 +11,7 @@ interface Message {
   Changes?: { Op: string }[];
 }
 
-/** What a stream says. */
+/** Parses a stream's messages. */
 async function* messages(response: Response): AsyncGenerator<Message, void> {
   let text = "";
   for await (const chunk of response.body as unknown as AsyncIterable<Uint8Array>) {
@@ -24,12 +24,12 @@ async function* messages(response: Response): AsyncGenerator<Message, void> {
   }
 }
 
-// All at once: most of it is waiting until connections are called idle.
+// The runtimes run concurrently, because most of the time is spent waiting for idle timeouts.
 test("a stream of changes from an agent on each runtime", async (t) => {
   await Promise.all(RUNTIMES.map((runtime) => watched(t, runtime)));
 });
 
-/** Resolves when the agent has closed a connection that has nothing to say. */
+/** Resolves when the agent closes an idle connection. */
 async function idleClosed(port: number): Promise<void> {
   const socket = connect(port, "127.0.0.1").resume();
   socket.on("error", () => {});
@@ -57,7 +57,7 @@ async function watched(t: TestContext, runtime: RuntimeName): Promise<void> {
   }
   await agent.send("DELETE", "/v1/kv/a/b");
   assert.equal(await next(), "change delete");
-  // Others are closed for saying nothing; Deno closes none.
+  // Wait until an ordinary idle connection is closed. Deno never closes them.
   if (runtime !== "deno") await idleClosed(agent.ports.http);
   await agent.send("PUT", "/v1/kv/a/c", "late");
   assert.equal(await next(), "change put");
@@ -69,8 +69,8 @@ async function watched(t: TestContext, runtime: RuntimeName): Promise<void> {
     for await (const { Event } of last) lastSaid = Event;
     return lastSaid;
   })().catch(() => "cut");
-  // Null would be: it did not end by itself.
+  // Null would mean that it had to be killed.
   assert.notEqual(await agent.stop(), null);
-  // A watch has no end of its own: who reads it must see that it was broken off, or be told.
+  // A watch never ends by itself, so its reader must see either a broken connection or an end message.
   assert.match(await ended, /^(cut|end)$/);
 }

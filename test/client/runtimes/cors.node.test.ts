@@ -1,4 +1,4 @@
-// The client in a page of one origin, the agents at others: what a browser lets through, with nothing between page and agent.
+// Tests CORS: the client runs in a browser page and calls agents at other origins, without a proxy.
 import assert from "node:assert/strict";
 import { createServer } from "node:http";
 import { test } from "node:test";

@@ -1,5 +1,5 @@
-// The client's suite where its files cannot run as they are: in workerd, and in a page of a headless Chromium. On Node, Bun
-// and Deno the files themselves run; here only what needs a real agent does.
+// Runs the bundled client suite in workerd and headless Chromium. Node, Bun and Deno run the test files directly, so
+// here they run only the tests that need a real agent.
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
@@ -14,7 +14,7 @@ import { bundle, startHarness } from "./harness.ts";
 import { live } from "./live.ts";
 import type { Result } from "./tests.ts";
 
-/** All tests of the suite but one or two: a bundle that gathered none must not pass. */
+/** Just below the suite's size, so that a bundle without tests cannot pass. */
 const TESTS_MIN = 110;
 
 function check(results: Result[]): void {

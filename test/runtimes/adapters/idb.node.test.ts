@@ -1,4 +1,4 @@
-// The second level in IndexedDB; the browser's own is used in the page of test/client/runtimes.
+// The second-level cache in IndexedDB. test/client/runtimes covers a real browser's IndexedDB.
 import "fake-indexeddb/auto";
 import assert from "node:assert/strict";
 import { test } from "node:test";

@@ -1,4 +1,5 @@
-// Snapshots in an object store, by the command: under the names that were given, with all kinds of keys, and where an earlier version put them.
+// The snapshot commands with an object store: object names, all kinds of keys, and the names that an earlier version
+// used.
 import assert from "node:assert/strict";
 import { after, before, beforeEach, test } from "node:test";
 import { gzipSync } from "node:zlib";
@@ -81,7 +82,7 @@ test("what 0.1.0 wrote under an escaped name is found by the name that it was gi
         well(await snapshot(["restore", `s3://b/${name}`]));
       }
     }
-  // What is written now comes first.
+  // The current name takes precedence over the old one.
   bucket.objects.set("x_5fy.snap", Buffer.from("old"));
   well(await snapshot(["save", "s3://b/x_y.snap"]));
   well(await snapshot(["restore", "s3://b/x_y.snap"]));

@@ -1,4 +1,4 @@
-// What unstorage and its drivers do to keys and values, and what is left of it behind the adapter: nothing.
+// unstorage and its drivers alter keys and values. The adapter must hide that completely.
 import assert from "node:assert/strict";
 import { EventEmitter } from "node:events";
 import { readdirSync } from "node:fs";
@@ -21,7 +21,7 @@ import { temporaryDir } from "../../support/process.ts";
 
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
 const text = (value: Uint8Array | null | undefined): string | null => (value ? new TextDecoder().decode(value) : null);
-/** Names that unstorage would take for one another, or for folders. */
+/** Names that unstorage would confuse with each other, or treat as folders. */
 const names = [
   "web",
   "web/",
@@ -48,7 +48,7 @@ async function keepsNamesApart(driver: Driver): Promise<void> {
   for (const name of ["", ".", ".."]) await assert.rejects(storage.set(name, bytes("x")), /is not a valid name/);
 }
 
-/** Texts that unstorage would turn into something else, and bytes that are no text. */
+/** Strings that unstorage would convert, and bytes that are not valid text. */
 const values = [
   ...["", "123", "true", "null", '{"a":1}', '"text"', "base64:aGk=", "12345678901234567890"].map(bytes),
   Uint8Array.from({ length: 70_000 }, (_, at) => (at * 7) % 256),
@@ -136,7 +136,7 @@ test("large values are kept by Workers KV, as unstorage itself would write them"
   }
 });
 
-/** A Worker that keeps what is put to it, with its KV namespace as the second level. */
+/** Builds a Worker that stores PUT bodies, with its KV namespace as the second-level cache. */
 async function builtForWorkers(): Promise<string> {
   const contents = `
     import { createStorage } from "unstorage";

@@ -1,11 +1,12 @@
-// Client agents in a page of Chromium and in its service worker: they join a real server, answer the API, and are the same agents when they start again.
+// Client agents in a Chromium page and its service worker. They join a real server, serve the API, and keep their
+// identity across restarts.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { findChromium, page, reporting, visit } from "../../client/runtimes/chromium.ts";
 import { bundle, startHarness } from "../../client/runtimes/harness.ts";
 import { eventually } from "../../support/process.ts";
 
-/** Between the agents nothing goes in the clear; a page has Web Crypto for it, being of this machine. */
+/** All traffic between the agents is encrypted. The page has Web Crypto because it is served from localhost. */
 const KEY = "cg8StVXbQJ0gPvMd9o7yrg==";
 
 const browser = await findChromium();

@@ -1,5 +1,5 @@
-// Alarms when something stands in the way: an object that cannot start, and a round of checks that is more than Cloudflare lets one
-// alarm send.
+// Alarm edge cases: an object that cannot start, and a round of checks that exceeds Cloudflare's request limit per
+// alarm.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { CheckerObject } from "../../../runtimes/cloudflare/checker/checker-object.ts";

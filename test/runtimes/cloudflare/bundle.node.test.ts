@@ -1,4 +1,5 @@
-// What `wrangler deploy` would send: its size, what of it is loaded wherever somebody asks, and that nothing is in it that is not for there.
+// Checks the bundle that `wrangler deploy` uploads: its size, the part that every request loads, and that it has no
+// code for other runtimes.
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
@@ -13,8 +14,8 @@ import { codeIn, type WorkerCode } from "./local-worker.ts";
 
 const root = fileURLToPath(new URL("../../../", import.meta.url));
 /**
- * What each part may weigh in KiB gzip, with all that it loads before it runs; a little more than it does, so that growth is seen. The whole is
- * what is uploaded.
+ * Size limits in gzipped KiB, including static imports. They are just above the current sizes, so that growth is
+ * noticed. `whole` is the entire upload.
  */
 const KIB_MAX = { whole: 500, index: 9, "checker-object": 12, "replica-object": 79, "witness-object": 72 };
 
@@ -57,7 +58,7 @@ test("what is deployed reaches other Workers of its account, and may ask past Cl
   }
 });
 
-/** A module, and what it imports before it runs. */
+/** A module and its transitive static imports. */
 function loadedBy(code: WorkerCode, name: string, loaded: Set<string> = new Set()): Set<string> {
   if (loaded.has(name)) return loaded;
   loaded.add(name);

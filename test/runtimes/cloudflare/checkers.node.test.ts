@@ -1,5 +1,5 @@
-// Checks that checkers run in workerd: real servers that go and come back, evictions of both objects at any moment, alarms that
-// come again, a datacenter that sleeps meanwhile, and more checks than one checker takes.
+// Checkers in workerd. Covers real servers that fail and recover, evictions of either object at any moment, repeated
+// alarms, a sleeping datacenter, and more checks than fit in one checker.
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync } from "node:fs";
 import { createServer as createHttpServer } from "node:http";
@@ -44,7 +44,7 @@ class World {
     return this.worker.json(`/v1/health/checks/${name}`);
   }
 
-  /** Waits until the checks of a service show this, in the order of their ids. */
+  /** Waits until a service's checks, sorted by id, have these statuses. */
   async until(name: string, ...statuses: string[]): Promise<Check[]> {
     for (;;) {
       const checks = (await this.checks(name)).sort((a, b) => (a.CheckID < b.CheckID ? -1 : 1));
@@ -154,7 +154,7 @@ test("failures_before_critical counts over the sleeps of a checker", async (t) =
   for (let at = 1; at <= 3; at++) {
     while (failed.length < at) await sleep(20);
     if (at < 3) assert.equal((await world.checks("web"))[0]?.Status, "passing");
-    // What was counted is written down when the round has ended.
+    // The counters are saved when the round ends.
     await sleep(200);
     await world.checker("evict");
   }
@@ -248,7 +248,7 @@ test("redirects, bodies and times of HTTP checks have limits", async (t) => {
   assert.equal(checks.length, 6);
   assert.match(outputs[0]?.Output ?? "", /stopped after 10 redirects/);
   assert.match(outputs[1]?.Output ?? "", /there$/);
-  // Once, or again where a minute of the clock has begun meanwhile.
+  // The check ran once, or twice if a new minute began in the meantime.
   assert.deepEqual([...new Set(secrets)], [undefined]);
   assert.ok((outputs[2]?.Output.length ?? 0) < 4300);
   assert.match(outputs[3]?.Output ?? "", /no answer within 2s/);

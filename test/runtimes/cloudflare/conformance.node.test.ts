@@ -1,12 +1,12 @@
-// Every recorded answer of a real Consul, asked of a Worker. What is answered otherwise there, beyond what every runtime answers
-// otherwise, is listed here and in docs/differences.md.
+// Compares a Worker with every recorded answer of a real Consul. Worker-specific differences are listed here and in
+// docs/differences.md.
 import assert from "node:assert/strict";
 import { before, describe, test } from "node:test";
 import { acceptedDifferences } from "../../conformance/accepted.ts";
 import { bundle, type WorkerCode } from "./local-worker.ts";
 import { AREAS, replayWorker } from "./replay.ts";
 
-/** Steps that are answered otherwise on a Worker, by why. */
+/** The steps that differ on a Worker, grouped by reason. */
 const DIFFERENT: Readonly<Record<string, readonly string[]>> = {
   "there is no WAN pool": [
     "agent: self, members and the rest / 3. GET /v1/agent/members?wan=1",
@@ -39,7 +39,7 @@ before(async () => {
   code = await bundle();
 });
 
-// Much of it is waiting for times to be over.
+// Areas run concurrently, because they spend much of their time waiting.
 describe("conformance on a Worker", { concurrency: 2 }, () => {
   for (const area of AREAS) {
     test(`conformance: ${area} on a Worker: answers are a real Consul's, save those that are listed`, async () => {

@@ -1,4 +1,4 @@
-// A datacenter of one Node server and one of a Worker know each other by one address each, and answer for each other.
+// A single-server Node datacenter and a Worker's datacenter forward requests to each other through their gateways.
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -9,7 +9,7 @@ import { bundle, HARNESS, LocalWorker, sleptThrough } from "./local-worker.ts";
 const TOKEN = "a-token-of-the-worker";
 const GATEWAY_TOKEN = "a-token-of-the-gateway";
 
-/** "edge" on a Worker and "home" of one Node server; `config` is of both, `remote` is what home knows of edge besides. */
+/** Starts "edge" on a Worker and "home" on Node. `config` applies to both. `remote` extends home's entry for edge. */
 async function edgeAndHome(
   t: TestContext,
   config: Record<string, unknown> = {},
@@ -36,7 +36,7 @@ async function edgeAndHome(
     },
   });
   t.after(() => agent.stop());
-  // The first answers of both take longest, on a busy machine too long for a call between them.
+  // Warm both up. On a busy machine, their first replies can exceed the call timeout.
   const isThere = async (): Promise<boolean> => (await fetch(`${agent.base}/v1/kv/none?dc=edge`)).status === 404;
   await until("edge answers home", isThere, 120_000);
   return { worker, agent };
@@ -77,7 +77,7 @@ test("a Worker datacenter that federates sleeps: nobody asks it but for what is 
   const written = { Kind: "service-defaults", Name: "web", Protocol: "http" };
   const put = await fetch(`${agent.base}/v1/config`, { method: "PUT", body: JSON.stringify(written) });
   assert.equal(await put.text(), "true");
-  // Each look asks for what is new: the next one sees it.
+  // Each status request triggers a refresh, which the next one sees.
   while ((await links()).some(({ State }) => State !== "following")) await sleep(100);
   while ((await worker.fetch("/v1/config/service-defaults/web", { headers })).status !== 200) {
     await links();
@@ -92,7 +92,7 @@ test("a Worker datacenter that federates sleeps: nobody asks it but for what is 
   const { at } = await worker.json<{ at: number | null }>("/test/alarm", { headers });
   assert.ok(at !== null && at - Date.now() > 60_000, "it is woken to ask, minutes later");
 
-  // Requests find out by themselves, both ways.
+  // Requests establish contact by themselves, in both directions.
   const there = await fetch(`${agent.base}/v1/kv/a?dc=edge`, { method: "PUT", body: "x" });
   assert.equal(await there.text(), "true");
   assert.equal(await worker.text("/v1/kv/a?dc=edge&raw", { headers }), "x");

@@ -43,7 +43,7 @@ async function makeLeaf(t: TestContext, options: Partial<LeafOptions> & { anchor
 const ask = <T>(worker: LocalWorker, path: string): Promise<T> =>
   worker.json<T>(`${path}${path.includes("?") ? "&" : "?"}dc=edge`, { headers: HEADERS });
 
-/** Ends the object at once; the next who asks makes another one. */
+/** Aborts the object. The next request creates a new instance. */
 async function evict(worker: LocalWorker): Promise<void> {
   await worker.text("/test/evict?dc=edge", { headers: HEADERS }).catch(() => "");
 }
@@ -121,7 +121,7 @@ test("an agent that is killed is critical within seconds, and passing when it is
 
   await leaf.end();
   await until("it has failed again", async () => (await memberOf(other, "m1")) === FAILED);
-  // An object that has lost its memory knows who has failed.
+  // The object still knows its failed members after an eviction.
   await evict(worker);
   await until("it is known as failed", async () => {
     const members = await ask<AgentMember[]>(worker, "/v1/agent/members");
@@ -144,7 +144,7 @@ test("an object that is ended under its agents has them back before any of them 
     await evict(worker);
     await until("it is lost", async () => leaf.log.split("lost the connection to the anchor").length > count);
     assert.equal(await (await leaf.put(`/v1/kv/round-${round}`, "x")).text(), "true");
-    // What needs the connection works again.
+    // Requests that need the connection work again.
     await until("it is back", async () => (await leaf.put("/v1/event/fire/again")).ok);
     assert.equal(await statusOf(worker, "m1"), "passing");
   }
@@ -153,17 +153,17 @@ test("an object that is ended under its agents has them back before any of them 
 });
 
 test("agents do not keep the object awake, nor do their pings wake it; what happens then reaches them", async (t) => {
-  // Objects that federate ask each other all the time.
+  // Use one datacenter, because federated objects keep each other awake.
   const worker = await startWorker(t, { datacenters: "edge" });
   const leaf = await makeLeaf(t, { anchor: worker.base });
   await leaf.start();
   await until("it is in", async () => (await statusOf(worker, "m1")) === "passing");
   const instances = (): Promise<number> => ask(worker, "/test/instances");
   const alarms = (): Promise<{ rung: number }> => ask(worker, "/test/alarm");
-  // What it has to say after its start is said.
+  // Let the leaf finish its start-up traffic.
   await sleep(5000);
   const { rung } = await alarms();
-  // Long enough that one whom a ping woke would have slept twice.
+  // Long enough that the object would have slept twice if a ping had woken it.
   await sleptThrough(instances, () => sleep(25_000));
   assert.equal(await leaf.text("/v1/kv/x?raw"), "");
   assert.equal((await alarms()).rung, rung);

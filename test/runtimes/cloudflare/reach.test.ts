@@ -1,5 +1,5 @@
-// What can never work on Cloudflare is refused with the reason, and what works in `wrangler dev` is not. Nothing here is sent: a
-// refusal is asked for by itself.
+// Targets that can never work on Cloudflare are refused with a reason. Those that work in `wrangler dev` are allowed
+// there. These tests call the refusal check directly and send nothing.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { configOf } from "../../../runtimes/cloudflare/datacenter/agent-settings.ts";

@@ -1,4 +1,5 @@
-// Stale reads through a replica, in workerd: the answers are the datacenter's, follow it, and go on while it sleeps or is lost.
+// Stale reads through a replica in workerd. They match and track the datacenter, and keep working while it is asleep or
+// down.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -28,7 +29,7 @@ async function ask(path: string): Promise<Answer> {
   return { body: await response.text(), status, index, region: headers.get("x-proconsul-replica"), headers };
 }
 
-/** Asks until the replica has heard of it: its answers are stale. */
+/** Retries until the replica has caught up. */
 async function until(path: string, body: string): Promise<Answer> {
   for (;;) {
     const answer = await ask(path);
@@ -53,13 +54,13 @@ test("a stale read is answered by the replica as the datacenter would, and follo
   const news = await waiting;
   assert.deepEqual([news.body, news.region], ["two", "enam"]);
   assert.ok(news.index > stale.index);
-  // Who has seen more than the replica does not go back.
+  // A client that is ahead of the replica must not get an older answer.
   await worker.put("/v1/kv/a", "three");
   const { index } = await ask("/v1/kv/a?raw");
   const later = ask(`/v1/kv/a?stale&raw&index=${index}&wait=60s`);
   await worker.put("/v1/kv/a", "four");
   assert.equal((await later).body, "four");
-  // What is not there is followed too.
+  // Missing keys are tracked too.
   assert.equal((await ask("/v1/kv/none?stale&raw")).status, 404);
   await worker.put("/v1/kv/none", "some");
   await until("/v1/kv/none?stale&raw", "some");

@@ -1,4 +1,5 @@
-// What a replica may answer, which one is near, and how it goes on when the datacenter is silent, by a clock that the test turns.
+// Which requests a replica may answer, which replica is nearest, and how it copes with a silent datacenter. Uses a
+// manual clock.
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import type { ObjectNamespace } from "../../../runtimes/cloudflare/object-state.ts";
@@ -107,7 +108,7 @@ test("a stale read goes to the nearest replica, if the datacenter is not nearer;
   assert.equal(await ask("/v1/kv/a", { REPLICA_REGIONS: "mars" }), "datacenter dc1");
 });
 
-/** A replica, and the datacenter's end of its connection as the test plays it. */
+/** A replica, with the test acting as the datacenter. */
 class World {
   nowMs = 1_000_000;
   readonly timers: Timers = new Timers({ now: () => this.nowMs, wakeAt: () => {} });
@@ -143,7 +144,7 @@ class World {
     this.#listener?.lost();
   }
 
-  /** Tells the answer to the question that was asked last, or another one. */
+  /** Answers the query with this id, by default the latest. */
   async tell(value: string, index: number, id: number = this.asks.at(-1)?.[0] ?? -1): Promise<void> {
     const headers = ["X-Consul-Index", String(index)];
     await this.say({ ID: id, Status: 200, Version: `${index}.${value}`, Index: index, Headers: headers }, value);
@@ -163,7 +164,7 @@ class World {
     }
   }
 
-  /** What is answered: the value, its age, and whether the datacenter is heard; null when it is for the datacenter. */
+  /** Returns the value, its age and whether the datacenter is in contact, or null if the datacenter must answer. */
   async ask(path: string): Promise<unknown> {
     const question = staleQuestionOf(new URL(path, "https://worker"), "dc1");
     assert.ok(question !== null);
@@ -214,7 +215,7 @@ describe("a replica", () => {
       ["one", 0, true],
       ["one", 0, true],
     ]);
-    // It asks again, with what it has, and is told nothing new.
+    // It subscribes again with its current version, and learns that nothing has changed.
     assert.deepEqual(world.asks.at(-1), [1, "/v1/kv/a?stale=", "5.one"]);
     await world.say({ ID: 1 });
     await world.pass(2000);
@@ -258,7 +259,7 @@ describe("a replica", () => {
     assert.deepEqual(await world.ask("/v1/kv/a?stale"), ["one", 4000, false]);
     assert.equal(await world.ask("/v1/kv/a?max_stale=3s"), null);
     assert.deepEqual(await world.ask("/v1/kv/a?max_stale=5s"), ["one", 4000, false]);
-    // What it does not have only the datacenter can say why.
+    // Uncached queries go to the datacenter, which alone can explain the failure.
     assert.equal(await world.ask("/v1/kv/b?stale"), null);
     const waiting = world.ask("/v1/kv/a?stale&index=7&wait=60s");
     await world.pass(2000);
@@ -270,7 +271,7 @@ describe("a replica", () => {
       2,
       "asked again with what it has",
     );
-    // He has seen this one elsewhere.
+    // The client has already seen this version elsewhere.
     await world.tell("seen", 7, 1);
     await world.tell("two", 8, 1);
     assert.deepEqual(await waiting, ["two", 0, true]);
@@ -322,7 +323,7 @@ describe("a replica", () => {
     const others = Array.from({ length: 2500 }, (_, at) => world.ask(`/v1/kv/${at + 1}?stale`));
     assert.ok(world.replica.size <= 2000);
     await settled();
-    // Forgotten while they waited: the datacenter answers them itself.
+    // These queries were evicted while waiting, so the datacenter answers them.
     assert.equal(await others[0], null);
     assert.ok(
       world.asks.some(([id, target]) => id === 1 && target === ""),

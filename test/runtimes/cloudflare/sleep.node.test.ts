@@ -1,5 +1,5 @@
-// A datacenter that sleeps: what is due happens by its alarm, however late or often that comes, nothing keeps it awake, and the
-// power may be cut at any statement.
+// A datacenter that sleeps. Its alarm runs due work, even if it fires late or repeatedly. Nothing keeps it awake, and
+// it survives a crash at any SQL statement.
 import assert from "node:assert/strict";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
@@ -67,7 +67,7 @@ test("a session ends by the alarm, and its lock with it, though nobody asks and 
 test("a session that is renewed lives, over evictions", async (t) => {
   const dc = await Datacenter.start(t);
   const { ID } = await dc.json<{ ID: string }>("/v1/session/create", "PUT", { TTL: "3s" });
-  // Twice its time to live is what it has without a renewal.
+  // Without a renewal, the session lasts twice its TTL.
   for (let round = 0; round < 5; round++) {
     await sleep(1400);
     await dc.json(`/v1/session/renew/${ID}`, "PUT");
@@ -125,7 +125,7 @@ test("an HTTP check runs by the alarm, and its first result outlives an eviction
   const HTTP = `http://127.0.0.1:${(server.address() as AddressInfo).port}/`;
   await dc.json("/v1/agent/service/register", "PUT", { Name: "web", Check: { CheckID: "h", HTTP, Interval: "2s" } });
   await dc.evict();
-  // Nobody but the alarm asks for it.
+  // Only the alarm triggers the check.
   await dc.untilRung(2);
   assert.ok(asked > 0);
   await dc.evict();
@@ -150,7 +150,7 @@ test("many large values leave a log that a waking has the memory for", async (t)
   const value = "x".repeat(500_000);
   for (let key = 0; key < 100; key++) await dc.json(`/v1/kv/large/${key}`, "PUT", value);
   const bytes = await dc.json<number>("/test/select?what=sum(length(data)) FROM raft_log");
-  // It is read whole, into the 128 MB that an object has for all.
+  // It is loaded in full, and an object has only 128 MB in total.
   assert.ok(bytes < 20_000_000, `${bytes} bytes`);
 });
 
@@ -158,7 +158,7 @@ test("the power is cut at any statement of a write: what was acknowledged is the
   const dc = await Datacenter.start(t);
   let acknowledged = 0;
   let cut = 0;
-  // Until the cut comes too late for the write.
+  // Move the crash later until the write completes.
   for (let after = 0; acknowledged === 0; after++) {
     assert.ok(after < 100, "a write takes fewer statements");
     const operations = ["x", "y"].map((name) => ({
@@ -191,7 +191,7 @@ test("evictions under writes lose no acknowledged write", async (t) => {
         if (await dc.json<boolean>(`/v1/kv/load/${writer}`, "PUT", String(count)))
           acknowledged.set(String(writer), count);
       } catch {
-        // Its outcome is not known: the next one is told from it by its number.
+        // The outcome is unknown. The next write has a different number, so the two can be told apart.
       }
     }
   });

@@ -1,4 +1,4 @@
-// WebSockets of an object that sleeps: found again by their purpose, with what was known about them.
+// After an object sleeps, it finds its WebSockets by purpose, with their attached state.
 import assert from "node:assert/strict";
 import { before, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -14,7 +14,7 @@ test("a socket outlasts the sleep of its object, with its attachment; pings do n
   const worker = await LocalWorker.start({ code });
   t.after(() => worker.stop());
   const base = worker.base.replace("http", "ws");
-  // One after the other: workerd by itself, whatever the Worker does, keeps an object for good where two are opened at once.
+  // Open them in sequence. If two open at once, workerd never evicts the object, whatever the Worker does.
   const a = new TestSocket(`${base}/test/echo?room=r`);
   assert.equal(await a.next(), "opened");
   const b = new TestSocket(`${base}/test/echo?room=r`);
@@ -25,7 +25,7 @@ test("a socket outlasts the sleep of its object, with its attachment; pings do n
   let heard = 1;
   for (let said = ""; said !== "woken";) {
     if (heard > 1) assert.equal(said, `again ${heard} of 2, true`);
-    // The platform says about when an object falls asleep, not exactly: each time it gets longer for it.
+    // The platform's sleep timing is approximate, so wait longer on each attempt.
     assert.ok(heard <= 4, "it was never asleep");
     for (let second = 0; second < 13 * heard; second++) {
       await sleep(1000);
@@ -36,7 +36,7 @@ test("a socket outlasts the sleep of its object, with its attachment; pings do n
     heard += 1;
     said = await a.next();
   }
-  // Nobody but this message could have woken it: it says so to both, and still knows what it had heard.
+  // Only this message could have woken it. It notifies both sockets, and still has its message count.
   assert.equal(await a.next(), `again ${heard} of 2, true`);
   assert.equal(await b.next(), "woken");
   assert.equal(await worker.json<number>("/test/instances"), made + 1);

@@ -1,5 +1,5 @@
-// A store whose records stand in an object's SQLite is the store in memory: the same records, indexes, hash and answers, whatever
-// is asked between, and also after it is opened anew.
+// A store backed by an object's SQLite must match the in-memory store in records, indexes, hash and answers. This must
+// hold after any reads, and after reopening.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createTables, PART_BYTES } from "../../../runtimes/cloudflare/storage/schema.ts";
@@ -24,7 +24,7 @@ function fake(): FakeStorage {
 }
 const over = (storage: FakeStorage): StateStorage => ({ tables: new SqlTables(storage), encode, decode });
 
-/** Kinds have no order of their own. */
+/** Sorts the kinds, which have no defined order. */
 function counts(store: StateStore): string {
   const { connectServiceInstances: kinds, ...others } = store.usage().value;
   return canonical([[...kinds].sort(), [...others.configEntries].sort(), { ...others, configEntries: null }]);
@@ -42,7 +42,7 @@ function sameStores(stored: StateStore, memory: StateStore): void {
   for (const id of SESSIONS) assert.equal(canonical(stored.session(id)), canonical(memory.session(id)));
 }
 
-/** What is read of single nodes and services, before anything has read all of them. */
+/** Compares lookups of single nodes and services, before any full scan has loaded them. */
 function sameLookUps(stored: StateStore, memory: StateStore): void {
   for (const name of NODES) {
     assert.equal(canonical(stored.nodeServices(name)), canonical(memory.nodeServices(name)));
@@ -67,7 +67,7 @@ for (const seed of [1, 2, 3]) {
         next(40) === 0
           ? { type: "tombstone.reap", index: memory.tombstones().maxIndex - next(3) }
           : generator.command();
-      // Some have been sent on, and come again later.
+      // Some commands are forwarded writes, which may be repeated later.
       if (next(2) === 0) command.once = [`sender ${next(3)}`, Math.max(1, index - next(20)), next(30)];
       const inMemory = memory.apply(index, command);
       const onStorage = stored.apply(index, command);
@@ -75,7 +75,7 @@ for (const seed of [1, 2, 3]) {
       assert.deepEqual(onStorage.topics, inMemory.topics);
       if (next(10) === 0) {
         stored = new StateStore(over(storage), stored.mark());
-        // Rows of before there were weights.
+        // Simulate rows written before weights existed.
         if (next(3) === 0)
           storage.sql.exec("UPDATE state SET w = 0 WHERE t IN ('services', 'checks') AND random() % 2");
         sameLookUps(stored, memory);
@@ -141,7 +141,7 @@ test("a view is read in pieces while the map goes on", () => {
   const found: number[] = [];
   for (const [key, value] of view.scan()) {
     found.push(value);
-    // Behind and before what is being read.
+    // Modify rows on both sides of the read position.
     stored.set(`${key}-new`, -1);
     stored.delete(`k${String(value + 50).padStart(3, "0")}`);
     stored.set(`k${String(value + 7).padStart(3, "0")}`, -2);
@@ -175,7 +175,7 @@ test("keys that another datacenter walks: values are read that the answer holds,
   const { Versions } = stored.kvRange({ prefix: "k", after: "", versionsMax: 512, bytesMax: 25_000 }).value;
   assert.equal(Versions.length, 2);
   stored.visitKeys("k", "k", () => true);
-  // The third is looked at, and is too much.
+  // The third row is decoded, but exceeds the limit.
   assert.equal(decoded, 3);
 });
 

@@ -1,11 +1,11 @@
-// Who watches keeps no datacenter awake: by a stream, a WebSocket or a blocking query, they hear of a write that woke it.
+// Streams, WebSockets and blocking queries must not keep a datacenter awake, and must see the write that wakes it.
 import assert from "node:assert/strict";
 import { before, test, type TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { bundle, HARNESS, LocalWorker, sleptThrough, type WorkerCode } from "./local-worker.ts";
 import { TestSocket } from "./socket.ts";
 
-/** Without a request for so long the platform puts an object to sleep. */
+/** The platform puts an object to sleep after this long without a request. */
 const ASLEEP_MS = 14_000;
 let code: WorkerCode;
 before(async () => {
@@ -76,7 +76,7 @@ test("asleep with who watches by a stream, a WebSocket and a blocking query: a w
   const poll = worker.fetch(`/v1/kv/app/a?index=${index}&wait=60s`);
   const made = await worker.json<number>("/test/instances");
   let slept = 0;
-  // The platform says about when an object falls asleep, not exactly.
+  // The platform's sleep timing is approximate.
   for (let round = 1; slept < 2; round++) {
     assert.ok(round <= 5, `asleep in ${slept} of ${round - 1} times`);
     await sleep(ASLEEP_MS);
@@ -88,7 +88,7 @@ test("asleep with who watches by a stream, a WebSocket and a blocking query: a w
       const [{ Value }] = (await (await poll).json()) as [{ Value: string }];
       assert.equal(Buffer.from(Value, "base64").toString(), "after 1");
     }
-    // It was gone meanwhile, and is there once.
+    // Each sleep creates exactly one new instance.
     slept = (await worker.json<number>("/test/instances")) - made;
   }
   await worker.fetch("/v1/kv/app/a", { method: "DELETE" });
@@ -122,7 +122,7 @@ test("who waits for a consistent answer has the object prove that it still is th
     assert.equal((await worker.fetch(`/v1/kv/a?${query}`)).status, 200);
     proofs.push(await worker.json<number>("/test/select?what=v FROM meta WHERE k = 'barrier'"));
   }
-  // A poll asks twice: what there is now, and what comes.
+  // A poll makes two requests: one for the current state, and one for the next change.
   assert.deepEqual(proofs, [1, 1, 3, 5]);
 });
 

@@ -1,4 +1,4 @@
-// Two servers as processes and a Worker as the third vote: either server may be killed, or the Worker, and writes go on.
+// Two server processes with a Worker as the third voter. Writes continue if any one of the three is killed.
 import assert from "node:assert/strict";
 import { before, test, type TestContext } from "node:test";
 import { decode, encode } from "../../../src/codec/value.ts";
@@ -11,7 +11,7 @@ import { until } from "./leaf-process.ts";
 import { bundle, LocalWorker, type WorkerCode } from "./local-worker.ts";
 
 const TOKEN = "a-token-of-the-worker";
-/** A machine that does much else takes so long to start a process. */
+/** Generous, because a busy machine starts processes slowly. */
 const START_MS = 300_000;
 
 interface Health {
@@ -75,7 +75,7 @@ test("a Worker is the witness of the datacenters that it names, for who has its 
   assert.equal((await worker.fetch("/witness/dc1", { headers })).status, 405);
 });
 
-/** Waits until the loss of any one of the three would do no harm. */
+/** Waits until the group can survive the loss of any of its three members. */
 async function whole(group: GroupProcesses): Promise<ServerProcess> {
   await until(
     "all three are healthy voters",
@@ -88,7 +88,7 @@ async function whole(group: GroupProcesses): Promise<ServerProcess> {
   return group.settled();
 }
 
-/** Writes at one server until it is told to end; gives the keys that were acknowledged, and the longest time between two. */
+/** Writes to one server until stopped. Records the acknowledged keys and the longest gap between them. */
 class Writer {
   readonly acknowledged: string[] = [];
   longestMs = 0;
@@ -143,7 +143,7 @@ test("either of two servers is killed under writes, then the witness: writes go 
     await writer.stop();
     t.diagnostic(`the leader was killed: no write for ${Math.round(writer.longestMs)} ms`);
     assert.deepEqual(await lostAt(other, prefix, writer.acknowledged), []);
-    // What was written with the witness alone is there when the first one is back.
+    // Writes committed with only the witness must reach the first server when it returns.
     leader.start();
     await until(`${leader.name} is back`, async () => (await leader.raft()) !== null, START_MS);
     await group.settled();
@@ -158,7 +158,7 @@ test("either of two servers is killed under writes, then the witness: writes go 
   await worker.stop();
   await writer.more(50);
   await until("the witness is not healthy", async () => (await healthOf(leader)).FailureTolerance === 0);
-  // Another one at the same address, which knows nothing, takes its place.
+  // An empty witness at the same address replaces it.
   const next = await startWorker(Number(new URL(worker.base).port));
   t.after(() => next.stop());
   await whole(group);

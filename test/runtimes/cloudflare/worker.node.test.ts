@@ -1,4 +1,4 @@
-// A datacenter in workerd, asked over HTTP through the Worker: the API, DNS over HTTPS, who may ask, and that evictions lose nothing.
+// Tests a datacenter in workerd through its Worker: the API, DNS over HTTPS, access control, and surviving evictions.
 import assert from "node:assert/strict";
 import { type IncomingMessage, request } from "node:http";
 import { after, before, describe, test } from "node:test";
@@ -127,7 +127,7 @@ describe("the Worker: the API of a datacenter", () => {
     assert.equal(await worker.text("/v1/kv/where?raw"), "one");
     assert.equal(await worker.text("/v1/kv/where?raw&dc=dc2"), "two");
     assert.deepEqual(await worker.json("/v1/catalog/datacenters"), ["dc1", "dc2"]);
-    // By the agent of dc1, through the gateway of dc2.
+    // dc1's agent forwards this through dc2's gateway.
     const registration = { Datacenter: "dc2", Node: "far", Address: "10.0.0.2", Service: { Service: "far" } };
     assert.equal((await worker.put("/v1/catalog/register", registration)).status, 200);
     assert.equal((await worker.json<unknown[]>("/v1/catalog/service/far?dc=dc2")).length, 1);

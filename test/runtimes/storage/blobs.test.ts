@@ -1,4 +1,4 @@
-// The blobs in files pass the suite, survive power cuts, and say what failed.
+// File-based blobs pass the shared suite, survive power cuts, and report failures clearly.
 import assert from "node:assert/strict";
 import fs from "node:fs";
 import { tmpdir } from "node:os";
@@ -9,7 +9,7 @@ import { OperationalError } from "../../../src/types/error.ts";
 import { blobsSuite } from "./blobs-suite.ts";
 import { diskError, FaultDisk, type OperationKind } from "./fault-disk.ts";
 
-/** A machine that is busy takes its time, and some runtimes give up early. */
+/** Some runtimes' default timeouts are too short for a busy machine. */
 const SLOW = { timeout: 60_000 };
 
 const DIR = "/blobs";

@@ -1,4 +1,4 @@
-// One agent in a data directory: live holders keep it, dead ones lose it, and of many contenders one gets it.
+// The data directory lock: a live holder keeps it, a dead one loses it, and exactly one of several contenders gets it.
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import fs from "node:fs";
@@ -10,7 +10,7 @@ import { fileURLToPath } from "node:url";
 import { acquireDataDir, type DataDirLock } from "../../../runtimes/node/storage/data-dir-lock.ts";
 import { type ErrorCode, OperationalError } from "../../../src/types/error.ts";
 
-/** A machine that is busy takes its time, and some runtimes give up early. */
+/** Some runtimes' default timeouts are too short for a busy machine. */
 const SLOW = { timeout: 60_000 };
 
 const hasProc = fs.existsSync("/proc/self/stat");
@@ -33,7 +33,7 @@ async function assertRefused(code: ErrorCode, message: RegExp, attempt: Promise<
   });
 }
 
-/** Another process that takes the directory; `answer` is what it says about it. */
+/** Another process that tries to lock the directory. `answer` is its result. */
 function contender(dir: string): { kill: () => Promise<void>; answer: Promise<string> } {
   const runtime = "Deno" in globalThis ? ["run", "-A", "--no-check"] : [];
   const file = fileURLToPath(new URL("data-dir-lock-child.ts", import.meta.url));
@@ -58,7 +58,7 @@ function lockFiles(dir: string): string[] {
   return fs.readdirSync(dir).filter((name) => name.startsWith("agent.lock"));
 }
 
-/** Puts a lock file there as someone else would have written it. */
+/** Rewrites the lock file as if another process had written it. */
 function plant(dir: string, changes: Record<string, unknown>): string {
   const [name] = lockFiles(dir);
   assert.ok(name !== undefined);
@@ -129,7 +129,7 @@ test("data directory: a contender that was overtaken twice while it made its fil
     let holder: DataDirLock | null = null;
     fs.promises.link = async (...args) => {
       fs.promises.link = link;
-      // The next number is taken, released, and then gone, since the one after it has it.
+      // Meanwhile the next lock number is taken and released, and the holder after it deletes that file.
       await (await acquireDataDir(dir)).release();
       holder = await acquireDataDir(dir);
       await link(...args);
@@ -202,7 +202,7 @@ test("data directory: a lock from before the machine was started anew is taken o
 
 test("data directory: a holder in another container keeps it as long as it touches its file", SLOW, async () => {
   await inDir(async (dir) => {
-    // This process goes on touching the file, in whatever container the file says that it is.
+    // This process keeps touching the file, although the file names another container.
     const lock = await acquireDataDir(dir, { touchMs: 20 });
     plant(dir, { namespace: "another container", pid: 1 });
     await assertRefused("conflict", /in use by process 1 on/, acquireDataDir(dir, { silentMs: 60_000 }));
@@ -219,7 +219,7 @@ test("data directory: a holder in another container that has gone silent loses i
     await (await acquireDataDir(dir, { silentMs: 50_000 })).release();
   });
   await inDir(async (dir) => {
-    // By a clock that is ahead of ours: then waiting decides.
+    // If the holder's clock is ahead of ours, only waiting shows whether it is alive.
     await acquireDataDir(dir, { touchMs: 1_000_000 });
     const path = plant(dir, { namespace: "another container", pid: process.pid });
     const future = new Date(Date.now() + 3_600_000);
@@ -261,7 +261,7 @@ test("data directory: what is no directory, or cannot be written to, is refused 
     await assertRefused("storage-failed", /write to the data directory \/proc\/self/, acquireDataDir("/proc/self"));
 });
 
-// The system says "no such file" of what it does not let anybody make there; so do automounted directories.
+// mkdir under /proc fails with "no such file", as it does in automounted directories.
 test("data directory: one that cannot be made ends in an error", { timeout: 5_000, skip: !hasProc }, () =>
   assertRefused("storage-failed", /^Cannot make the data directory /, acquireDataDir("/proc/proconsul/data")),
 );

@@ -1,5 +1,5 @@
-// Every way in which files of the log can be wrong: what a crash explains is cut and the log goes on, everything else stops
-// with `LogDamaged`, and in no case does a log come back that is not the one that was written.
+// Tries every kind of damage to the log files. Damage that a crash can explain is truncated, and the log stays usable.
+// Anything else throws `LogDamaged`. Loading must never return a log that differs from what was written.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { LogDamaged } from "../../../runtimes/node/storage/log-damaged.ts";
@@ -10,7 +10,7 @@ import { FaultDisk } from "./fault-disk.ts";
 import { DIR, filler, loadAndGoOn, makeCalls, openOn } from "./log-fixture.ts";
 import { append, type Call, entry, LogModel, printLog } from "./log-model.ts";
 
-/** A machine that is busy takes its time, and some runtimes give up early. */
+/** Some runtimes' default timeouts are too short for a busy machine. */
 const SLOW = { timeout: 60_000 };
 
 const SEGMENT = (sequence: number): string => `${DIR}/${String(sequence).padStart(10, "0")}.log`;
@@ -54,7 +54,7 @@ function diskWith(...changes: [path: string, bytes: Uint8Array | null][]): Fault
   return disk;
 }
 
-/** Where records begin in a file, by their own offsets and lengths. */
+/** Finds the records in a file, using their stored offsets and lengths. */
 function recordsOf(path: string): { start: number; end: number }[] {
   return recordsIn(bytesOf(path));
 }
@@ -142,7 +142,7 @@ test("log damage: a last record of which any sectors were not written is cut", S
 });
 
 test("log damage: of a torn write that was cut nothing is left to confuse the next start", SLOW, async () => {
-  // Where the sector of the record's beginning was not written but those with its end were, the next record covers the gap.
+  // If a record's first sector is lost but its later ones were written, the next record covers the gap.
   for (let length = 0; length < 520; length += 8) {
     const disk = new FaultDisk();
     const options = { segmentBytes: 8192, allocateBytes: 4096 };
@@ -155,7 +155,7 @@ test("log damage: of a torn write that was cut nothing is left to confuse the ne
 });
 
 test("log damage: a record of another history of the same log is noticed", SLOW, async () => {
-  // Two servers' worth of history from one copy of the disk: same salt, same places, other content.
+  // Two diverging copies of one disk, with the same salt and offsets but different content.
   const options = { segmentBytes: 8192, allocateBytes: 4096 };
   const one = new FaultDisk();
   await makeCalls(one, [append(entry(1))], options);
@@ -209,7 +209,7 @@ test("log damage: a record made zero or garbage, with good ones after it, is no 
 test("log damage: a missing segment is named", SLOW, async () => {
   for (const [i, path] of FILES.entries()) {
     const error = await assertDamaged(diskWith([path, null]), `without ${path}`);
-    // Without the first ones the next is named, which says what it wants before it.
+    // If the first file is missing, the error names the next one and the entries that should precede it.
     if (i > 0) assert.equal(error.file, path);
     assert.match(error.message, i === 0 ? /entries 1 to \d+, are missing/ : /the file is missing/);
   }
@@ -280,7 +280,7 @@ test(
   "log damage: what a user wrote cannot pass for a record, so it does not turn a torn write into damage",
   SLOW,
   async () => {
-    // A value that holds records for the very offsets where it lies, by someone who knows everything but the log's salt.
+    // A value with forged records at the correct offsets, from an attacker who knows everything except the log's salt.
     const { end } = recordsOf(LAST).at(-1) as { end: number };
     const key = recordKey(new Uint8Array(8), FILES.length);
     const value = new Uint8Array(3000).fill(7);

@@ -9,7 +9,7 @@ import { diskError, FaultDisk, type OperationKind } from "./fault-disk.ts";
 import { DIR, filler, loadAndGoOn, openOn, SMALL } from "./log-fixture.ts";
 import { append, type Call, callStore, entry, LogModel, printLog, RandomCalls } from "./log-model.ts";
 
-/** A machine that is busy takes its time, and some runtimes give up early. */
+/** Some runtimes' default timeouts are too short for a busy machine. */
 const SLOW = { timeout: 60_000 };
 
 async function failure(promise: void | Promise<void>): Promise<OperationalError | null> {
@@ -142,12 +142,12 @@ test("log faults: a full disk refuses entries, and the store goes on with what i
   }
   assert.equal(refused.code, "disk-full");
   assert.match(refused.message, /No space is left .* \/raft/);
-  // Still refused, and so is what builds on it; votes and compaction find room in the reserve.
+  // This entry and later ones are still refused. Votes and compaction use the reserved space.
   assert.equal((await put(store, index))?.code, "disk-full");
   assert.equal((await put(store, index + 1))?.code, "disk-full");
   assert.equal(await vote(store, 7), null);
   assert.equal(await failure(store.compact(index - 1, 1)), null);
-  // The old segments are gone by the next turn or two, and with them the reason to refuse.
+  // The old segments are deleted within a turn or two, which frees space.
   let again: OperationalError | null = null;
   for (let tries = 0; tries < 100; tries += 1) {
     again = await put(store, index);
@@ -242,7 +242,7 @@ test("log faults: a full disk that cannot be undone ends the store", SLOW, async
   await store.close();
   assert.equal((await loadAndGoOn(disk.copy())).entries.length, 1);
 });
-/** The call as a server makes it whose earlier ones were refused; null when there is nothing left of it. */
+/** Adapts a call to a log that refused earlier calls. Returns null if nothing is left of it. */
 function fit(call: Call, model: LogModel): Call | null {
   if (call.type === "reset") return call;
   const { base } = model.state;

@@ -1,5 +1,5 @@
-// The store in files passes the suite on the real file system: as it is by default, and with segments so small that
-// everything crosses them.
+// The file-based store passes the shared suite on the real file system. It runs with the defaults, and with segments so
+// small that every operation crosses a boundary.
 import fs from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

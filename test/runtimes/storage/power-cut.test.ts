@@ -1,5 +1,5 @@
-// Power is cut after every operation on the disk, with every suffix of what was not synced lost, with any part of it lost,
-// and with its last write torn: what comes back is what was acknowledged, and of the calls under way a whole number.
+// Cuts the power after every disk operation. Each cut loses a suffix or a subset of the unsynced changes, or tears the
+// last write. Recovery must keep every acknowledged call, and each pending call must be complete or absent.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { LogStoreOptions } from "../../../runtimes/node/storage/log-store.ts";
@@ -7,7 +7,7 @@ import { diskError, FaultDisk, type Pending } from "./fault-disk.ts";
 import { DIR, filler, loadAndGoOn, openOn } from "./log-fixture.ts";
 import { append, callStore, entry, printLog, RandomCalls, seeded } from "./log-model.ts";
 
-/** A machine that is busy takes its time, and some runtimes give up early. */
+/** Some runtimes' default timeouts are too short for a busy machine. */
 const SLOW = { timeout: 60_000 };
 
 /** A disk after a power cut, and how many calls had been acknowledged and made by then. */
@@ -65,7 +65,7 @@ async function cutsOf(
   return states;
 }
 
-/** What of the un-synced changes is on the disk afterwards. */
+/** Yields sets of unsynced changes that could survive a power cut. */
 function* survivors(pending: readonly Pending[], random: (below: number) => number): Generator<[string, Pending[]]> {
   for (let kept = 0; kept <= pending.length; kept += 1) yield [`the first ${kept} kept`, pending.slice(0, kept)];
   if (pending.length === 0) return;
@@ -82,7 +82,7 @@ function* survivors(pending: readonly Pending[], random: (below: number) => numb
   ];
 }
 
-/** The write in pieces that a disk writes or does not. */
+/** Splits a write into sectors, each of which a disk writes atomically. */
 function sectorsOf(write: Pending & { kind: "write" }): Pending[] {
   const pieces: Pending[] = [];
   const end = write.position + write.bytes.length;
@@ -143,7 +143,7 @@ test("power cut: a second one during the repair loses nothing that the first lef
       assert.ok(possible.includes(loadedAgain), `${what}; then ${how}`);
       seconds += 1;
     }
-    // What `load` gave was acted upon, so it counts as acknowledged from then on.
+    // The server acts on what `load` returned, so that counts as acknowledged from then on.
     assert.ok(
       printLog(await loadAndGoOn(disk.powerCut([]), run.options)) === printLog(loaded),
       `${what}; then lost what was loaded`,
@@ -173,7 +173,7 @@ test("power cut: what a killed process left and the next one loaded is durable f
           `seed ${seed}, disk ${i}, ${how}`,
         );
       }
-      // And so is what was written after it, which a seal that was never synced would make worthless.
+      // Later writes must be durable too. A seal that was never synced would invalidate them.
       const again = await openOn(disk, options);
       const next = again.loaded.base.index + again.loaded.entries.length + 1;
       await again.store.append({ entries: [entry(next, 99)], hardState: null });
@@ -190,7 +190,7 @@ test("power cut: a seal whose sync failed, and which the kernel took for written
   const first = `${DIR}/0000000001.log`;
   let isSealed = false;
   disk.before = (kind, path) => {
-    // The new segment has its name: the next that is synced of the old one is its seal.
+    // Once the new segment has its name, the next sync of the old one is for its seal.
     isSealed ||= kind === "sync" && path === first && disk.paths().some((name) => name.endsWith("2.log"));
     if (isSealed && kind === "sync") throw diskError("EIO");
   };

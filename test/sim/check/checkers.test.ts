@@ -108,7 +108,7 @@ class FakeServer {
 
 class Failure extends Error {}
 
-/** A fake world with these servers. `fails` runs the checkers on it and checks which one reports a violation. */
+/** A fake world with these servers. */
 function world(...servers: FakeServer[]): Sim & { now: number; nodes: SimNode[] } {
   return {
     now: 0,
