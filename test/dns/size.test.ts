@@ -58,7 +58,7 @@ test("enable_truncate tells that records were left out, and nothing else does", 
   assert.equal(truncated({}), true);
   assert.equal(truncated({ edns: 600 }), true);
   assert.equal(truncated({ edns: 4096 }), false);
-  // More than fit, but no more than any client is given.
+  // These exceed the client's packet size, but not the overall record limit.
   assert.equal(truncated({ edns: 1232 }, sourceOf(85)), true);
   assert.equal(truncated({ edns: 4096 }, sourceOf(300)), true);
   assert.equal(truncated({ transport: "tcp" }), false);

@@ -41,7 +41,7 @@ test("members that must agree: hosts always count, a guest only while it is the 
     [stale, [host], "stale", "stale is not of host's"],
     // The same case from the side of the member that asks to join.
     [host, [stale], "stale", "host is not of stale's"],
-    // Somebody else's guest, or one that is in the pool, blocks nobody.
+    // A guest causes no veto if another member is the one joining, or if it is already in the pool.
     [stale, [host], "newcomer", undefined],
     [member("newcomer", "host", "a"), [host, stale], "newcomer", undefined],
     [guest, [host, stale], "guest", undefined],

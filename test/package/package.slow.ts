@@ -1,4 +1,4 @@
-// The package as a user has it: what is in it, its `proconsul` command and its exports, on each runtime.
+// Tests the installed package on each runtime: its contents, its `proconsul` command and its exports.
 import assert from "node:assert/strict";
 import { readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -103,7 +103,7 @@ await listenHttp(running.handle, { ...options, port: first.port }).catch((error:
 process.exit(0);
 `,
       );
-      // The second time it finds the data of the first.
+      // The second run finds the first run's data.
       for (let run = 1; run <= 2; run += 1) {
         const { code, out, err } = await runProgram([...runtimeCommand(runtime), file], built.dir);
         assert.equal(code, 0, err);

@@ -151,7 +151,7 @@ test("a lease of 0 is no lease: reads ask a majority", () => {
 });
 
 test("a new leader waits for what it promised the last one, unless that has handed over", () => {
-  // Elected as a candidate it has waited already; here its clock stands still at the end of the promise.
+  // A normal election already outlasts the promise. Here the clock stops exactly when the promise expires.
   const machine = new Machine();
   machine.from("b", append({ leaseMs: 90 }));
   machine.now += 100;

@@ -18,7 +18,7 @@ const MESSAGE = "/raft/1/message";
 const SNAPSHOT = "/raft/1/snapshot";
 const PATHS = [CALL, HELLO, MESSAGE, SNAPSHOT, "/rpc/1/restore", "/", "/rpc/1/nothing"];
 
-// A frame that is still to come.
+// An empty snapshot chunk, whose first frame has yet to arrive.
 const data = new Uint8Array(0);
 const part = {
   name: "snapshots/0000000000000009-1.snap",

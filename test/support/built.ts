@@ -1,5 +1,5 @@
-// What tests start hundreds of times, built once for all files of `npm test`: loading the tool's sources takes a runtime two to three
-// times as long as loading one file. A test file that is run by itself takes the sources, and builds what else it needs.
+// Builds shared programs once per `npm test`. Tests start the tool hundreds of times, and its sources take two to three
+// times as long to load as a bundle. A test file run on its own uses the sources, and builds anything else it needs.
 import { existsSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -8,12 +8,12 @@ import { buildPage } from "../../scripts/page.ts";
 import { commandAliases } from "../../tsup.config.ts";
 
 const root = fileURLToPath(new URL("../../", import.meta.url));
-/** Names the folder to all processes of the run. */
+/** The environment variable that passes the build folder to child processes. */
 const FOLDER = "PROCONSUL_TEST_BUILT";
 
-/** Builds the tool into a folder that outlives the tests, for all processes that are started from now on. */
+/** Builds the tool for all processes started from now on. `dir` must exist until the tests end. */
 export async function buildForAll(dir: string): Promise<void> {
-  // Who only asks for paths does without it.
+  // Imported lazily, so that callers that only need paths do not load esbuild.
   const { build } = await import("esbuild");
   await buildPage();
   await build({
@@ -37,19 +37,19 @@ export function toolFile(): string {
   return dir === undefined ? join(root, "runtimes/cli.ts") : join(dir, "cli.mjs");
 }
 
-/** Where Node keeps what it compiled of the programs that tests start: with the built tool, whose path is another one each time. */
+/** Node's compile cache for programs that tests start. It lives next to the built tool, whose path changes each run. */
 export function compileCache(): string {
   return join(process.env[FOLDER] ?? tmpdir(), "proconsul-test-compile-cache");
 }
 
-/** What `make` made when the first test file asked for it, for the others too. */
+/** Caches the result of `make` across test files. */
 export async function madeOnce<T>(name: string, make: () => Promise<T>): Promise<T> {
   const dir = process.env[FOLDER];
   if (dir === undefined) return make();
   const path = join(dir, `${name}.json`);
   if (existsSync(path)) return JSON.parse(readFileSync(path, "utf8")) as T;
   const made = await make();
-  // Another file may read it at any time, or have made it meanwhile.
+  // Write atomically, because another test file may be reading or writing the same path.
   writeFileSync(`${path}.${process.pid}`, JSON.stringify(made));
   renameSync(`${path}.${process.pid}`, path);
   return made;

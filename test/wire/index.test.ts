@@ -123,7 +123,7 @@ for (const [wait, ms] of [
     }
     for (const time of held) {
       assert.ok(time >= ms - 1, `${time} ms of ${ms}`);
-      // The clock turns in hundredths.
+      // The clock advances in steps of 1% of the wait.
       assert.ok(time <= ms + ms / 16 + 1, `${time} ms of ${ms}`);
     }
     assert.ok(new Set(held.map(Math.round)).size > 3, "clients that came together do not return together");

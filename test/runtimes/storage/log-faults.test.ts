@@ -266,7 +266,7 @@ test(
       for (let index = 1; index <= 40; index += 1) assert.equal(await put(store, index), null);
       const before = disk.paths().length;
       assert.ok(before > 5);
-      // Behind the last entry: a reset frees what compaction to there would not.
+      // Reset to an early index. This frees segments that compacting to the same index would keep.
       const done = how === "compact" ? store.compact(38, 1) : store.reset(2, 5);
       await done;
       const crashed = disk.killed();
