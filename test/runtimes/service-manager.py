@@ -1,5 +1,5 @@
-# Plays systemd for one service of Type=notify with NotifyAccess=main, on a socket of its own: starts a program, takes messages
-# from its main process alone, and says on standard output what came. When its input ends, it ends the service.
+# Acts as systemd for one service with Type=notify and NotifyAccess=main, on its own socket. It starts a program, accepts
+# messages only from its main process, and prints them. It stops the service when stdin closes.
 #
 #   python3 service-manager.py <socket> <address to ask when the service is ready> <program> [argument …]
 import array, ctypes, json, os, signal, socket, struct, sys, urllib.request
@@ -8,7 +8,7 @@ WAIT_S = 60
 
 PR_SET_CHILD_SUBREAPER = 36
 path, address, command = sys.argv[1], sys.argv[2], sys.argv[3:]
-# Like systemd, it becomes the parent of processes whose own has ended.
+# Like systemd, it adopts orphaned processes.
 ctypes.CDLL(None).prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
 messages = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
 messages.setsockopt(socket.SOL_SOCKET, socket.SO_PASSCRED, 1)
@@ -28,7 +28,7 @@ def parent_of(pid):
 main = os.fork()
 if main == 0:
     os.environ["NOTIFY_SOCKET"] = path
-    # So systemd-notify knows its parent for the manager, for which it does not speak.
+    # This tells systemd-notify that its parent is the manager, so it does not send in its name.
     os.environ["MANAGERPID"] = str(os.getppid())
     os.execvp(command[0], command)
 
@@ -61,7 +61,7 @@ while not ready:
         with urllib.request.urlopen(address) as answer:
             say(ready=True, main=main, isOwnChild=parent_of(main) == os.getpid(), status=answer.status)
 
-# Also when the test has died.
+# This also happens if the test has died.
 sys.stdin.read()
 os.kill(main, signal.SIGTERM)
 _, status = os.waitpid(main, 0)
