@@ -1,7 +1,7 @@
 // Runs Schemathesis 4 (`pip install schemathesis`) against an agent and its OpenAPI document. It fails if the agent
 // crashes or logs a bug, if an error has no explanation, or if a reply does not match the document. It needs Linux.
 //
-//   node scripts/fuzz-api.ts [--runtime bun] [--examples 25] [--seed 1] [--only PATH_REGEX] [--phases examples,fuzzing]
+//   node scripts/fuzz-api.ts [--runtime bun] [--examples 25] [--seed 1] [--only PATH_REGEX] [--phases fuzzing]
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, readFileSync, writeFileSync } from "node:fs";
@@ -21,7 +21,7 @@ const { values: options } = parseArgs({
     examples: { type: "string", default: "25" },
     seed: { type: "string", default: "1" },
     only: { type: "string", default: "" },
-    phases: { type: "string", default: "examples,fuzzing" },
+    phases: { type: "string", default: "examples,coverage,fuzzing" },
   },
 });
 isolate();

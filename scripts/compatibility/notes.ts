@@ -55,8 +55,7 @@ export const COMMAND_NOTES: Notes = {
     "troubleshoot ports": "It is not implemented. `nc -z` tests a port.",
   },
   differs: {
-    agent:
-      "It cannot join Consul's agents or use their data directory. See [moving from Consul](operating/moving-from-consul.md).",
+    agent: "It cannot join Consul's agents. See [moving from Consul](operating/moving-from-consul.md).",
     "acl auth-method create, login": LOGIN,
     "connect ca *": CA,
     debug: "It has no `-since` and no `ports` target.",
@@ -101,6 +100,7 @@ export const KEY_NOTES: Notes = {
     disable_coordinates: "`coordinate/update` still works.",
     "telemetry.prometheus_retention_time": "The Prometheus format is available without it.",
     "telemetry.*stat*_addr*": "Sinks get a summary every ten seconds.",
+    "ui_config.metrics_provider": "It configures the metrics proxy, but adds no graphs to the page.",
     "ui, ui_config.enabled": "They turn on [Proconsul's own page](web-page.md).",
   },
 };

@@ -16,8 +16,10 @@ BUG = re.compile(
 @schemathesis.check
 def explained_errors(ctx, response, case):
     text = response.content.decode(errors="replace") if response.status_code >= 400 else ""
+    # The coverage phase also tries other methods, whose success says nothing about this operation.
+    name = f"{response.request.method} {case.path}"
     with open("replies.ndjson", "a") as replies:
-        replies.write(json.dumps([case.operation.label, response.status_code, text[:200]]) + "\n")
+        replies.write(json.dumps([name, response.status_code, text[:200]]) + "\n")
     assert text or response.status_code < 500, "A server error without a reason"
     assert not BUG.search(text), "An error that comes from a bug"
 
@@ -66,3 +68,10 @@ def before_call(ctx, case, kwargs):
     # The run must not take the rights from its own token.
     if case.method != "GET" and (case.path_parameters or {}).get("token") == os.environ["OWN_ACCESSOR"]:
         case.path_parameters["token"] = "other"
+
+
+@schemathesis.hook
+def after_call(ctx, case, response):
+    # Like Consul, the agent labels an empty raw value as JSON. OpenAPI cannot express that.
+    if case.path == "/v1/kv/{key}" and "raw" in (case.query or {}) and not response.content:
+        response.headers["content-type"] = ["text/plain"]

@@ -54,7 +54,7 @@ const QUERY: Record<string, Parameter> = {
   prefix: [STRING, "Only rows whose key starts with this."],
   pretty: [FLAG, "Indents the JSON."],
   prune: [FLAG, "Also removes the member from the list."],
-  raw: [FLAG, "Returns only the value, as it was stored."],
+  raw: [FLAG, "Returns only the value, as it was stored. As in Consul, an empty one is labelled as JSON."],
   reason: [STRING, "A note for the maintenance check."],
   recurse: [FLAG, "Treats the key as a prefix."],
   "relay-factor": [{ ...COUNT, maximum: 5 }, "How many other agents try to reach an agent that does not answer."],

@@ -1,6 +1,6 @@
 // Shared decoders for JSON request bodies. As in Consul, unknown fields are refused: ignoring a misspelt one would
 // apply only part of the request. This file also lists fields that clients send but that have no effect.
-import { DecodeError, type Decoder, madeOf, object, type ObjectOptions, raw } from "../util/decode.ts";
+import { DecodeError, type Decoder, madeOf, object, type ObjectOptions, raw, string } from "../util/decode.ts";
 import { quote } from "../util/quote.ts";
 
 type Dropped = NonNullable<ObjectOptions["dropped"]>;
@@ -15,8 +15,9 @@ export const indexes: Dropped = { CreateIndex: raw, ModifyIndex: raw };
 /** A string that must be empty. */
 const empty = (why: string): Decoder<string> =>
   madeOf({ words: [""] }, (value, path) => {
-    if (value === undefined || value === null || value === "") return "";
-    throw new DecodeError(`${path} cannot be ${quote(String(value))}: ${why}`);
+    const given = string(value, path);
+    if (given === "") return "";
+    throw new DecodeError(`${path} cannot be ${quote(given)}: ${why}`);
   });
 
 /** Refuses a peer name. Without peering, the record would be mistaken for a local one. */

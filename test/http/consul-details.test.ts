@@ -48,6 +48,11 @@ withAgent(
   },
 );
 
+withAgent("a peer name of the wrong type gets a type error", {}, async ({ fetch }) => {
+  const { text } = await fetch("PUT", "/v1/catalog/deregister", { Node: "n1", PeerName: {} });
+  assert.match(text, /object into field PeerName of type string/);
+});
+
 withAgent("disable_coordinates refuses reads", { settings: { disable_coordinates: true } }, async ({ fetch }) => {
   for (const path of ["datacenters", "nodes", "node/n1"])
     assert.equal((await fetch("GET", `/v1/coordinate/${path}`)).status, 401);
