@@ -119,7 +119,10 @@ export class Disasters {
     const { store, survey } = await replay(contents.archive());
     expect(store.hash() === wanted.store.hash(), "the empty datacenter hides the old backup");
     const index = await indexAfterRestore(contents.archive(), survey, store.lastIndex);
-    const restoring = world.leader!.running!.agent.serverRole.restore(stateToRestore(store.snapshot(), index));
+    const restoring = world.leader!.running!.agent.serverRole.restore(stateToRestore(store.snapshot(), index), {
+      asker: "",
+      datacenter: "",
+    });
     restoring.catch((error: unknown) => old.found(REBUILDS, String(error)));
     await untilProof();
     await untilProof();
