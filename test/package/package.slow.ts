@@ -27,7 +27,7 @@ describe("package", () => {
 
   test("package: it has the built files and what a reader needs, and nothing else", () => {
     const expected =
-      /^(?:dist\/(?:[\w-]+\/)?[\w-]+\.(?:js|d\.ts)|(?:ARCHITECTURE|CHANGELOG|README|SECURITY)\.md|LICENSE|src\/http\/openapi\.json|package\.json|systemd\/proconsul\.service)$/;
+      /^(?:dist\/(?:[\w-]+\/)?[\w-]+\.(?:js|d\.ts)|(?:ARCHITECTURE|CHANGELOG|README|SECURITY)\.md|LICENSE|monitoring\/[\w/.-]+|src\/http\/openapi\.json|package\.json|systemd\/proconsul\.service)$/;
     assert.deepEqual(
       built.files.filter((path) => !expected.test(path)),
       [],
