@@ -80,7 +80,7 @@ function rebound(session: Session, from: string, to: string): Session {
 }
 
 /** A check as Consul must have it. */
-export const checkForConsul = (check: HealthCheck): HealthCheck =>
+const checkForConsul = (check: HealthCheck): HealthCheck =>
   check.CheckID === SERF_HEALTH ? { ...check, CheckID: MOVED_CHECK, Name: MOVED_CHECK_NAME } : check;
 
 /** Consul's rows as the store must have them. */

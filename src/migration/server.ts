@@ -47,6 +47,7 @@ export class ServerMigration implements MigrationServer, StepHost {
   #term = new AbortController();
   #epoch = new AbortController();
   #isStopped = false;
+  #runningSteps = 0;
   #probedAtMs = -Infinity;
 
   constructor(agent: Agent, transport: ConsulTransport | null) {
@@ -100,7 +101,9 @@ export class ServerMigration implements MigrationServer, StepHost {
 
   async status(): Promise<MigrationStatus> {
     const { server, timers } = this.#agent;
-    if (this.#isActive && timers.now - this.#leading.surveyedAtMs > STATUS_AGE_MS) await this.#refresh();
+    const isOld = this.#isActive && timers.now - this.#leading.surveyedAtMs > STATUS_AGE_MS;
+    // A refresh would wait for the end of a step.
+    if (isOld && this.#runningSteps === 0) await this.#refresh();
     return server.reads.confirmed(() => this.#status(this.#leading));
   }
 
@@ -109,10 +112,13 @@ export class ServerMigration implements MigrationServer, StepHost {
       throw malformedCall();
     const leader = this.#leading;
     const step = new Step(this, leader.task, args);
+    this.#runningSteps++;
     try {
       await leader.alone(() => step.run());
     } catch (error) {
       throw stepError(error, leader.task);
+    } finally {
+      this.#runningSteps--;
     }
     if (!args.dryRun) leader.error = "";
     const keys = this.#agent.server.state.kvList("").value;

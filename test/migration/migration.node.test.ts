@@ -117,6 +117,9 @@ test("the switch waits for writes in flight, and holds later ones", async (t) =>
   await snapshot.reached();
   const late = w.send(w.client, "PUT", "/v1/kv/b", "late");
   assert.equal((await w.ok(w.client, "GET", "/v1/kv/a?stale&raw")).text, "early");
+  await w.cluster.advance(2500);
+  const status = await w.cluster.run(w.send(w.client, "GET", "/v1/operator/migration"), 100);
+  assert.equal(status.json().Phase, "switching");
   snapshot.release();
   for (const reply of [early, switched, late]) assert.equal((await w.cluster.run(reply)).status, 200);
   assert.deepEqual([await w.value(w.client, "a"), await w.value(w.client, "b")], ["early", "late"]);
