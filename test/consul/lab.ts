@@ -66,6 +66,8 @@ export class LabAgent {
   /** Waits until the agent finds itself in the catalog. */
   async ready(): Promise<this> {
     const isListed = () => {
+      // A client agent of Consul 1.7.3 sometimes crashes while it starts, in a race between its own goroutines.
+      if (!this.isRunning && this.log().slice(-1000).includes("monitorACLMode")) this.start();
       if (!this.isRunning) throw new Error(`${this.program} ${this.name} has ended:\n${this.log()}`);
       return this.ask("GET", `/v1/catalog/node/${this.name}`).catch(() => null);
     };

@@ -188,8 +188,15 @@ export class Rehearsal {
       });
   }
 
-  #migrate(step: string): Promise<string> {
-    return this.#new.find(({ isRunning }) => isRunning)!.run("proconsul", "migrate", step);
+  /** On a busy machine an election can interrupt a step. It is then repeated, as its error advises. */
+  async #migrate(step: string, repeatsLeft = 2): Promise<string> {
+    try {
+      return await this.#new.find(({ isRunning }) => isRunning)!.run("proconsul", "migrate", step);
+    } catch (error) {
+      if (repeatsLeft === 0 || !/leader changed|leadership lost/.test(String(error))) throw error;
+      this.#options.print(`  An unplanned election interrupted "${step}".`);
+      return this.#migrate(step, repeatsLeft - 1);
+    }
   }
 
   /** Runs `act`, then checks the side that is now the source of truth. Returns the longest pause in writes. */
