@@ -5,7 +5,8 @@ import { eventually } from "../support/eventually.ts";
 import { PATIENCE_MS } from "./lab.ts";
 import type { Ask } from "./sample.ts";
 
-const PAUSE_MS = 50;
+/** Between two requests of one client. A measured pause in writes includes it. */
+const PAUSE_MS = 200;
 const WATCHED = "/v1/kv/watched/";
 
 export class Clients {

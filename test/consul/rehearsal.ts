@@ -79,7 +79,8 @@ export class Rehearsal {
     await this.#startConsul();
     await this.#startProconsul();
     const targets = this.#machines.map(({ name, ports }) => ({ name, host: "127.0.0.1", httpPort: ports.http }));
-    const history = new History(seed).start(targets, 1, true);
+    // About 50 operations a second, whatever the number of machines.
+    const history = new History(seed, 40 * targets.length).start(targets, 1, true);
     // A new agent takes the ports of the old one, so these clients stay as they are.
     for (const { name, ask } of this.#machines) clients.write(name, ask);
     clients.watch(this.#machines[0]!.base);

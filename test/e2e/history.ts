@@ -32,10 +32,13 @@ export class History {
   readonly #fromMs = performance.now();
   /** The key prefix. No such keys may exist at the start. */
   readonly #prefix: string;
+  readonly #pauseMsMax: number;
   #isOver = false;
   #ended: Promise<unknown> = Promise.resolve();
 
-  constructor(seed: number) {
+  /** @param pauseMsMax the longest that a client waits between two operations. */
+  constructor(seed: number, pauseMsMax: number = PAUSE_MS_MAX) {
+    this.#pauseMsMax = pauseMsMax;
     this.#random = new Random(seed);
     this.#prefix = `history/${Date.now()}-${seed}`;
   }
@@ -98,7 +101,7 @@ export class History {
         if (calls === undefined) this.#calls.set(key, [call]);
         else calls.push(call);
       }
-      await sleep(call?.returnedMs === null || call === null ? RETRY_MS : this.#random.below(PAUSE_MS_MAX));
+      await sleep(call?.returnedMs === null || call === null ? RETRY_MS : this.#random.below(this.#pauseMsMax));
     }
   }
 }
