@@ -7,7 +7,7 @@ import { MIGRATION_STEPS, type MigrationStep } from "../types/migration.ts";
 import { nsPerMs, parseDuration } from "../util/duration.ts";
 import type { Context } from "./context.ts";
 import { QueryString } from "./query-string.ts";
-import type { Reply } from "./reply.ts";
+import { JSON_TYPE, type Reply, TEXT } from "./reply.ts";
 import type { RouteRow } from "./route-table.ts";
 
 const SUMMARIES: Record<MigrationStep, string> = {
@@ -72,9 +72,20 @@ export async function frontReply(agent: Agent, c: Context, row: RouteRow, starte
   });
 }
 
+/** An old Consul may label a raw value as HTML. Its scripts could then read the token of the web page. */
+function harmless(headers: ConsulReply["headers"]): ConsulReply["headers"] {
+  if (headers["content-type"]?.startsWith(JSON_TYPE)) return headers;
+  return {
+    ...headers,
+    "content-type": TEXT,
+    "content-security-policy": "sandbox",
+    "x-content-type-options": "nosniff",
+  };
+}
+
 const replyOf = ({ status, headers, body }: ConsulReply): Reply => ({
   status,
-  headers: Object.entries(headers).flatMap(([name, value]) => [
+  headers: Object.entries(harmless(headers)).flatMap(([name, value]) => [
     name.replaceAll(/\b[a-z]/g, (letter) => letter.toUpperCase()),
     value,
   ]),

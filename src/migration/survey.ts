@@ -114,7 +114,7 @@ interface AclSettings {
 }
 interface Self {
   Config?: { Datacenter?: string };
-  DebugConfig?: AclSettings & { ACLResolverSettings?: AclSettings };
+  DebugConfig?: AclSettings & { ACLResolverSettings?: AclSettings; ACLEnableKeyListPolicy?: boolean };
 }
 
 /** @throws OperationalError if a setting differs in a way that would expose the data or lock clients out. */
@@ -131,4 +131,7 @@ export async function checkSettings({ agent, consul }: Task): Promise<void> {
   compare("datacenter", datacenter, Config?.Datacenter);
   compare("acl.enabled", acl.enabled, ACLsEnabled);
   if (acl.enabled) compare("acl.default_policy", acl.defaultPolicy, ACLDefaultPolicy);
+  // Only "true" is conclusive, because a Consul client agent may lack this setting of its servers.
+  if (acl.enabled && DebugConfig?.ACLEnableKeyListPolicy === true)
+    compare("acl.enable_key_list_policy", acl.enableKeyListPolicy, true);
 }

@@ -236,12 +236,21 @@ test("a client has only its own rights in every phase", async (t) => {
   for (const [action, method, target] of [
     [migrationRead, "PUT", "/v1/kv/a"],
     [migrationRead, "GET", "/v1/snapshot"],
+    [migrationRead, "GET", "/v1/internal/ui/%6detrics-proxy/x"],
     [migrationRead, "GET", "http://other.test/v1/kv/a"],
     [migrationWrite, "PUT", "/v1/kv/%2e%2e/agent/leave"],
   ] as const) {
     const call = client.running!.agent.route.act(newRequest(action, { method, target }, askedBy("")));
     await assert.rejects(w.cluster.run(Promise.resolve(call)), { code: "invalid-request" });
   }
+  // An old Consul guesses the type of a raw value.
+  const page = { status: 200, headers: { "content-type": "text/html" }, body: utf8("<script></script>") };
+  w.override = (line) => (line.includes("?raw") ? page : null);
+  const raw = await w.ok(client, "GET", "/v1/kv/a?raw");
+  assert.deepEqual(
+    ["content-type", "content-security-policy", "x-content-type-options"].map((name) => raw.header(name)),
+    ["text/plain; charset=utf-8", "sandbox", "nosniff"],
+  );
   const shown = [(await w.ok(w.leader, "GET", "/v1/agent/self")).text, JSON.stringify(w.leader.logs)];
   assert.ok(!shown.join().includes(ROOT));
 });
@@ -249,4 +258,13 @@ test("a client has only its own rights in every phase", async (t) => {
 test("a datacenter without ACLs does not copy one with ACLs", async (t) => {
   const w = await World.start(t, { consulAcl: true, steps: [] });
   await w.refused("copy?force", /acl.enabled is false here and true in Consul/);
+});
+
+test("a migration does not drop the policy for listing keys", async (t) => {
+  const w = await World.start(t, { acl: true, steps: [] });
+  const self = (await w.ok(w.consul, "GET", "/v1/agent/self")).json();
+  self.DebugConfig.ACLEnableKeyListPolicy = true;
+  w.override = (line) =>
+    line === "GET /v1/agent/self" ? { status: 200, headers: {}, body: utf8(JSON.stringify(self)) } : null;
+  await w.refused("copy?force", /enable_key_list_policy is false here and true in Consul/);
 });

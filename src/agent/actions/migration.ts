@@ -82,4 +82,8 @@ const RELAYED_PATHS =
   /^\/v1\/(?:kv|txn|session|catalog|health|query|config|coordinate|discovery-chain|watch|peerings?|(?:ex|im)ported-services|connect\/intentions|acl(?!\/explain)|internal\/(?:acl|ui(?!\/self|\/metrics-proxy)))(?:\/|$)/;
 
 /** True if Consul serves this path in the `front` phase. The other paths concern an agent or the servers themselves. */
-export const isRelayedPath = (path: string): boolean => RELAYED_PATHS.test(path);
+export function isRelayedPath(path: string): boolean {
+  // Consul routes by the decoded path.
+  const decoded = path.replaceAll(/%[0-7][\da-f]/gi, decodeURIComponent);
+  return RELAYED_PATHS.test(path) && RELAYED_PATHS.test(decoded);
+}
