@@ -3,6 +3,7 @@ import type { Read, ServiceInstance } from "../state/read.ts";
 import type { StateStore } from "../state/store.ts";
 import { storedEntryNeeds } from "./config-entry/needs.ts";
 import {
+  MergeBudget,
   type ProxyDefaults,
   proxyNames,
   type ProxyNames,
@@ -36,10 +37,11 @@ export function withCentralConfig<T extends Pick<ServiceInstance, "Service">>(
   state: StateStore,
   read: Read<readonly T[]>,
 ): Read<readonly T[]> {
+  const budget = new MergeBudget();
   const rows = read.value.map((row) => {
     const names = proxyNames(row.Service);
     if (names === null) return row;
-    return { ...row, Service: withProxyDefaults(row.Service, proxyDefaultsGet.run(state, names).value) };
+    return { ...row, Service: withProxyDefaults(row.Service, proxyDefaultsGet.run(state, names).value, budget) };
   });
   return joined(rows, read, state.configEntries("proxy-defaults"), state.configEntries("service-defaults"));
 }

@@ -195,3 +195,24 @@ withAgent("a terminating gateway is a mesh instance of the services behind it", 
   await native("web");
   assert.deepEqual(await ids("web"), ["web"]);
 });
+
+withAgent("central defaults cannot multiply into a huge reply", {}, async ({ put, get, fetch }) => {
+  const Defaults = { EnvoyListenerJSON: "x".repeat(400_000) };
+  await put("config", { Kind: "service-defaults", Name: "web", UpstreamConfig: { Defaults } });
+  const proxy = (length: number) => ({
+    Kind: "connect-proxy",
+    Port: 1,
+    Proxy: {
+      DestinationServiceName: "web",
+      Upstreams: Array.from({ length }, (_, at) => ({ DestinationName: `u${at}`, LocalBindPort: 1000 + at })),
+    },
+  });
+  const refused = async (path: string) =>
+    assert.match((await fetch("GET", `/v1/${path}`)).text.slice(0, 200), /defaults would add/);
+  await put("agent/service/register", { Name: "one", ...proxy(25) });
+  await refused("agent/service/one");
+  for (let at = 0; at < 25; at++)
+    await put("catalog/register", { Node: `m${at}`, Address: "127.0.0.1", Service: { Service: "many", ...proxy(15) } });
+  await refused("catalog/service/many?merge-central-config");
+  assert.equal((await get("catalog/service/many")).length, 25);
+});

@@ -1,6 +1,8 @@
 // Fills the gaps in a proxy's registration from `proxy-defaults` and `service-defaults`. The most specific value wins.
 // https://developer.hashicorp.com/consul/docs/reference/config-entry/service-defaults
+import { OperationalError } from "../../types/error.ts";
 import type { NodeService, UserMap } from "../../types/records.ts";
+import { stringifyJson } from "../../util/json.ts";
 import { toUserMap } from "../../util/user-map.ts";
 
 type Block = UserMap<unknown>;
@@ -65,8 +67,44 @@ export function proxyNames({ Kind, Service, Proxy }: NodeService): ProxyNames | 
 /** The `UpstreamConfig.Overrides` of a `service-defaults` entry. */
 export const upstreamOverrides = (entry: Block | null): Block[] => blocks(block(entry?.UpstreamConfig).Overrides);
 
-/** Returns a copy of the proxy or gateway with the defaults applied. */
-export function withProxyDefaults(instance: NodeService, defaults: ProxyDefaults): NodeService {
+const MIB = 1024 * 1024;
+const PROXY_BYTES_MAX = 8 * MIB;
+const READ_BYTES_MAX = 128 * MIB;
+
+/** Limits what the defaults add to one read. They repeat in each proxy and upstream, so they can become huge. */
+export class MergeBudget {
+  readonly #sizes = new Map<unknown, number>();
+  #readBytes = 0;
+  #proxyBytes = 0;
+
+  nextProxy(): void {
+    this.#proxyBytes = 0;
+  }
+
+  /** Counts one copy of each value. @throws OperationalError if that exceeds a limit. */
+  spend(...values: unknown[]): void {
+    for (const value of values) {
+      let size = this.#sizes.get(value);
+      if (size === undefined) this.#sizes.set(value, (size = stringifyJson(value ?? null, false).length));
+      this.#readBytes += size;
+      this.#proxyBytes += size;
+    }
+    if (this.#proxyBytes <= PROXY_BYTES_MAX && this.#readBytes <= READ_BYTES_MAX) return;
+    throw new OperationalError(
+      "refused",
+      `Central defaults would add more than ${PROXY_BYTES_MAX / MIB} MiB to one proxy, or ${READ_BYTES_MAX / MIB} MiB to the reply: make the config entries smaller`,
+    );
+  }
+}
+
+/** Returns a copy of the proxy or gateway with the defaults applied. @throws OperationalError if it is too large. */
+export function withProxyDefaults(
+  instance: NodeService,
+  defaults: ProxyDefaults,
+  budget: MergeBudget = new MergeBudget(),
+): NodeService {
+  budget.nextProxy();
+  budget.spend(defaults.global, defaults.own);
   const [global, own, given] = [block(defaults.global), block(defaults.own), instance.Proxy];
   const each = (field: string): unknown[] => [global[field], own[field], given[field]];
   const Mode = each("Mode").findLast(isSet);
@@ -79,34 +117,43 @@ export function withProxyDefaults(instance: NodeService, defaults: ProxyDefaults
     Expose: layered(...each("Expose")),
     TransparentProxy: layered(...each("TransparentProxy")),
     EnvoyExtensions: each("EnvoyExtensions").flatMap(blocks),
-    Upstreams: instance.Kind === "connect-proxy" && upstreamsOf(given, defaults, Mode === "transparent"),
+    Upstreams: instance.Kind === "connect-proxy" && upstreamsOf(given, defaults, Mode === "transparent", budget),
   });
   return { ...instance, Proxy: layered(given, merged) };
 }
 
-function upstreamsOf(proxy: Block, { global, own, protocols }: ProxyDefaults, isTransparent: boolean): Block[] {
+function upstreamsOf(
+  proxy: Block,
+  { global, own, protocols }: ProxyDefaults,
+  isTransparent: boolean,
+  budget: MergeBudget,
+): Block[] {
   const common = block(block(own?.UpstreamConfig).Defaults);
   const overrides = upstreamOverrides(own);
+  // The first override of a destination wins.
+  const overrideOf = new Map(overrides.map((each) => [overrideKey(each), each] as const).reverse());
   const listed = blocks(proxy.Upstreams);
   const protocolOf = new Map<unknown, string>(protocols);
   const merged = (upstream: Block): Block => {
     if (!isService(upstream)) return upstream;
-    const override = block(overrides.find((each) => appliesTo(each, upstream)));
+    const override = overrideOf.get(upstreamKey(upstream));
     const protocol =
       (!upstream.DestinationPeer && protocolOf.get(upstream.DestinationName)) || block(global?.Config).protocol;
+    budget.spend(protocol, common, override, global?.MeshGateway, own?.MeshGateway, proxy.MeshGateway);
     const Config = layered(
       setFields({ protocol }),
       renamed(common, UPSTREAM_KEYS),
-      renamed(override, UPSTREAM_KEYS),
+      renamed(block(override), UPSTREAM_KEYS),
       upstream.Config,
     );
     const MeshGateway = layered(...[global, own, common, proxy, override, upstream].map((layer) => layer?.MeshGateway));
     return layered(upstream, setFields({ Config }), { MeshGateway });
   };
   if (!isTransparent) return listed.map(merged);
+  const listedKeys = new Set(listed.filter(isService).map(upstreamKey));
   // A transparent proxy also reaches services that it does not list. "*" carries the defaults for all of those.
   const unlisted = [...overrides, { Name: "*" } as Block]
-    .filter((override) => !listed.some((upstream) => appliesTo(override, upstream)))
+    .filter((override) => !listedKeys.has(overrideKey(override)))
     .map(({ Name, Peer }) =>
       merged(setFields({ DestinationName: Name, DestinationPeer: Peer, CentrallyConfigured: true })),
     )
@@ -114,5 +161,5 @@ function upstreamsOf(proxy: Block, { global, own, protocols }: ProxyDefaults, is
   return [...listed.map(merged), ...unlisted];
 }
 
-const appliesTo = ({ Name, Peer }: Block, upstream: Block): boolean =>
-  isService(upstream) && Name === upstream.DestinationName && Peer === upstream.DestinationPeer;
+const overrideKey = ({ Name, Peer }: Block): string => stringifyJson([Name ?? "", Peer ?? ""], false);
+const upstreamKey = ({ DestinationName: Name, DestinationPeer: Peer }: Block): string => overrideKey({ Name, Peer });
