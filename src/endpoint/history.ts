@@ -115,7 +115,7 @@ export class HistoryFilter {
 
 const field = (side: JournalRow["After"], name: string): string => fold((side?.[name] as string | undefined) ?? "");
 
-/** Whoever names one key does not need the permission to list it. */
+/** A request for a single key does not need the `list` permission. */
 const namesKey = ({ of, recurse }: HistorySelection): boolean => of === "kv" && !recurse;
 
 /** One page of a subject's history. */
@@ -141,7 +141,7 @@ export const historyRead: QueryEndpoint<HistoryArgs, HistoryPage> = {
       const until = args.until === "" ? journal.index : await journal.indexOf(args.until);
       if (until < start.index) throw beforeJournal(start);
       const page = new RowCollector();
-      // Hidden rows must not move the page's end. One is enough for the gate to report that it filtered.
+      // Hidden rows do not count towards the limit. One is kept, so that the gate reports the result as filtered.
       const hidden: JournalRow[] = [];
       let next: number | null = null;
       await journal.scan({
@@ -169,7 +169,7 @@ export const historyRead: QueryEndpoint<HistoryArgs, HistoryPage> = {
 export const historyForget: CommandEndpoint<KeyRange, null> = {
   kind: "command",
   name: "history.forget",
-  // Write access alone must not be enough to destroy the means of undoing a write.
+  // Forgetting makes an undo impossible, so write access alone is not enough.
   needs: (range) => [toWriteRange(range), toWrite("operator")],
   prepare: (_context, range) => ({
     // An empty transaction changes nothing in any version, so this needs no higher level.

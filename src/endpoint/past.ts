@@ -1,10 +1,12 @@
 // Which queries can be answered for an earlier moment (`?at=`), and which part of the store each of them needs.
 import type { KeyRange, TxnOperation } from "../state/command.ts";
+import { inRange } from "../state/journal.ts";
 import type { PastScope } from "../state/past-store.ts";
 import { OperationalError } from "../types/error.ts";
 import { journalSince } from "./journal.ts";
 import { kvGet, kvKeys, type KvKeysArgs, kvList } from "./kv.ts";
 import { operatorUsage } from "./operator.ts";
+import { checkTxnLength } from "./txn-needs.ts";
 import { txnRead } from "./txn.ts";
 import { uiKeyCounts, uiLocks } from "./ui-keys.ts";
 
@@ -34,13 +36,22 @@ export function pastReadOf(
   if ([operatorUsage.name, uiKeyCounts.name, uiLocks.name].includes(name))
     return { ...ofKeys("", true, false), tables: true };
   if (name === txnRead.name && Array.isArray(args)) {
+    checkTxnLength(args);
     const keys = (args as TxnOperation[]).flatMap((each) =>
       each?.kind === "kv" ? [keyRange(each.key, each.verb === "get-tree")] : [],
     );
-    return { keys, tables: keys.length < args.length, hasValues: true, hasFixedNeeds: false };
+    return { keys: withoutOverlaps(keys), tables: keys.length < args.length, hasValues: true, hasFixedNeeds: false };
   }
   // The store refuses any other query that reads keys, or a table without a past.
   return { keys: [], tables: true, hasValues: false, hasFixedNeeds: false };
+}
+
+/** Drops each range that another one contains, so that no key is rebuilt twice. */
+function withoutOverlaps(ranges: readonly KeyRange[]): KeyRange[] {
+  const widestFirst = [...ranges].sort((a, b) => a.key.length - b.key.length || Number(b.recurse) - Number(a.recurse));
+  const kept: KeyRange[] = [];
+  for (const range of widestFirst) if (!kept.some((wider) => inRange(wider, range.key))) kept.push(range);
+  return kept;
 }
 
 /** The error for a request that cannot be answered for an earlier moment. */

@@ -12,7 +12,7 @@ import type { KVEntry } from "../types/records.ts";
 import { equal } from "../util/bytes.ts";
 import type { Context } from "./context.ts";
 import { explainOldServer } from "./errors.ts";
-import { blockedPaths, isUnblocked, kindsOf, limitOf } from "./journal-selection.ts";
+import { blockedPaths, isUnblocked, kindsOf, limitOf, refuseBlocked } from "./journal-selection.ts";
 import { type Reply, TRUE } from "./reply.ts";
 import type { RouteRow } from "./route-table.ts";
 
@@ -93,12 +93,6 @@ function rangeOf(c: Context): KeyRange {
   return { key: recurse ? c.tail : c.requireTail("Missing key name"), recurse };
 }
 
-/** These routes must not be a way around `block_endpoints`. */
-function refuseBlocked(c: Context, path: string, isPrefix: boolean): void {
-  if (blockedPaths(c).some((blocked) => path.startsWith(blocked) || (isPrefix && blocked.startsWith(path))))
-    throw new OperationalError("permission-denied", "Endpoint is blocked by agent configuration");
-}
-
 function indexIn({ query }: Context, name: string, meaning: string): number {
   const value = query.get(name) ?? "";
   if (/^\d{1,15}$/.test(value)) return Number(value);
@@ -107,14 +101,14 @@ function indexIn({ query }: Context, name: string, meaning: string): number {
 
 async function forget(c: Context): Promise<Reply> {
   const range = rangeOf(c);
-  refuseBlocked(c, `/v1/kv/${range.key}`, range.recurse);
+  refuseBlocked(blockedPaths(c), `/v1/kv/${range.key}`, range.recurse);
   await c.command(historyForget, range);
   return TRUE;
 }
 
 async function undoKeys(c: Context): Promise<Reply> {
   const range = rangeOf(c);
-  refuseBlocked(c, `/v1/kv/${range.key}`, range.recurse);
+  refuseBlocked(blockedPaths(c), `/v1/kv/${range.key}`, range.recurse);
   const at = c.query.get("to");
   if (!at) throw new OperationalError("invalid-request", "Set ?to= to the moment to go back to");
   const cas = indexIn(c, "cas", "the X-Consul-Index of a read of the same key or folder");
@@ -151,7 +145,7 @@ async function entriesOf(
 }
 
 async function undoRestore(c: Context): Promise<Reply> {
-  refuseBlocked(c, "/v1/snapshot", false);
+  refuseBlocked(blockedPaths(c), "/v1/snapshot", false);
   const of = indexIn(c, "of", "the index of the restore, from /v1/history?kind=restore");
   return c.reply(await c.act(restoreUndo, { of, cas: indexIn(c, "cas", "the X-Consul-Index of /v1/history") }));
 }

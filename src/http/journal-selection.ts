@@ -2,8 +2,10 @@
 import { OperationalError } from "../types/error.ts";
 import type { JournalKind, JournalRow } from "../types/journal.ts";
 import type { Context } from "./context.ts";
+import { BLOCKED } from "./guard.ts";
 
 const LIMIT_MAX = 10_000;
+const HISTORY = "/v1/history/";
 
 /** Where the API shows each kind, for `block_endpoints`. */
 const AREAS: Readonly<Record<JournalKind, string>> = {
@@ -35,9 +37,26 @@ export function kindsOf({ query }: Context): JournalKind[] {
   throw new OperationalError("invalid-request", `Invalid kind: use one of ${known.join(", ")}`);
 }
 
+/** The path whose past a blocked path hides, such as `/v1/kv/` for `/v1/history/kv/`. Null for other blocked paths. */
+const pastOf = (blocked: string): string | null =>
+  HISTORY.startsWith(blocked) || blocked.startsWith(HISTORY) ? `/v1/${blocked.slice(HISTORY.length)}` : null;
+
 /** The blocked paths. Blocking the watch or the history of an area counts as blocking that area. */
 export function blockedPaths({ agent }: Context): string[] {
-  return agent.config.httpConfig.blockEndpoints.map((path) => path.replace(/^\/v1\/(?:watch|history)\/(?=.)/, "/v1/"));
+  return agent.config.httpConfig.blockEndpoints.map(
+    (path) => pastOf(path) ?? path.replace(/^\/v1\/watch\/(?=.)/, "/v1/"),
+  );
+}
+
+/** The paths whose history is blocked. */
+export function blockedHistories({ agent }: Context): string[] {
+  return agent.config.httpConfig.blockEndpoints.flatMap((path) => pastOf(path) ?? []);
+}
+
+/** @throws OperationalError if the path is blocked. With `isPrefix`, also if a path that starts with it is. */
+export function refuseBlocked(blocked: readonly string[], path: string, isPrefix: boolean): void {
+  if (blocked.some((each) => path.startsWith(each) || (isPrefix && each.startsWith(path))))
+    throw new OperationalError("permission-denied", BLOCKED);
 }
 
 /** Builds a test for the rows that no blocked path hides. */

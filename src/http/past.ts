@@ -1,6 +1,6 @@
 // `?at=`: runs a route for an earlier moment. A reply must never pass off the present as the past, so a route that did
 // not read the past is refused.
-import { noPast } from "../endpoint/past.ts";
+import { noPast, pastReadOf } from "../endpoint/past.ts";
 import type { Answer } from "../rpc/answer.ts";
 import type { QueryRequest } from "../rpc/request.ts";
 import type { Route } from "../rpc/route.ts";
@@ -8,6 +8,7 @@ import { OperationalError } from "../types/error.ts";
 import { parseMoment } from "../util/moment.ts";
 import type { Context } from "./context.ts";
 import { explainOldServer, HttpError } from "./errors.ts";
+import { blockedHistories, refuseBlocked } from "./journal-selection.ts";
 import type { Reply } from "./reply.ts";
 import type { RouteRow } from "./route-table.ts";
 
@@ -19,12 +20,17 @@ export class PastRequest {
   /** The index of the first answer. Later queries of the same request use it too. */
   index: number | null = null;
   readonly #moment: string;
+  readonly #blocked: readonly string[];
 
-  constructor(moment: string) {
+  constructor(moment: string, blocked: readonly string[]) {
+    this.#blocked = blocked;
     this.#moment = moment;
   }
 
   async query<A, R>(route: Route, request: QueryRequest<A, R>): Promise<Answer<R>> {
+    // A folder or a transaction can contain a key whose history is blocked.
+    for (const { key, recurse } of pastReadOf(request.endpoint, request.args).keys)
+      refuseBlocked(this.#blocked, `/v1/kv/${key}`, recurse);
     const { cache: _cache, ...read } = request.read;
     const answer = await route.query({ ...request, read: { ...read, at: String(this.index ?? this.#moment) } });
     this.index = answer.index;
@@ -40,7 +46,9 @@ export async function handleAt(row: RouteRow, c: Context): Promise<Reply> {
   const moment = c.query.get("at") ?? "";
   // This only checks the form. An age counts from the clock of the server that answers.
   parseMoment(moment, 0);
-  const past = (c.past = new PastRequest(moment));
+  const blocked = blockedHistories(c);
+  refuseBlocked(blocked, row.path.replace("*", "") + c.tail, false);
+  const past = (c.past = new PastRequest(moment, blocked));
   try {
     const { status, headers, body } = await row.handle(c);
     if (past.index === null && (status < 400 || status === 404)) throw noPast();

@@ -1,7 +1,7 @@
-// Answers the queries that need the journal: reads at an earlier moment, and reads of its rows. Each first passes
-// through the ordinary read path without doing any work, which gives it its consistency and its wait. The gate decides
-// again after the journal was read, with the rights that the asker has then.
-import { ALL_RIGHTS } from "../../acl/rights.ts";
+// Answers the queries that need the journal: reads at an earlier moment, and reads of its rows. An empty query first
+// takes the ordinary read path, which handles consistency and blocking. After the journal is read, the gate checks the
+// asker's rights again.
+import { ALL_RIGHTS, type Asker } from "../../acl/rights.ts";
 import { anyToken, everything, type QueryEndpoint } from "../../endpoint/endpoint.ts";
 import { type PastRead, pastReadOf } from "../../endpoint/past.ts";
 import { seesKey } from "../../endpoint/visible.ts";
@@ -19,6 +19,8 @@ import type { Journal } from "./journal.ts";
 
 /** Searches run one at a time, which bounds their memory. This many may wait. */
 const WAITING_MAX = 64;
+/** With ACLs on, one token must leave room for the others. Even a token without permissions can start a search. */
+const WAITING_PER_TOKEN_MAX = 16;
 const CACHED_MS = 60_000;
 const ADMITTED = Symbol("admitted");
 
@@ -38,7 +40,9 @@ export class PastReads {
   readonly #host: JournalHost;
   readonly #server: PastServer;
   #queue: Promise<unknown> = Promise.resolve();
-  #waiting = 0;
+  /** The askers of the searches in the queue, oldest first. */
+  readonly #waiting: Asker[] = [];
+  #pages: Promise<unknown> = Promise.resolve();
   /** The last store that was built without keys. Keys are never cached, because their values can be forgotten. */
   #cached: PastStore | null = null;
   #timer: Timer | null = null;
@@ -73,7 +77,7 @@ export class PastReads {
       await server.journal.prepare(after);
       return await search.run(server.journal.view(after), args, server.state, answer.shared.rights ?? ALL_RIGHTS);
     };
-    const value = await (search.after === undefined ? this.#inTurn(run) : run());
+    const value = await (search.after === undefined ? this.#inTurn(request.asker, run) : this.#page(after, run));
     await server.gate.load(request);
     const shared = server.gate.read(request, server.state, {
       run: <T>() => unshared({ value: value as unknown as T, index: answer.index, topics: [] }),
@@ -89,7 +93,7 @@ export class PastReads {
     // The needs of a read of other tables may depend on their past records.
     const answer = await this.#admit(request, wanted.hasFixedNeeds ? endpoint.needs : anyToken);
     if (isFromLeader<R>(answer)) return answer;
-    const past = await this.#inTurn(() => this.#storeAt(at, wanted));
+    const past = await this.#inTurn(request.asker, () => this.#storeAt(at, wanted));
     if (storedToken?.(request.args, past))
       throw notKept("This prepared query had its own token, which the journal does not keep");
     await gate.load(request);
@@ -147,12 +151,23 @@ export class PastReads {
     return await reads.query(empty);
   }
 
-  async #inTurn<T>(work: () => Promise<T>): Promise<T> {
-    if (this.#waiting >= WAITING_MAX)
+  /** Reads a page of a stream. Pages that may need a file take turns, because each decompresses the whole file. */
+  #page<T>(after: number, read: () => Promise<T>): Promise<T> {
+    if (after >= this.#server.journal.mark.from.index) return read();
+    const done = this.#pages.then(read);
+    const ignore = (): void => {};
+    this.#pages = done.then(ignore, ignore);
+    return done;
+  }
+
+  async #inTurn<T>(asker: Asker, work: () => Promise<T>): Promise<T> {
+    const waiting = this.#waiting;
+    const own = this.#server.gate.isOn ? waiting.filter((each) => each === asker).length : 0;
+    if (waiting.length >= WAITING_MAX || own >= WAITING_PER_TOKEN_MAX)
       throw new OperationalError("rate-limited", "Too many reads of the past are waiting at this server: try again");
-    this.#waiting++;
+    waiting.push(asker);
     const done = this.#queue.then(work);
-    const release = (): void => void this.#waiting--;
+    const release = (): void => void waiting.shift();
     this.#queue = done.then(release, release);
     return await done;
   }

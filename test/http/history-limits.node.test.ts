@@ -1,0 +1,98 @@
+// What limits the reads of the past: `block_endpoints`, and bounds on the work that one client can cause.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { createClient } from "../../src/client/admin.ts";
+import { journalPage } from "../../src/endpoint/journal.ts";
+import { pastReadOf } from "../../src/endpoint/past.ts";
+import { txnRead } from "../../src/endpoint/txn.ts";
+import { askedBy, newRequest } from "../../src/rpc/request.ts";
+import { as, manage, ROOT, statusOf, withServer } from "../agent/acl/fixture.ts";
+
+for (const [blocked, statuses] of [
+  ["/v1/history", [403, 403, 403, 403, 403, 403]],
+  ["/v1/history/", [403, 403, 403, 403, 403, 403]],
+  ["/v1/history/kv/app/db", [403, 403, 403, 403, 200, 200]],
+  ["/v1/history/catalog/", [200, 200, 200, 200, 200, 403]],
+  ["/v1/history/undo", [200, 200, 200, 200, 200, 200]],
+] as const)
+  test(`blocking ${blocked} closes the other ways to the same past`, () =>
+    withServer(
+      async (agent) => {
+        for (const key of ["app/db", "b"]) await manage(agent, "PUT", `kv/${key}`, "old");
+        const at = agent.agent.server.state.lastIndex;
+        const txn = await agent.fetch("PUT", `/v1/txn?at=${at}`, [{ KV: { Verb: "get", Key: "app/db" } }], as(ROOT));
+        const paths = ["kv/app/db?", "kv/%61pp/db?", "kv/?recurse", "kv/b?", "catalog/nodes?"];
+        const reads = await Promise.all(paths.map((path) => statusOf(agent, `${path}&at=${at}`, ROOT)));
+        assert.deepEqual([txn.status, ...reads], statuses);
+        const { changes } = createClient({
+          token: ROOT,
+          fetch: (url, init) => agent.running.fetch(new Request(url, init)),
+        });
+        assert.equal(
+          (await changes.recent({})).some(({ Key }) => Key === "app/db"),
+          txn.status === 200,
+        );
+        await manage(agent, "GET", "kv/app/db");
+      },
+      { settings: { http_config: { block_endpoints: [blocked] } } },
+    ));
+
+test("one token cannot take every place in the queue", () =>
+  withServer(async (agent) => {
+    const { journal } = agent.agent.server;
+    const prepare = journal.prepare.bind(journal);
+    let release = (): void => {};
+    const held = new Promise<void>((resolve) => (release = resolve));
+    journal.prepare = (after) => held.then(() => prepare(after));
+    const get = (token: string) =>
+      agent.running.fetch(new Request("http://127.0.0.1/v1/history", { headers: as(token) }));
+    const flood = Array.from({ length: 70 }, () => get(""));
+    assert.equal((await Promise.race(flood)).status, 429);
+    const other = get(ROOT);
+    await get("");
+    release();
+    assert.equal((await other).status, 200);
+    await Promise.all(flood);
+    assert.equal((await get("")).status, 200);
+  }));
+
+test("streams open the journal's files one at a time", () =>
+  withServer(async (agent) => {
+    const { server, route } = agent.agent;
+    await manage(agent, "PUT", "kv/a", "1");
+    await server.journal.flush();
+    const { blobs } = agent.platform;
+    const read = blobs.read.bind(blobs);
+    let [open, most] = [0, 0];
+    blobs.read = (name) => {
+      if (!/^journal\/\d/.test(name)) return read(name);
+      most = Math.max(most, ++open);
+      return read(name).finally(() => open--);
+    };
+    const request = newRequest(journalPage, { after: 0, until: server.state.lastIndex }, askedBy(""));
+    await Promise.all(Array.from({ length: 100 }, async () => route.query(request)));
+    assert.equal(most, 1);
+  }));
+
+test("a transaction rebuilds each key once, and only after its length is checked", () => {
+  const tree = (key: string) => ({ kind: "kv", verb: "get-tree", key });
+  const get = (key: string) => ({ kind: "kv", verb: "get", key });
+  const { keys, tables } = pastReadOf(txnRead, [
+    get("a"),
+    tree("a/b"),
+    tree("a"),
+    tree("a"),
+    get("b"),
+    get("bc"),
+    get("b"),
+  ]);
+  assert.deepEqual([keys.map(({ key, recurse }) => key + (recurse ? "*" : "")), tables], [["a*", "b", "bc"], false]);
+  assert.throws(
+    () =>
+      pastReadOf(
+        txnRead,
+        Array.from({ length: 129 }, () => tree("")),
+      ),
+    /too many operations/,
+  );
+});
