@@ -9,6 +9,7 @@ import { CliError, UsageError } from "./cli-error.ts";
 import { connect } from "./connection.ts";
 import type { CliIo } from "./io.ts";
 import { parseLocalMoment } from "./moment.ts";
+import { printable } from "./printable.ts";
 
 export { CliError, UsageError } from "./cli-error.ts";
 
@@ -60,14 +61,14 @@ export class Invocation {
     return this.flags.args;
   }
 
-  /** Writes a line of output. */
+  /** Writes a line of output, with control characters escaped. */
   print(line: string): void {
-    this.io.stdout(`${line}\n`);
+    this.io.stdout(printable(`${line}\n`));
   }
 
   /** Writes a line of errors, warnings or progress. */
   warn(line: string): void {
-    this.io.stderr(`${line}\n`);
+    this.io.stderr(printable(`${line}\n`));
   }
 
   /** Creates the client from flags and environment on first use. @throws CliError if they are invalid. */

@@ -10,6 +10,7 @@ import { errorText } from "./error-text.ts";
 import { commandHelp, flagsOf, helpHint, programHelp } from "./help.ts";
 import type { CliIo } from "./io.ts";
 import { flagsFirst, operandsFault } from "./operands.ts";
+import { printable } from "./printable.ts";
 import { findCommand, misplacedFlag, unknownCommand } from "./suggest.ts";
 
 const NO_SUCH_COMMAND = 127;
@@ -72,9 +73,9 @@ async function runCommand(
   try {
     return await command.run(new Invocation(io, parsed.flags, command.past));
   } catch (error) {
-    if (error instanceof UsageError) io.stderr(`${error.message}\n${helpHint(command)}\n`);
-    else if (error instanceof CliError || error instanceof OperationalError) io.stderr(`${error.message}\n`);
-    else if (error instanceof ClientError) io.stderr(`Error querying Consul agent: ${errorText(error)}\n`);
+    if (error instanceof UsageError) io.stderr(`${printable(error.message)}\n${helpHint(command)}\n`);
+    else if (error instanceof CliError || error instanceof OperationalError) io.stderr(`${printable(error.message)}\n`);
+    else if (error instanceof ClientError) io.stderr(`Error querying Consul agent: ${printable(errorText(error))}\n`);
     else throw error;
     return 1;
   }

@@ -325,3 +325,14 @@ test("agent hands its words to the runtime once they are in order", async () => 
   assert.deepEqual([extra.code, extra.io.agentRuns], [1, []]);
   assert.match(extra.err, /Unexpected extra arguments: \[now\]/);
 });
+
+test("stored text cannot send commands to the terminal", async () => {
+  const name = "a\x1b[2J\x9b\rb";
+  const escaped = String.raw`a\u001b[2J\u009b\u000db`;
+  assert.equal((await run("kv get -keys", () => ({ body: JSON.stringify([name]) }))).out, `${escaped}\n`);
+  assert.ok((await run("migrate status", () => ({ status: 409, body: name }))).err.includes(escaped));
+  const entry = () => ({ body: JSON.stringify([{ Key: name, Flags: 0, Value: btoa("\x1b") }]) });
+  assert.equal(JSON.parse((await run("kv export", entry)).out)[0].key, name);
+  assert.equal((await run("kv get a", entry)).out, "\x1b\n", "a value is written as it is");
+  assert.equal((await run("kv get -recurse", entry)).out, `${escaped}:\x1b\n`);
+});

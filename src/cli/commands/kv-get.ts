@@ -3,6 +3,7 @@ import type { KeyValue } from "../../client/types.ts";
 import { encodeBase64 } from "../../util/base64.ts";
 import { text } from "../../util/bytes.ts";
 import { CliError, type Command, type Invocation } from "../command.ts";
+import { printable } from "../printable.ts";
 import { wideColumns } from "../table.ts";
 
 export const kvGet: Command = {
@@ -70,7 +71,7 @@ function printTree(call: Invocation, entries: KeyValue[]): void {
       call.print(details(entry, base64));
       if (at < entries.length - 1) call.print("");
     } else {
-      call.io.stdout(`${entry.Key}:`);
+      call.io.stdout(`${printable(entry.Key)}:`);
       call.io.stdout(base64 ? encodeBase64(entry.Value) : entry.Value);
       call.print("");
     }

@@ -7,8 +7,9 @@ import { sameData } from "../../../state/equal.ts";
 import { without } from "../../../state/journal-records.ts";
 import type { ConfigEntry, HealthCheck, Node, NodeService } from "../../../types/records.ts";
 import { type Invocation, UsageError } from "../../command.ts";
+import { printableLine } from "../../printable.ts";
 import { entryName, type Subject, subjectOf } from "./subject.ts";
-import { changedLines, printable, recordLines, valueLines } from "./text.ts";
+import { changedLines, recordLines, valueLines } from "./text.ts";
 
 /** A record as lines of text. `hidden` is what else it holds: that is compared, but not shown. */
 interface Item {
@@ -40,7 +41,7 @@ export function differences(from: Items, to: Items): string[] {
     if (sameData(before, after)) return [];
     const lines = changedLines(before?.lines ?? [], after?.lines ?? []);
     const title = `${name}: ${before === undefined ? "created" : after === undefined ? "deleted" : "changed"}`;
-    return [[title, ...lines].map(printable).join("\n  ")];
+    return [[title, ...lines].map(printableLine).join("\n  ")];
   });
 }
 

@@ -2,8 +2,9 @@
 import { decodeBase64 } from "../../../client/json.ts";
 import type { JournalRow } from "../../../types/journal.ts";
 import { localTime } from "../../moment.ts";
+import { printableLine } from "../../printable.ts";
 import { columns } from "../../table.ts";
-import { clipped, printable, recordLines, shortChange, valueLines } from "./text.ts";
+import { clipped, recordLines, shortChange, valueLines } from "./text.ts";
 
 type Side = NonNullable<JournalRow["After"]>;
 
@@ -28,7 +29,7 @@ export function rowsTable(rows: readonly JournalRow[], nowMs: number, showsWhat:
       [Address, Agent].filter(Boolean).join(", ") || "-",
       ...(showsWhat ? [`${row.Kind} ${row.Key}`] : []),
       changeText(row),
-    ].map(printable);
+    ].map(printableLine);
   });
   return columns([["Index", "When", "", "Who", "From", ...(showsWhat ? ["What"] : []), "Change"], ...lines]);
 }

@@ -6,10 +6,6 @@ import { stringifyJson } from "../../../util/json.ts";
 const PAIRS_MAX = 4_000_000;
 const BOOKKEEPING = new Set(["CreateIndex", "ModifyIndex", "Hash"]);
 
-/** Escapes control characters, so that stored data cannot send commands to the terminal. */
-export const printable = (line: string): string =>
-  line.replaceAll(/[^\P{Cc}\t]/gu, (char) => `\\x${char.charCodeAt(0).toString(16).padStart(2, "0")}`);
-
 /** The lines of a value, or null if it is not text. */
 export function valueLines(value: Uint8Array): string[] | null {
   const decoded = text(value);

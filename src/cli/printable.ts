@@ -1,0 +1,10 @@
+// Escapes control characters, so that stored text cannot send commands to a terminal.
+
+/** This form is also valid in a JSON string, so JSON output keeps its meaning. */
+const escape = (char: string): string => `\\u${char.charCodeAt(0).toString(16).padStart(4, "0")}`;
+
+/** Keeps tabs and line breaks. */
+export const printable = (text: string): string => text.replaceAll(/[^\P{Cc}\t\r\n]|\r(?!\n)/gu, escape);
+
+/** Keeps only tabs, so that the text cannot forge further lines. */
+export const printableLine = (line: string): string => line.replaceAll(/[^\P{Cc}\t]/gu, escape);
