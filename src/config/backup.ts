@@ -29,9 +29,13 @@ export function archiveUrlFlaw(url: string): string | null {
 
 /** Removes the user, the password, and all of the query except for a bucket's region and endpoint. */
 export function shownUrl(url: string): string {
-  const [place = "", query = ""] = url.replace(/^(?!file:|s3:|r2:)(\w+:\/\/).*@/s, "$1").split("?");
+  // An "@" after a "?" may be in a password or in the query, so neither side is safe to show.
+  if (/^(?!file:|s3:|r2:)[^?]*\?.*@/s.test(url)) return `${/^\w+:\/\//.exec(url)?.[0] ?? ""}<hidden>`;
+  // The path of a bucket may contain an "@", but its name cannot contain a ":".
+  const login = /^(?:s3|r2):/.test(url) ? /^(\w+:\/\/)[^/?:]*:[^?]*@/ : /^(?!file:)(\w+:\/\/).*@/s;
+  const [place = "", query = ""] = url.replace(login, "$1").split("?");
   const shown = query.split("&").filter((pair) => /^(?:region|endpoint)=[^@]*$/.test(pair));
-  return place.replace(/\/\/[^/]*@/, "//") + (shown.length === 0 ? "" : `?${shown.join("&")}`);
+  return place.replace(/^(\w+:\/\/)[^/]*@/, "$1") + (shown.length === 0 ? "" : `?${shown.join("&")}`);
 }
 
 /** Reads the block, adding any errors to the reader. Returns null if backups are off or this is not a server. */

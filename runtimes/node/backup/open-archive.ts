@@ -4,6 +4,7 @@ import { fileURLToPath } from "node:url";
 import type { ArchiveAccess, ObjectStorage } from "../../../src/archive/archive.ts";
 import { type ArchiveKey, parseKeys } from "../../../src/archive/keys.ts";
 import { archiveUrlFlaw, type BackupConfig, shownUrl } from "../../../src/config/backup.ts";
+import { hidePasswords } from "../../../src/config/definitions/definition-display.ts";
 import type { ArchivePlace } from "../../../src/platform.ts";
 import { OperationalError } from "../../../src/types/error.ts";
 import { reasonOf } from "../../../src/util/reason-of.ts";
@@ -70,7 +71,9 @@ function readKeys(path: string): ArchiveKey[] {
 /** Every error names the archive, without its secrets. */
 async function openObjects(url: string, env: Env): Promise<ObjectStorage> {
   const failed = (error: unknown): never => {
-    throw new OperationalError("storage-failed", `${shownUrl(url)}: ${reasonOf(error)}`);
+    // The runtime or the storage may quote the request's URL.
+    const reason = hidePasswords(reasonOf(error)).replaceAll(/\?[^\s=?]+=\S+/g, "");
+    throw new OperationalError("storage-failed", `${shownUrl(url)}: ${reason}`);
   };
   const objects = await objectsAt(url, env).catch(failed);
   return {

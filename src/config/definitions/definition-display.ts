@@ -15,7 +15,13 @@ export function isSecret(name: string): boolean {
 
 /** Hides the password of every URL in `text`, and tokens given as `?token=`, `-token=` or `CONSUL_HTTP_TOKEN=`. */
 export const hidePasswords = (text: string): string =>
-  text.replace(/(:\/\/[^\s/?#@:]*:)[^\s/?#@]*@/g, `$1${hidden}@`).replace(/(token=)[^\s&]+/gi, `$1${hidden}`);
+  text
+    .replace(/:\/\/([^\s/?#]*)@/g, (_whole, login: string) => {
+      // A user without a password is usually a token.
+      const user = /^[^:]*:(?=.)/.exec(login)?.[0] ?? "";
+      return `://${user}${hidden}@`;
+    })
+    .replace(/(token=)[^\s&]+/gi, `$1${hidden}`);
 
 /** Returns a copy with the strings in secret fields hidden. */
 export function hideSecrets(name: string, value: unknown): unknown {
