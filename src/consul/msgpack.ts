@@ -10,12 +10,16 @@ export type BinaryFields = { readonly [field: string]: BinaryFields | ((bytes: n
 
 /** Deeper than the API allows, and shallow enough for codec/value.ts. */
 const DEPTH_MAX = 72;
+/** One byte can become an object, so a single value could otherwise fill the memory. */
+const ITEMS_MAX = 1_000_000;
 const SHORT_TEXT_BYTES = 12;
 
 /** Reads values in sequence. Its methods throw DecodeError for malformed input. */
 export class Unpacker {
   readonly #bytes: Uint8Array;
   readonly #view: DataView;
+  /** The items read so far in the outermost value. */
+  #items = 0;
   offset = 0;
 
   constructor(bytes: Uint8Array) {
@@ -34,6 +38,8 @@ export class Unpacker {
   /** A string anywhere in the tree `binary`, including its root, is returned as a copy of its bytes. */
   value(binary?: BinaryFields, depth = 0): unknown {
     if (depth > DEPTH_MAX) throw new DecodeError("a value is nested too deeply");
+    if (depth === 0) this.#items = 0;
+    else if (++this.#items > ITEMS_MAX) throw new DecodeError("a value has too many items");
     const tag = this.byte();
     if (tag < 0x80) return tag;
     if (tag < 0x90) return this.#map(tag - 0x80, binary, depth);

@@ -136,3 +136,9 @@ test("fields of recent versions are converted in both directions", async () => {
   assert.equal(plain(await valuesOf(written, TYPE.ACLAuthMethod))[0].MaxTokenTTL, 60e9);
   assert.equal(unpackEntry((await valuesOf(written, TYPE.ConfigEntry))[0]).fields["RequestTimeout"], 3e9);
 });
+
+test("MessagePack: one value cannot expand into millions of objects", () => {
+  const list = new Uint8Array(5 + 2 ** 22).fill(0xc0);
+  list.set([0xdd, 0, 0x40, 0, 0]);
+  assert.throws(() => void new Unpacker(list).value(), /too many items/);
+});
