@@ -1,8 +1,9 @@
 // Time to get a datacenter back from nothing. Three servers back up their keys, and are killed. Three empty servers then
 // start, and `backup restore` runs. The clock stops when each of them returns the same keys as before.
 //
-//   node bench/restore.ts [--keys 50000] [--storage file|redis|s3|http] [--runtime node|bun|deno]
+//   node bench/restore.ts [--keys 50000] [--batch 1] [--storage file|redis|s3|http] [--runtime node|bun|deno]
 //
+// --batch is the number of keys in one write.
 // `redis` needs redis-server on the PATH, and `s3` needs SeaweedFS's `weed`.
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
@@ -16,6 +17,7 @@ import { type AgentProcess, eventually, launchAgent, type RuntimeName, temporary
 const { values: flags } = parseArgs({
   options: {
     keys: { type: "string", default: "50000" },
+    batch: { type: "string", default: "1" },
     storage: { type: "string", default: "file" },
     runtime: { type: "string", default: "node" },
   },
@@ -53,16 +55,27 @@ try {
       .then((reply) => reply.json())
       .catch(() => ({}));
   await eventually("the first proof", async () => (await status()).ProvenAgeMs, PATIENCE_MS);
-  // One entry for each key and no later snapshot, so the restore replays all of them.
+  console.log("The servers have proven their first snapshot. Writing the keys.");
+  // No later snapshot is taken, so the restore replays every write.
   let written = 0;
+  const operation = () => ({
+    KV: { Verb: "set", Key: `key/${written++}`, Value: randomBytes(100).toString("base64") },
+  });
   const write = async () => {
-    while (written < keys)
-      assert.equal((await old.send("PUT", `/v1/kv/key/${written++}`, randomBytes(50).toString("hex"))).text, "true");
+    for (let left = keys - written; left > 0; left = keys - written) {
+      const reply = await old.send(
+        "PUT",
+        "/v1/txn",
+        Array.from({ length: Math.min(left, Number(flags.batch)) }, operation),
+      );
+      assert.equal(reply.status, 200, reply.text);
+    }
   };
   await Promise.all(Array.from({ length: WRITERS }, write));
   const before = await allKeys(old);
   await eventually("everything is stored", async () => (await status()).LagMs === 0, PATIENCE_MS);
   await killServers();
+  console.log("The servers are gone. Restoring.");
 
   const startedMs = performance.now();
   const { base } = await startServers("new");
