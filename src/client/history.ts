@@ -30,7 +30,8 @@ export interface HistoryArea {
   session(id: string, options?: HistoryOptions): Promise<Read<History>>;
   /**
    * Puts keys back as they were at the moment `to`. `cas` is the `index` of a read of the same key or prefix. Returns
-   * false, and writes nothing, if they have changed since that read.
+   * false, and writes nothing, if they have changed since that read. Skips keys that another session has locked
+   * since `to`.
    */
   undo(key: string, options: Recursive<RequestOptions> & { to: string | number; cas: Uint64 }): Promise<boolean>;
   /** Undoes the restore at an index. Returns false if a key or a configuration entry has changed after `cas`. */

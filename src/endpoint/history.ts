@@ -193,6 +193,10 @@ export interface KeyWrite {
   readonly flags: Uint64;
 }
 
+/** An undo skips such a key. Deleting it would break the lock, and its old value would describe another holder. */
+export const hasNewHolder = (sessionNow: string | undefined, sessionThen: string | undefined): boolean =>
+  sessionNow !== undefined && sessionNow !== sessionThen;
+
 interface UndoArgs extends KeyRange {
   /** The index that a read of the range must still have. */
   readonly cas: number;

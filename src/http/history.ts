@@ -1,6 +1,6 @@
 // /v1/history: searches the journal, undoes changes and forgets values (docs/history.md). Consul has no such routes.
 import { restoreUndo } from "../agent/actions/history.ts";
-import { historyForget, historyRead, historyUndo, type KeyWrite } from "../endpoint/history.ts";
+import { hasNewHolder, historyForget, historyRead, historyUndo, type KeyWrite } from "../endpoint/history.ts";
 import { timeOf } from "../endpoint/journal-rows.ts";
 import { kvGet, kvList } from "../endpoint/kv.ts";
 import type { QueryOptions } from "../rpc/answer.ts";
@@ -115,6 +115,9 @@ async function undoKeys(c: Context): Promise<Reply> {
   const then = await entriesOf(c, range, { ...READ_NOW, at });
   const now = await entriesOf(c, range, READ_NOW);
   if (now.index !== cas) return c.reply(false);
+  for (const [key, { Session }] of now.entries)
+    if (hasNewHolder(Session, then.entries.get(key)?.Session))
+      for (const { entries } of [now, then]) entries.delete(key);
   const writes: KeyWrite[] = [];
   for (const key of now.entries.keys()) if (!then.entries.has(key)) writes.push({ key, value: null, flags: 0 });
   for (const [key, { Value, Flags }] of then.entries) {

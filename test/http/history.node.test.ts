@@ -257,6 +257,25 @@ test("undo puts back a key, a large folder and an entry, unless they changed aft
     assert.match(await cli(agent, `intention check -at=${indexOf(agent) - 1} db web`), /Denied/);
   }));
 
+test("undo leaves a key alone if another session has locked it since", () =>
+  withServer(async (agent) => {
+    const session = async () => (await manage(agent, "PUT", "session/create", { NodeChecks: [] })).json().ID;
+    const [first, second] = [await session(), await session()];
+    await put(agent, `app/leader?acquire=${first}`, "first");
+    await put(agent, `app/own?acquire=${first}`, "good");
+    await put(agent, "app/size", "good");
+    const at = indexOf(agent);
+    await put(agent, `app/leader?release=${first}`);
+    for (const key of ["leader", "new"]) await put(agent, `app/${key}?acquire=${second}`, "second");
+    for (const key of ["own", "size"]) await put(agent, `app/${key}`, "bad");
+    const output = await cli(agent, `undo kv app/ -at=${at} -yes`);
+    const values = ["leader", "new", "own", "size"].map(async (key) => (await get(agent, `kv/app/${key}?raw`)).text);
+    assert.deepEqual(await Promise.all(values), ["second", "second", "good", "good"]);
+    assert.match(output, /^0 [^]*Skipping app\/leader[^]*Skipping app\/new/);
+    assert.doesNotMatch(output, /second/);
+    assert.match(await cli(agent, `undo kv app/leader -at=${at} -yes`), /^1 Skipping[^]*Release/);
+  }));
+
 test("undo restore brings back the replaced keys and tokens", () =>
   withServer(async (agent) => {
     const backup = await manage(agent, "GET", "snapshot");

@@ -45,10 +45,23 @@ export function differences(from: Items, to: Items): string[] {
   });
 }
 
-/** Reads the values and flags of a key or a folder. */
-export async function readKeys({ kv }: Client, { name, recurse }: Subject, options: ReadOptions): Promise<Read<Items>> {
+/** Reads a key or a folder. */
+export async function readKeyValues(
+  { kv }: Client,
+  { name, recurse }: Subject,
+  options: ReadOptions,
+): Promise<Read<Map<string, KeyValue>>> {
   const read = await (recurse ? kv.list(name, options) : kv.get(name, options));
-  return { ...read, value: new Map([read.value ?? []].flat().map((entry) => [entry.Key, keyItem(entry)])) };
+  return { ...read, value: new Map([read.value ?? []].flat().map((entry) => [entry.Key, entry])) };
+}
+
+/** The values and flags of keys as items. */
+export const keyItems = (entries: ReadonlyMap<string, KeyValue>): Items =>
+  new Map(Array.from(entries, ([key, entry]) => [key, keyItem(entry)]));
+
+async function readKeys(client: Client, subject: Subject, options: ReadOptions): Promise<Read<Items>> {
+  const read = await readKeyValues(client, subject, options);
+  return { ...read, value: keyItems(read.value) };
 }
 
 function keyItem({ Key, Value, Flags }: KeyValue): Item {

@@ -1,9 +1,11 @@
 // `undo`: shows how it would bring back an earlier state, and then writes by compare-and-set against what it showed.
 import type { Client } from "../../../client/client.ts";
+import { hasNewHolder } from "../../../endpoint/history.ts";
 import { CliError, type Invocation, UsageError } from "../../command.ts";
 import { confirm } from "../../confirm.ts";
 import { localTime } from "../../moment.ts";
-import { differences, entryItems, readKeys } from "./diff.ts";
+import { printableLine } from "../../printable.ts";
+import { differences, entryItems, keyItems, readKeyValues } from "./diff.ts";
 import { rowsTable } from "./rows.ts";
 import { entryName, historyOf, type Subject, subjectOf } from "./subject.ts";
 
@@ -42,8 +44,12 @@ async function targetOf(call: Invocation, client: Client, subject: Subject): Pro
   if (at !== undefined) return { at, title: `${name} will be as it was at -at=${call.flags.string("at")}:` };
   const { Rows, Begins } = (await historyOf(client, subject, { limit: 1 })).value;
   const [last] = Rows;
-  if (last === undefined)
-    throw new CliError(`The journal has no change to ${name}. It begins at ${localTime(Date.parse(Begins.Time))}.`);
+  if (last === undefined) {
+    const hint = subject.area === "kv" && !subject.recurse ? ` For the folder, use ${name}/.` : "";
+    throw new CliError(
+      `The journal has no change to ${name}. It begins at ${localTime(Date.parse(Begins.Time))}.${hint}`,
+    );
+  }
   // People who go back to "the previous version" do not expect a deletion.
   if (!subject.recurse && Rows.at(-1)?.Before === null)
     throw new CliError(
@@ -55,12 +61,22 @@ async function targetOf(call: Invocation, client: Client, subject: Subject): Pro
 async function planKeys(call: Invocation, client: Client, subject: Subject): Promise<Plan> {
   const { name, recurse } = subject;
   if (!call.args[1]) throw new UsageError('Missing KEY argument. For all keys, use "/".');
-  const now = await readKeys(client, subject, {});
+  const now = await readKeyValues(client, subject, {});
   const { at, title } = await targetOf(call, client, subject);
-  const then = await readKeys(client, subject, { at });
+  const then = await readKeyValues(client, subject, { at });
+  const locked = [...now.value.values()].filter(({ Key, Session }) =>
+    hasNewHolder(Session, then.value.get(Key)?.Session),
+  );
+  for (const { Key, Session } of locked) {
+    call.warn(`Skipping ${printableLine(Key)}: session ${Session} has locked it since then.`);
+    for (const { value } of [now, then]) value.delete(Key);
+  }
+  const changes = differences(keyItems(now.value), keyItems(then.value));
+  if (changes.length === 0 && locked.length > 0)
+    throw new CliError("Nothing was written. Release the lock first, or use kv put.");
   return {
     title,
-    changes: differences(now.value, then.value),
+    changes,
     write: () => client.history.undo(name, { recurse, to: String(then.index), cas: now.index }),
   };
 }
