@@ -3,9 +3,10 @@
 // https://developer.hashicorp.com/consul/docs/discover/service/static#service-virtual-ip-lookups
 
 import type { ConfigEntry, NodeService } from "../types/records.ts";
-import { formatIp, type IpNetwork, parseCidr } from "../util/ip-address.ts";
+import { formatIp, type IpNetwork, networkContains, parseCidr, parseIp } from "../util/ip-address.ts";
 import { toUserMap } from "../util/user-map.ts";
 import type { ManualVirtualIps, Unindexed, VirtualIpAssign } from "./command.ts";
+import { sameData } from "./equal.ts";
 import { fold, isKeyPart, keyOf } from "./key.ts";
 import type { Tables } from "./tables.ts";
 import { linkedServices } from "./tables/config.ts";
@@ -45,12 +46,35 @@ export function virtualIpStart(tx: Transaction, Cidr: string): boolean {
   if (isStarted(tx.tables)) return false;
   const after = { Cidr, Last: 0, CreateIndex: tx.index, ModifyIndex: tx.index };
   tx.write({ table: "virtualIpRange", key: "", before: null, after });
+  assignVirtualIps(tx);
+  return true;
+}
+
+/** Gives an address to each service in the mesh that lacks one. Does nothing before the range is set. */
+export function assignVirtualIps(tx: Transaction): void {
+  if (!isStarted(tx.tables)) return;
+  for (const instance of tx.tables.services.all()) adoptAddress(tx, instance);
   for (const before of tx.tables.services.all()) {
     const tagged = withVirtualIp(tx, before);
-    if (tagged !== before) tx.writeService(keyOf(before.Node, before.ID), before, { ...tagged, ModifyIndex: tx.index });
+    if (!sameData(tagged.TaggedAddresses, before.TaggedAddresses))
+      tx.writeService(keyOf(before.Node, before.ID), before, { ...tagged, ModifyIndex: tx.index });
   }
   for (const service of tx.tables.config.all().flatMap(servicesOf)) ensureAddress(tx, service);
-  return true;
+}
+
+/** An instance that came from Consul has its address in a tag. Clients may still use it, so the service keeps it. */
+function adoptAddress(tx: Transaction, instance: NodeService): void {
+  const { virtualIps, virtualIpRange } = tx.tables;
+  const service = connectTarget(instance);
+  if (service === null || virtualIps.records.has(fold(service))) return;
+  const ip = parseIp(instance.TaggedAddresses?.["consul-virtual"]?.Address ?? "");
+  if (ip === null || !networkContains(parseCidr(virtualIpRange.record!.Cidr)!, ip)) return;
+  if (virtualIps.holder(formatIp(ip)) === undefined) writeAddress(tx, service, formatIp(ip));
+}
+
+function writeAddress(tx: Transaction, Service: string, Address: string): void {
+  const after = { Service, Address, Manual: [], CreateIndex: tx.index, ModifyIndex: tx.index };
+  tx.write({ table: "virtualIps", key: fold(Service), before: null, after });
 }
 
 /** Adds the tagged address `consul-virtual` to a proxy or a native instance. Returns other instances unchanged. */
@@ -121,8 +145,7 @@ function ensureAddress(tx: Transaction, Service: string): string | null {
     const Last = ((before.Last + step) % size) + 1;
     const Address = addressAt(range, Last);
     if (table.holder(Address) !== undefined) continue;
-    const after = { Service, Address, Manual: [], CreateIndex: tx.index, ModifyIndex: tx.index };
-    tx.write({ table: "virtualIps", key: fold(Service), before: null, after });
+    writeAddress(tx, Service, Address);
     tx.write({ table: "virtualIpRange", key: "", before, after: { ...before, Last, ModifyIndex: tx.index } });
     return Address;
   }
