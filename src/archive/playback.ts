@@ -2,6 +2,7 @@
 import { decode } from "../codec/value.ts";
 import type { Change } from "../state/change.ts";
 import type { Command } from "../state/command.ts";
+import { indexAfterJump } from "../state/migration.ts";
 import type { SnapshotRecord } from "../state/snapshot.ts";
 import { StateRestorer, type StateStore } from "../state/store.ts";
 import { OperationalError } from "../types/error.ts";
@@ -42,6 +43,12 @@ export function commandOf(data: Uint8Array): Command | null {
   const command = data.length === 0 ? null : (decode(data) as Command | { type: "server.restore" });
   // A restore that succeeds starts a new run with a snapshot, so its parts are never needed.
   return command === null || command.type === "server.restore" ? null : command;
+}
+
+/** The error for an index that lies in a gap of the archive, or after its end. */
+export function missingIndex(index: number, stopsAt: number, resumesAt?: number): OperationalError {
+  const resumes = resumesAt === undefined ? "" : ` and resumes at ${resumesAt}`;
+  return new OperationalError("not-found", `index ${index} is not in the archive, which stops at ${stopsAt}${resumes}`);
 }
 
 /** A store that moves forward through an archive. Its methods throw ArchiveDamaged. */
@@ -119,9 +126,11 @@ export class Playback {
           }
           const atMs = Math.max(this.atMs, command.atMs ?? piece.end.atMs);
           if (atMs > untilMs) return true;
+          const index = indexAfterJump(store.lastIndex + 1, command);
+          if (index > untilIndex) throw missingIndex(untilIndex, store.lastIndex, index);
           this.atMs = atMs;
-          const { changes } = store.apply(store.lastIndex + 1, command);
-          observe?.({ index: store.lastIndex, atMs, command, changes, store });
+          const { changes } = store.apply(index, command);
+          observe?.({ index, atMs, command, changes, store });
         }
         this.#check(piece.name, piece.end);
         this.#digest = piece.digest;

@@ -4,7 +4,7 @@ import { OperationalError } from "../types/error.ts";
 import { formatMoment, type Moment } from "../util/moment.ts";
 import type { Archive } from "./archive.ts";
 import { ArchiveDamaged, asDamage, type Position, type RunRecord } from "./format.ts";
-import { Playback, type PlayOptions } from "./playback.ts";
+import { missingIndex, Playback, type PlayOptions } from "./playback.ts";
 import { chainOf, countPieces, endOf, newestOf, type Run, runsOf, survey, type Survey } from "./survey.ts";
 
 /** What to replay. Without `at`, the replay ends at the newest state. */
@@ -62,13 +62,7 @@ async function replayTimeline(
     // A run that cannot be read may hold a later state.
     const hidden = found.problems.find(({ run }) => run > target.record.number && run < (next?.number ?? Infinity));
     if (hidden !== undefined) throw Object.assign(hidden.error, { intactIndex: store.lastIndex });
-    if (at !== undefined && "index" in at) {
-      const resumes = next === undefined ? "" : ` and resumes at ${next.start.index}`;
-      throw new OperationalError(
-        "not-found",
-        `index ${at.index} is not in the archive, which stops at ${store.lastIndex}${resumes}`,
-      );
-    }
+    if (at !== undefined && "index" in at) throw missingIndex(at.index, store.lastIndex, next?.start.index);
   }
   const gapUntil = !hasArrived && next?.parent === null ? next.start : null;
   return { store, atMs, timeline, survey: found, gapUntil, confirm: () => playback.playToHash(pieces) };
@@ -121,7 +115,7 @@ async function chooseTimeline(archive: Archive, found: Survey, at: Moment | unde
   const all = [...new Set(begun.map(({ timeline }) => timeline))];
   const current: string[] = [];
   for (const timeline of all) if (!(await isSuperseded(archive, found, timeline, begun))) current.push(timeline);
-  const [first, ...later] = (current.length > 0 ? current : all) as [string, ...string[]];
+  const candidates = current.length > 0 ? current : all;
   const isBlank = async (timeline: string): Promise<boolean> => {
     const records = begun.filter((record) => record.timeline === timeline);
     if (records.some(({ origin, start }) => origin !== "" || start.atMs - records[0]!.start.atMs >= BLANK_MS))
@@ -131,15 +125,17 @@ async function chooseTimeline(archive: Archive, found: Survey, at: Moment | unde
     return (await replayTimeline(archive, then, timeline, {})).store.usage().value.kvEntries === 0;
   };
   const used: string[] = [];
-  for (const timeline of later) if (!(await isBlank(timeline))) used.push(timeline);
-  if (used.length > 0)
+  // The oldest timeline is not a rebuild, so it counts even without keys.
+  for (const timeline of candidates) if (timeline === all[0] || !(await isBlank(timeline))) used.push(timeline);
+  if (used.length > 1)
     throw new OperationalError(
       "refused",
-      `the archive has several timelines (${[first, ...used].join(", ")}): see "backup list" and pass -timeline`,
+      `the archive has several timelines (${used.join(", ")}): see "backup list" and pass -timeline`,
     );
+  const chosen = used[0] ?? (candidates[0] as string);
   const earlier = found.problems.find(({ run }) => run > 0 && run < oldest.record.number);
-  if (earlier !== undefined && (await isBlank(first))) throw earlier.error;
-  return first;
+  if (earlier !== undefined && (await isBlank(chosen))) throw earlier.error;
+  return chosen;
 }
 
 /** True if the timeline was restored into another and had stopped by then. If it went on, the other is only a copy. */

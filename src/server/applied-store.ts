@@ -139,7 +139,8 @@ export class AppliedStore {
     const command = entry.kind === "command" ? ((pending?.command ?? decode(entry.data)) as LoggedCommand) : null;
     if (command === null || command.type === "server.restore") return this.#applyOther(command, entry, pending);
     const committedMs = platform.now();
-    const { result, changes, topics } = this.#state.apply(entry.index + this.#indexOffset, command);
+    const previousIndex = entry.index + this.#indexOffset - 1;
+    const { result, changes, topics } = this.#state.apply(previousIndex + 1, command);
     const index = this.#state.lastIndex;
     this.#indexOffset = index - entry.index;
     const appliedMs = platform.now();
@@ -149,7 +150,7 @@ export class AppliedStore {
       instruments.commitTime.add(committedMs - pending.startedMs);
       pending.sample?.add(appliedMs - pending.startedMs);
     }
-    if (changes.length > 0 || command.forget !== undefined) this.#record(index, command, changes);
+    if (changes.length > 0 || command.forget !== undefined) this.#record(index, command, changes, previousIndex);
     host.applied(entry.index);
     if (topics.length > 0) host.changed(changes, topics, index);
     if (result.ok || (result.error.code !== "outcome-unknown" && result.error.code !== "migrating"))
@@ -159,12 +160,12 @@ export class AppliedStore {
   }
 
   /** An entry from version 0.1.0 has no time. This server's clock is used instead, unless it is applied late. */
-  #record(index: number, command: Command, changes: readonly Change[]): void {
+  #record(index: number, command: Command, changes: readonly Change[], previousIndex: number): void {
     const { journal, platform } = this.#host;
     if (command.atMs === undefined && this.#applied <= this.#lateUntil) return journal.restart();
     const atMs = command.atMs ?? platform.wall();
     this.#state.statusTimes.note(changes, atMs);
-    journal.record(index, atMs, command, changes);
+    journal.record(index, atMs, command, changes, previousIndex);
   }
 
   /** Applies a part of a restore, or one of Raft's own entries. */

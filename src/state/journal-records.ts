@@ -71,3 +71,8 @@ export function forgetEvent({ key, recurse }: KeyRange): KeptChange {
 
 /** The last row of a restore. */
 export const RESTORE_EVENT: KeptChange = { table: "restore", key: "", before: null, after: {} };
+
+/** The row of a write that skipped the indexes after `previousIndex`, as a restore or a migration can. */
+export function jumpEvent(previousIndex: number): KeptChange {
+  return { table: "jump", key: String(previousIndex), before: null, after: {} };
+}

@@ -14,7 +14,7 @@ export interface JournalPoint {
 
 /** A change to one record. A key whose value is forgotten has a null `Value`. */
 export interface KeptChange {
-  /** A table of the store, or one of the events "forget" and "restore". */
+  /** A table of the store, or one of the events "forget", "restore" and "jump". */
   readonly table: string;
   readonly key: string;
   readonly before: object | null;

@@ -10,6 +10,7 @@ import type { IndexTable } from "./index-table.ts";
 import type { RowTable, SingleRowTable } from "./row-table.ts";
 import { type ListedTable, TABLE_BY_NAME, type TableName } from "./schema.ts";
 import type { Transaction } from "./transaction.ts";
+import { assignVirtualIps } from "./virtual-ip.ts";
 
 /** The tables that are copied from Consul. A row refers only to rows of earlier tables. */
 export const COPIED_TABLES: readonly TableName[] = [
@@ -43,6 +44,10 @@ const OWN_COMMANDS = /^(?:migration|level|autopilot|ca|federation|tombstone|time
 /** True if the command concerns the servers themselves, so that a frozen store still applies it. */
 export const ignoresFreeze = ({ type }: Command): boolean => OWN_COMMANDS.test(type);
 
+/** The store's index for a command that would normally get `index`. A migration jumps ahead to Consul's indexes. */
+export const indexAfterJump = (index: number, command: Command | null): number =>
+  command?.type === "migration.set" || command?.type === "migration.copy" ? Math.max(index, command.minIndex) : index;
+
 /** The form of a row in `migration.copy`. */
 export const copiedRowForm: Form<CopiedRow> = ([name, key, row]) => {
   const table = TABLE_BY_NAME.get(name);
@@ -56,6 +61,8 @@ export function migrationSet(tx: Transaction, topics: IndexTable, command: Migra
   if ((migration.record?.Epoch ?? 0) !== command.epoch) return false;
   tx.write({ table: "migration", key: "", before: migration.record, after: command.record });
   if (command.raisesIndexes) {
+    // Copied instances were not registered here, so they have no virtual IPs yet.
+    assignVirtualIps(tx);
     kv.reap(tx.index, Infinity);
     floor.raise(tx.index);
     for (const [topic] of Array.from(topics.snapshot().scan())) topics.touch(topic, tx.index);

@@ -95,11 +95,17 @@ async function oldRecords({ journal, bytesMax }: PastSource, index: number, scop
   await journal.scan({
     after: index,
     until: journal.index,
-    wants: ({ table, key }) =>
-      table === "kv"
-        ? scope.keys.some((range) => inRange(range, key))
-        : scope.tables && PAST_TABLES.includes(table as TableName),
-    take({ table, key, before }, size) {
+    wants({ table, key, index: rowIndex }) {
+      if (table === "kv") return scope.keys.some((range) => inRange(range, key));
+      // The index just below a write always means the state before it, even if that index was skipped.
+      if (table === "jump") return Number(key) < index && index < rowIndex - 1;
+      return scope.tables && PAST_TABLES.includes(table as TableName);
+    },
+    take({ table, key, before, index: rowIndex }, size) {
+      if (table === "jump")
+        throw notKept(
+          `These servers never had index ${index}: a restore or a migration took them from ${key} to ${rowIndex}. ${ARCHIVE_HINT}`,
+        );
       let rows = old.get(table);
       if (rows === undefined) old.set(table, (rows = new Map()));
       const bytes = before === null ? 0 : size;

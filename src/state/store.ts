@@ -19,6 +19,7 @@ import type { Change } from "./change.ts";
 import type { Command, CommandResult, CommandValues, TxnOperation, TxnOutcome, WriteName } from "./command.ts";
 import { federationRestored } from "./federation.ts";
 import { fold } from "./key.ts";
+import { indexAfterJump } from "./migration.ts";
 import type { OrderedMapSnapshot } from "./ordered-map.ts";
 import type { Read, ResolvedQuery, Usage } from "./read.ts";
 import { AclReads } from "./reads/acl.ts";
@@ -91,8 +92,7 @@ export class StateStore extends AclReads {
    */
   apply<C extends Command>(index: number, command: C): Applied<CommandValues[C["type"]]> {
     type Result = CommandResult<CommandValues[C["type"]]>;
-    const jumps = command.type === "migration.set" || command.type === "migration.copy";
-    this.skip(jumps ? Math.max(index, command.minIndex) : index);
+    this.skip(indexAfterJump(index, command));
     const { once } = command;
     const before = once === undefined ? undefined : this.#writes.resultOf(once);
     if (before !== undefined) return { result: before as Result, changes: [], topics: [] };

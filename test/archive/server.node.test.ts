@@ -77,6 +77,7 @@ test("backup: every moment comes back, by index and by time, also inside a piece
   assert.match(await server.cli("list"), /^0: .*up to date[^]* proven\n[^]*snapshot proven\nThe log has no gaps/);
   assert.match(await server.cli("verify -at=1"), /^1: the archive begins later/);
   assert.match(await server.cli("verify -at=999"), /^1: index 999 is not in the archive/);
+  assert.match(await server.cli("restore -yes -at=2030-01-01T02:00:00Z"), /^1: .* is in the future/);
   assert.match(await server.cli("list -datacenter=dc2 s3://b"), /^1: there is no backup of datacenter dc2/);
 });
 
@@ -107,6 +108,32 @@ test("backup: a rebuilt datacenter neither overwrites, hides nor expires the old
   assert.equal(keysOf(await replay(storage.archive(), { at: { index } })), "a=old");
   for (const [name, bytes] of before) assert.equal(storage.objects.get(name), bytes, name);
   assert.equal((await rebuilt.fetch("PUT", `/v1/kv/a?cas=${index}`, "x")).text, "true");
+});
+
+test("backup: a rebuild that was abandoned does not compete with the next one", async (t) => {
+  const storage = new MemoryObjects();
+  await (await serve(t, storage)).put("a", "old");
+  await serve(t, storage, {}, { seed: 2, startMs: START_MS + 10_000 });
+  const rebuilt = await serve(t, storage, {}, { seed: 3, startMs: START_MS + 20_000 });
+  assert.match(await rebuilt.cli("restore -yes"), /^0/);
+  await rebuilt.put("b", "new");
+  assert.equal(keysOf(await replay(storage.archive())), "a=old b=new");
+});
+
+test("backup: after a rebuild, the journal refuses the indexes of the lost servers", async (t) => {
+  const storage = new MemoryObjects();
+  const old = await serve(t, storage);
+  for (let n = 0; n < 20; n++) await old.put("app/a", `${n}`, 0);
+  const index = await old.put("app/a", "old");
+  const rebuilt = await serve(t, storage, {}, { seed: 2, startMs: START_MS + 10_000 });
+  assert.match(await rebuilt.cli("restore -yes"), /^0/);
+  const cas = (await rebuilt.fetch("GET", "/v1/kv/app/?recurse")).header("x-consul-index");
+  const undo = await rebuilt.fetch("PUT", `/v1/history/undo/kv/app/?recurse&to=${index}&cas=${cas}`);
+  assert.deepEqual([undo.status, rebuilt.keys()], [410, "app/a=old"]);
+  assert.equal((await rebuilt.fetch("GET", `/v1/catalog/nodes?at=${index}`)).status, 410);
+  const [{ Index }] = (await rebuilt.fetch("GET", "/v1/history?kind=restore")).json().Rows;
+  assert.equal((await rebuilt.fetch("GET", `/v1/kv/app/a?at=${Index - 1}`)).status, 404);
+  assert.equal((await rebuilt.fetch("GET", `/v1/kv/app/a?raw&at=${Index}`)).text, "old");
 });
 
 test("backup: a restored copy does not hide a datacenter that keeps running", async (t) => {
@@ -145,6 +172,7 @@ test("backup: what a restore replaces stays in the archive, even if it was not s
   assert.equal(server.keys(), "a=2");
   await server.advance(200);
   assert.match(await server.cli("verify"), /^0: Restored 3 snapshots/);
+  assert.match(await server.cli("history -archive=s3://b kv b"), /ends with a restore/);
 });
 
 test("backup: a storage that hangs holds up no write, is reported, and leaves a visible gap", async (t) => {

@@ -8,6 +8,7 @@ import { unlessAborted } from "../../src/host/unless-aborted.ts";
 import { startMigration } from "../../src/migration/index.ts";
 import { makeConfiguration } from "../../src/raft/configuration.ts";
 import { writeConsulArchive } from "../../src/server/snapshots/consul-archive.ts";
+import { BACKUP, type MemoryObjects } from "../archive/support.ts";
 import { Cluster, Node } from "../server/cluster.ts";
 import { type TestBody, testConfig, type TestReply } from "../support/agent.ts";
 
@@ -47,7 +48,8 @@ export class World {
       acl = false,
       consulAcl = acl,
       steps = ["copy", "front"],
-    }: { acl?: boolean; consulAcl?: boolean; steps?: string[] } = {},
+      archive,
+    }: { acl?: boolean; consulAcl?: boolean; steps?: string[]; archive?: MemoryObjects } = {},
   ): Promise<World> {
     const world = new World();
     const configOf = (node: Node) => {
@@ -59,10 +61,12 @@ export class World {
           migration: { consul_address: "http://consul.test", consul_token: ROOT, copy_interval: "20s" },
         },
       });
-      return { acl: config.acl, migration: config.migration, ...(isConsul && { retryJoin: config.retryJoin }) };
+      const backup = archive === undefined || isConsul ? null : BACKUP;
+      return { backup, acl: config.acl, migration: config.migration, ...(isConsul && { retryJoin: config.retryJoin }) };
     };
     const cluster = (world.cluster = await Cluster.start(3, {
       configOf,
+      archiveOf: (node) => archive!.place(() => node.cluster.nowMs),
       migration: async (agent) =>
         startMigration(agent, (call, token, signal) =>
           unlessAborted(world.#answer(call, token, agent.config.nodeName), signal),
@@ -74,6 +78,7 @@ export class World {
     await cluster.untilLeader();
     await world.ok(consul, "PUT", "/v1/kv/a", "old");
     world.client = await cluster.join("client");
+    if (archive !== undefined) await cluster.until(() => archive.names(/proof/).length > 0, "the first backup");
     for (const step of steps) await world.step(step);
     return world;
   }

@@ -18,6 +18,7 @@ import { MachineHost } from "../../host/machine-host.ts";
 import type { Timer } from "../../host/timers.ts";
 import type { Entry } from "../../raft/types.ts";
 import { notLeader } from "../../rpc/errors.ts";
+import { indexAfterJump } from "../../state/migration.ts";
 import type { SnapshotRecord } from "../../state/snapshot.ts";
 import type { StateStore } from "../../state/store.ts";
 import { type LeadingHost, messageOf } from "./host.ts";
@@ -278,12 +279,13 @@ export class Shipping {
     // A recovery from a lost quorum can discard entries that the archive already has.
     if ((from === 0 ? baseTerm : entries[from - 1]?.term) !== position.term) return null;
     if (restoredIndex > position.index) return null;
-    return entries.slice(from).map((entry, at) => {
+    const hasJump = end.index - position.index > end.logIndex - position.logIndex;
+    let { index } = position;
+    return entries.slice(from).map((entry) => {
       const { index: logIndex, term } = entry;
-      return {
-        data: dataOf(entry),
-        after: logIndex === end.logIndex ? end : { logIndex, term, index: position.index + at + 1, hash: "" },
-      };
+      const data = dataOf(entry);
+      index = hasJump ? indexAfterJump(index + 1, commandOf(data)) : index + 1;
+      return { data, after: logIndex === end.logIndex ? end : { logIndex, term, index, hash: "" } };
     });
   }
 

@@ -4,7 +4,7 @@ import type { Timer } from "../../host/timers.ts";
 import type { SnapshotPoint } from "../../raft/types.ts";
 import type { Change } from "../../state/change.ts";
 import type { Author, Command } from "../../state/command.ts";
-import { RESTORE_EVENT } from "../../state/journal-records.ts";
+import { jumpEvent, RESTORE_EVENT } from "../../state/journal-records.ts";
 import type { JournalView, KeptChange } from "../../state/journal.ts";
 import { storeDifference } from "../../state/store-difference.ts";
 import type { StateStore } from "../../state/store.ts";
@@ -103,11 +103,13 @@ export class Journal {
     atMs: number,
     { by, forget }: Pick<Command, "by" | "forget">,
     changes: readonly Change[],
+    previousIndex: number = index - 1,
   ): void {
     if (!this.isOn) return;
     const tail = this.#tail;
     try {
       const bytesMax = tail.bytes + this.#writeBytes;
+      if (index > previousIndex + 1) tail.add(index, atMs, by, jumpEvent(previousIndex));
       for (const change of changes) tail.change(index, atMs, by, change, bytesMax);
       if (forget !== undefined) {
         tail.forget(index, atMs, by, forget);
@@ -158,7 +160,7 @@ export class Journal {
   restored(replaced: StateStore, point: SnapshotPoint, atMs: number, by: Author | undefined): void {
     const { from } = this.mark;
     const to = this.#boundary(atMs);
-    const source = this.#restoreContent(storeDifference(replaced, this.#state()), to, by ?? "restore");
+    const source = this.#restoreContent(storeDifference(replaced, this.#state()), from.index, to, by ?? "restore");
     this.files.add({ from: { ...from, atMs: Math.min(from.atMs, atMs) }, to, bytes: 0, forgets: [], source });
     this.#tail.restart(to);
     const view = replaced.snapshot();
@@ -173,6 +175,7 @@ export class Journal {
 
   async #restoreContent(
     changes: Iterable<KeptChange | null>,
+    previousIndex: number,
     { index, atMs }: Boundary,
     by: Author,
   ): Promise<SegmentContent> {
@@ -182,6 +185,7 @@ export class Journal {
       if (change !== null) rows.change(index, atMs, by, change, this.#writeBytes);
       if (++count % SLICE_RECORDS === 0) await pause(this.#host);
     }
+    if (index > previousIndex + 1) rows.add(index, atMs, by, jumpEvent(previousIndex));
     rows.add(index, atMs, by, RESTORE_EVENT);
     return rows.content(0);
   }

@@ -56,8 +56,8 @@ export const BACKUP_BUGS: readonly Bug[] = [
     "empty-timeline-preferred",
     "a restore picks the newest timeline, although it is empty",
     "archive/replay",
-    "  return first;",
-    "  return later.at(-1) ?? first;",
+    "  return chosen;",
+    "  return candidates.at(-1) ?? chosen;",
   ),
   bug(
     "other-timelines-expire",

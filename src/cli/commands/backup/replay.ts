@@ -1,13 +1,20 @@
 // Replays the moment that a `backup` command asks for, and describes the result.
 import { asDamage } from "../../../archive/format.ts";
 import { replay, type Replayed } from "../../../archive/replay.ts";
+import { isFrozen } from "../../../state/migration.ts";
 import type { OpenArchive } from "../../archive.ts";
 import { CliError, type Invocation } from "../../command.ts";
 import { localTime, parseLocalMoment } from "../../moment.ts";
 
+/** The servers' clocks may be this far ahead of this machine's. */
+const SKEW_MS = 60_000;
+
 /** Replays up to `-at`, and prints what it found. @throws CliError, OperationalError */
 export async function replayAsked(call: Invocation, { archive, timeline }: OpenArchive): Promise<Replayed> {
   const at = call.flags.has("at") ? parseLocalMoment(call.flags.string("at"), call.io.wall()) : undefined;
+  // A mistyped date or zone would otherwise select the newest state, including the damage that is to be undone.
+  if (at !== undefined && "atMs" in at && at.atMs > call.io.wall() + SKEW_MS)
+    throw new CliError(`${localTime(at.atMs)} is in the future. For the newest state, leave out -at.`);
   const replayed = await replay(archive, { timeline, at }).catch(withAdvice);
   const { store, atMs, gapUntil, survey } = replayed;
   const { kvEntries, serviceInstances } = store.usage().value;
@@ -15,6 +22,10 @@ export async function replayAsked(call: Invocation, { archive, timeline }: OpenA
     call.print(`Using timeline ${replayed.timeline}. "backup list" shows the others.`);
   if (gapUntil !== null)
     call.warn(`This is the last state before a gap or a restore. The archive resumes at ${localTime(gapUntil.atMs)}.`);
+  if (isFrozen(store.migration) && store.migration?.Phase !== "returning")
+    call.warn(
+      "This state is only a copy of Consul, from before a migration's switch. It may be outdated or incomplete.",
+    );
   const counts = `${counted(kvEntries, "key")}, ${counted(serviceInstances, "instance")}`;
   call.print(`Restored in memory: index ${store.lastIndex}, written ${localTime(atMs)}, ${counts}.`);
   return replayed;

@@ -44,6 +44,8 @@ export async function archivedHistory(call: Invocation, subject: Subject, limit:
       if (!picksLater && rows.length > 2 * limit) rows.splice(0, pageStart(rows, limit) - 1);
     },
   });
+  if ((previous ?? end.store) !== end.store)
+    call.warn("The archive ends with a restore or a gap. Its changes are not listed.");
   const backward = new HistoryFilter(selection, end.store);
   const picked = rows
     .reverse()
