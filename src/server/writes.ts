@@ -25,7 +25,10 @@ import type { ServerOptions } from "./server-options.ts";
 import type { LoggedCommand } from "./snapshots/restore-through-log.ts";
 
 /** The server that writes. */
-export interface WritesHost extends Pick<ServerOptions, "platform" | "nodeName" | "datacenter" | "sessionTtlMinMs"> {
+export interface WritesHost extends Pick<
+  ServerOptions,
+  "platform" | "nodeName" | "journal" | "datacenter" | "sessionTtlMinMs"
+> {
   readonly store: AppliedStore;
   readonly group: RaftMembers;
   readonly federation: Federation;
@@ -58,11 +61,12 @@ export class Writes {
     accessor = "",
   ): R | Promise<R> {
     const { endpoint, args, asker, write, source } = request;
-    const { platform, instruments, federation, nodeName } = this.#host;
+    const { platform, instruments, federation, journal, nodeName } = this.#host;
     const sample = instruments.commands.get(endpoint.name) ?? null;
     const startedMs = platform.now();
     if (endpoint.isForPrimary === true) federation.admit(args as ForPrimary);
-    const by: Author = [accessor, source?.remoteAddress ?? "", source?.agentName ?? nodeName];
+    const by: Author | undefined =
+      journal.keepMs === 0 ? undefined : [accessor, source?.remoteAddress ?? "", source?.agentName ?? nodeName];
     const prepared = endpoint.prepare(this.#context, args, { asker, write, by });
     if ("answer" in prepared) {
       sample?.add(platform.now() - startedMs);

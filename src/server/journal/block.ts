@@ -15,7 +15,7 @@ export interface PlacedHead extends JournalHead {
 }
 
 /** Heads to decode between two pauses. */
-const SLICE_HEADS = 8192;
+const SLICE_HEADS = 4096;
 
 /** Encodes rows. This runs for every write, so it allocates nothing for a key. */
 export class BlockWriter {

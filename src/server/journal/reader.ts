@@ -12,7 +12,7 @@ import { expand, type Forgetting, isHidden, type Segment } from "./segment.ts";
 /** A client's clock may be this far ahead of the server's. */
 const SKEW_MS = 60_000;
 /** The work between two pauses, counted in heads. Decoding a row counts as `ROW_WORK` heads. */
-const SLICE_WORK = 16_384;
+const SLICE_WORK = 8192;
 const ROW_WORK = 16;
 
 /** Everything that a chain must hide. A prefix that is excluded now also hides the values from before it was. */

@@ -1,5 +1,5 @@
 // A segment holds the journal's rows between two states of the store. This is its form in memory and as a file.
-import { decode, encode } from "../../codec/value.ts";
+import { Decoder, encode } from "../../codec/value.ts";
 import type { Compression } from "../../platform.ts";
 import type { KeyRange } from "../../state/command.ts";
 import { inRange, type JournalHead, type JournalPoint } from "../../state/journal.ts";
@@ -73,7 +73,7 @@ export function parseSegmentName(name: string): { segment: Segment; hasForgets: 
   };
 }
 
-/** Encodes uncompressed content as a file: a CRC-32C, and then one value. */
+/** Encodes uncompressed content as a file: a CRC-32C of the rest, a header, and the two columns. */
 export async function encodeSegment(
   { blocks, skipped, forgets }: SegmentContent,
   compression: Compression | undefined,
@@ -84,18 +84,24 @@ export async function encodeSegment(
     const bytes = concat(oldestFirst.map((each) => each[column]));
     block.push(compression === undefined ? bytes : await compression.compress(bytes));
   }
-  const value = encode({ format: FORMAT, isCompressed: compression !== undefined, skipped, forgets, blocks: [block] });
-  const checksum = new Uint8Array(CHECKSUM_BYTES);
-  new DataView(checksum.buffer).setUint32(0, crc32c(value));
-  return concat([checksum, value]);
+  const sizes = block.map(({ length }) => length);
+  const header = encode({ format: FORMAT, isCompressed: compression !== undefined, skipped, forgets, sizes });
+  const file = concat([new Uint8Array(CHECKSUM_BYTES), header, ...block]);
+  new DataView(file.buffer, file.byteOffset).setUint32(0, crc32c(file.subarray(CHECKSUM_BYTES)));
+  return file;
 }
 
 /** Returns null if the file is damaged, or if this version or platform cannot read it. */
 export function decodeSegment(file: Uint8Array, compression: Compression | undefined): SegmentContent | null {
   const value = file.subarray(CHECKSUM_BYTES);
   if (value.length === 0 || new DataView(file.buffer, file.byteOffset).getUint32(0) !== crc32c(value)) return null;
-  const content = decode(value, { views: true }) as SegmentContent & { format: number };
-  return content.format === FORMAT && (!content.isCompressed || compression !== undefined) ? content : null;
+  const { format, sizes, ...header } = new Decoder(value).read() as Omit<SegmentContent, "blocks"> & {
+    format: number;
+    sizes: [heads: number, bodies: number];
+  };
+  if (format !== FORMAT || (header.isCompressed && compression === undefined)) return null;
+  const bodiesAt = file.length - sizes[1];
+  return { ...header, blocks: [[file.subarray(bodiesAt - sizes[0], bodiesAt), file.subarray(bodiesAt)]] };
 }
 
 /** Decompresses a column of the content, if necessary. */

@@ -30,7 +30,7 @@ export interface TailMark {
 const keyOf = (index: number): string => String(index).padStart(16, "0");
 
 /** The mark of an empty tail. */
-export const emptyMark = (from: Boundary): TailMark => ({
+const emptyMark = (from: Boundary): TailMark => ({
   from,
   bytes: 0,
   blocks: 0,
