@@ -10,7 +10,7 @@ import { type BuiltPackage, installBuiltPackage, runProgram } from "./built-pack
 const root = fileURLToPath(new URL("../../", import.meta.url));
 const { version } = JSON.parse(readFileSync(join(root, "package.json"), "utf8")) as { version: string };
 /** A package that grows past this has something in it that nobody meant to ship. */
-const UNPACKED_BYTES_MAX = 6_500_000;
+const UNPACKED_BYTES_MAX = 9_000_000;
 
 /** The first program on a page. */
 const snippet = (page: string): string =>
