@@ -1,4 +1,4 @@
-// From words to a command: help, flags, unknown words, where the agent is, errors of the connection.
+// Command dispatch: help, flags, unknown commands, the agent's address and connection errors.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { commandTable } from "../../src/cli/command-table.ts";

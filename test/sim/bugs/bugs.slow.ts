@@ -20,14 +20,14 @@ test("bugs: there are at least thirty, each with a name of its own", () => {
 
 test("bugs: what each replaces is there exactly once in today's source, and the result can be read", () => {
   for (const bug of BUGS) {
-    // Throws, with the bug's name, when the source has moved on.
+    // Throws with the bug's name if its search text no longer matches the source.
     const texts = mutated(bug);
     assert.ok(texts.size > 0, bug.name);
     for (const [file, text] of texts) assert.doesNotThrow(() => stripTypeScriptTypes(text), `${bug.name}: ${file}`);
   }
 });
 
-/** Found in seconds, by checkers that have nothing in common. */
+/** Bugs that are found within seconds, by unrelated checkers. */
 const QUICK: readonly [string, string, RegExp][] = [
   ["follower-answers-default-reads", "1", /current reads|linearizability|acknowledged writes/],
   ["session-end-forgotten", "1", /store invariants/],
@@ -53,14 +53,14 @@ for (const [name, seed, checker] of QUICK)
     assert.match(found.checker ?? "none", checker, found.message);
   });
 
-/** What the script says with the bug planted, in a process of its own. */
+/** Runs the script in a child process with the bug planted, and returns its finding. */
 async function planted(bug: string, fromSeed: number): Promise<string> {
   const child = fileURLToPath(new URL("directed-child.ts", import.meta.url));
   const { stdout } = await run(process.execPath, [child, bug, String(fromSeed)]);
   return (JSON.parse(stdout) as { found: { checker: string } | null }).found?.checker ?? "nothing";
 }
 
-/** Leads the cluster of the product as it is to where the bug would show, with some seeds. */
+/** Runs the script on the unmodified code with several seeds. It must reach the critical state without a violation. */
 async function right(script: Directed, fromSeed: number): Promise<void> {
   let complete = 0;
   for (let seed = fromSeed; seed < fromSeed + SEEDS; seed += 1) {
@@ -71,7 +71,7 @@ async function right(script: Directed, fromSeed: number): Promise<void> {
   assert.ok(complete > 0, "no seed came to where the bug would show");
 }
 const SEEDS = 4;
-/** From here on it does not take long until both servers ask in one term, and the crash takes the vote. */
+/** Soon after this seed comes one in which both servers campaign in the same term and the crash loses the vote. */
 const RACE_SEED = 20;
 
 test("consul's raft #695: a follower of a new leader takes nothing from the old one", async () => {
