@@ -168,7 +168,9 @@ test("backup: what a restore replaces stays in the archive, even if it was not s
   assert.match(await server.cli(`restore -yes -at=${first}`), /^0: [^]*reverts 1 key/);
   await server.put("b", "3");
   assert.equal(keysOf(await replay(storage.archive())), "a=1 b=3");
-  assert.match(await server.cli(`restore -yes -at=${second}`), /^0/);
+  // The servers refuse a part in this way after an election.
+  t.mock.method(server.agent.server, "write", async () => false, { times: 1 });
+  assert.match(await server.cli(`restore -yes -at=${second}`), /^0: [^]*Trying again/);
   assert.equal(server.keys(), "a=2");
   await server.advance(200);
   assert.match(await server.cli("verify"), /^0: Restored 3 snapshots/);

@@ -10,6 +10,7 @@ import { printChanges } from "./changes.ts";
 import { confirmHash, replayAsked } from "./replay.ts";
 
 const LEADER_WAIT_MS = 120_000;
+const ATTEMPTS = 3;
 const POLL_MS = 250;
 
 /** Runs the command. */
@@ -28,13 +29,23 @@ export async function restoreBackup(call: Invocation): Promise<number> {
 
   const index = await indexAfterRestore(archive, replayed.survey, view.index);
   const file = await packArchive(stateToRestore(view, index), index, call.io.wall());
-  try {
-    await client.snapshot.restore(file);
-  } catch (error) {
-    throw new CliError(`Error restoring backup: ${errorText(error)}`, { cause: error });
-  }
+  await send(call, client, file);
   call.print(`Restored. New writes get indexes above ${index}.`);
   return 0;
+}
+
+/** An election interrupts a restore before it has any effect. Sending it again saves a second replay. */
+async function send(call: Invocation, client: Client, file: Uint8Array): Promise<void> {
+  for (let attempt = 1; ; attempt++) {
+    try {
+      await client.snapshot.restore(file);
+      return;
+    } catch (error) {
+      if (attempt === ATTEMPTS || !errorText(error).includes("the restore was interrupted"))
+        throw new CliError(`Error restoring backup: ${errorText(error)}`, { cause: error });
+      call.warn("The restore was interrupted. Trying again.");
+    }
+  }
 }
 
 async function untilLeader(call: Invocation, client: Client): Promise<void> {
