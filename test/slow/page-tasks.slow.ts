@@ -186,6 +186,7 @@ task("copy a folder", 3, async () => {
   await onCall.click("button", "Copy to…");
   await onCall.page.getByLabel("New name").fill("qa");
   await onCall.click("button", "Copy folder");
+  await onCall.sees(/^qa\/$/, "h1");
   await onCall.sees(/limits\/.*color.*blue/, "table");
   assert.deepEqual(JSON.parse(await read("kv/qa?keys")), ["qa/color", "qa/limits/rate"]);
 });
