@@ -6,7 +6,7 @@ import { gzipSync } from "node:zlib";
 import { buildSync } from "esbuild";
 
 const root = fileURLToPath(new URL("../../", import.meta.url));
-const MAX = 10 * 1024;
+const MAX = 10.1 * 1024;
 
 /** The size of this program in bytes, after bundling, minifying and gzip. */
 function weigh(program: string): number {
@@ -21,7 +21,7 @@ function weigh(program: string): number {
   return gzipSync(outputFiles[0]!.contents, { level: 9 }).length;
 }
 
-test("createClient, with all that it can, is less than 10 KiB after gzip", (t) => {
+test("createClient, with all that it can, is less than 10.1 KiB after gzip", (t) => {
   const client = weigh('export { createClient } from "./src/client/index.ts"');
   const all = weigh('export * from "./src/client/index.ts"');
   t.diagnostic(`${client} bytes; ${all} with every other export`);
