@@ -59,8 +59,8 @@ export interface ConsulRecord {
 /** Awaited between slices of work, so that a server can go on answering. */
 export type Pause = () => Promise<void>;
 
-/** The number of records between two pauses. */
-export const SLICE_RECORDS = 2000;
+/** The number of records between two pauses: a few milliseconds of work. */
+export const SLICE_RECORDS = 500;
 
 const header = object({ LastIndex: raftIndex });
 
