@@ -94,7 +94,7 @@ export const catalogRoutes: readonly RouteRow[] = [
     tail: "gateway",
     params: READ_PARAMS,
     summary: "Lists the services behind a gateway",
-    handle: (c) => c.read(catalogGatewayServices, c.requireTail("Missing gateway name"), asIs(c.pretty)),
+    handle: (c) => c.read(catalogGatewayServices, c.requireTail("Missing gateway name"), asIs(c.pretty), CATALOG),
   },
   {
     method: "GET",
