@@ -898,9 +898,9 @@ const doubts: readonly [string, Given, string[]][] = [
     ["these configuration keys have no effect in this build: ui_config.metrics_provider_files"],
   ],
   [
-    "commands of others that are to be run, and not of updates that are not to be looked for",
+    "nothing for remote execution, or for an update check that is off",
     client({ disable_remote_exec: false, disable_update_check: true }),
-    ["these configuration keys have no effect in this build: disable_remote_exec"],
+    [],
   ],
 ];
 
