@@ -398,7 +398,7 @@ test("a secondary: after a restore it drops at once what the primary has deleted
     await ask(cluster, node, "DELETE", "/v1/config/service-defaults/a");
     await untilEntries(cluster, "dc2", "");
     await cluster.advance(1000);
-    await cluster.run(node.running!.agent.serverRole.restore(snapshot));
+    await cluster.run(node.running!.agent.serverRole.restore(snapshot, { asker: "" }));
     await cluster.until(() => entries(cluster, "dc2") === "", "the entry is gone again", 2000);
   });
 });
