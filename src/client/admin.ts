@@ -19,3 +19,5 @@ export type { QueryAdminArea, QueryDefinition } from "./query-admin.ts";
 export type { PreparedQuery } from "../types/records.ts";
 export { acquireSemaphore, semaphoreFlags } from "./semaphore.ts";
 export type { SnapshotArea } from "./snapshot.ts";
+export type { MigrationOutcome, MigrationStatus, MigrationStep } from "../types/migration.ts";
+export type { BackupStatus } from "../types/backup.ts";
