@@ -3,7 +3,7 @@
 // Each value is written only once, so indexes and values map one to one.
 import { setTimeout as sleep } from "node:timers/promises";
 import { Random } from "../../src/util/random.ts";
-import { type Call, isLinearizable, type Operation } from "../sim/linearizability.ts";
+import { type Call, type Operation, REGISTER, Search, type Verdict } from "../sim/linearizability.ts";
 import { eventually } from "../support/eventually.ts";
 import type { ServerProcess } from "./group.ts";
 import { HttpConnection, type Received } from "./http-connection.ts";
@@ -15,6 +15,7 @@ const KEYS = 3;
 const GENERATION_MS = 1200;
 const PAUSE_MS_MAX = 25;
 const RETRY_MS = 20;
+const STEPS_MAX = 5_000_000;
 /** The error for a request that timed out waiting for a leader, and so was not applied. */
 const UNDONE = "No cluster leader";
 
@@ -84,11 +85,13 @@ export class History {
     return count;
   }
 
-  /** Lists each key that is not linearizable, with its history. */
+  /** The keys whose history is not linearizable or is too hard to check, with that history. */
   faults(): string[] {
-    return [...this.#calls]
-      .filter(([, calls]) => !isLinearizable(calls))
-      .map(([key, calls]) => `${key} is not linearizable:\n${calls.map(print).join("\n")}`);
+    return [...this.#calls].flatMap(([key, calls]) => {
+      const verdict = verdictOf(calls);
+      if (verdict === "linearizable") return [];
+      return `${key} ${verdict === null ? "is too hard to check" : "is not linearizable"}:\n${calls.map(print).join("\n")}`;
+    });
   }
 
   async #run(client: Client): Promise<void> {
@@ -180,6 +183,22 @@ class Client {
   #connect(): HttpConnection {
     return new HttpConnection(this.#server.httpPort, this.#server.host);
   }
+}
+
+/**
+ * The search is exponential in the number of unknown outcomes, and an outage leaves dozens. Such an operation may never
+ * have happened, so an order without it is a valid order. This first tries without those that no read has seen.
+ */
+function verdictOf(calls: readonly Call[]): Verdict {
+  const read = new Set(calls.map(({ operation }) => (operation.kind === "get" ? operation.result : null)));
+  const unseen = calls.filter(
+    ({ operation, returnedMs }) => returnedMs === null && !("value" in operation && read.has(operation.value)),
+  );
+  const needed = calls.filter((call) => !unseen.includes(call));
+  const deletes = unseen.filter(({ operation }) => operation.kind === "delete");
+  for (const more of [[], ...unseen.map((call) => [call]), deletes])
+    if (new Search(REGISTER, [...needed, ...more]).run(STEPS_MAX / 100) === "linearizable") return "linearizable";
+  return new Search(REGISTER, calls).run(STEPS_MAX);
 }
 
 function print({ operation, calledMs, returnedMs }: Call): string {
