@@ -162,6 +162,9 @@ export class StateHash {
   }
 }
 
+const BYTE_HEX = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padStart(2, "0"));
+
+/** This runs for every write, and `toString(16)` is slow for numbers above 2³¹. */
 function hex(lane: number): string {
-  return (lane >>> 0).toString(16).padStart(8, "0");
+  return BYTE_HEX[lane >>> 24]! + BYTE_HEX[(lane >>> 16) & 255] + BYTE_HEX[(lane >>> 8) & 255] + BYTE_HEX[lane & 255];
 }
