@@ -1,3 +1,4 @@
+// Large gossip pools on a virtual clock and a lossy network.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { MemberEventKind } from "../../src/gossip/types.ts";
