@@ -22,6 +22,7 @@ export const libraryEntries: Record<string, string> = {
   bun: "runtimes/bun/index.ts",
   deno: "runtimes/deno/index.ts",
   browser: "runtimes/browser/index.ts",
+  testing: "runtimes/testing/index.ts",
 };
 
 /** The `proconsul` command, bundled with its dependencies. */

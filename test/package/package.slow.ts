@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { RUNTIMES, runtimeCommand, startAgentProcess } from "../conformance/agent-process.ts";
+import { appEntryTests } from "./app-entries.ts";
 import { type BuiltPackage, installBuiltPackage, runProgram } from "./built-package.ts";
 
 const root = fileURLToPath(new URL("../../", import.meta.url));
@@ -24,6 +25,7 @@ describe("package", () => {
     symlinkSync(join(root, "node_modules/@types"), join(built.dir, "node_modules/@types"));
   });
   after(() => built?.remove());
+  appEntryTests(() => built);
 
   test("package: it has the built files and what a reader needs, and nothing else", () => {
     const expected =

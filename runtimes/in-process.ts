@@ -1,0 +1,102 @@
+// Reaches an agent from the program that it runs in, without a socket. The test agent and embedded agents share this.
+import { type Client, createClient } from "../src/client/client.ts";
+import { asyncDispose } from "../src/client/clock.ts";
+import { toResponse } from "../src/http/reply.ts";
+import type { RunningAgent } from "../src/http/running-agent.ts";
+import { WebRequest } from "../src/http/web-request.ts";
+import { SERF_HEALTH } from "../src/server/leader/reconcile.ts";
+import { OperationalError } from "../src/types/error.ts";
+
+/** An agent inside this program. */
+export interface InProcessAgent extends AsyncDisposable {
+  /** A client of this agent, with the operator APIs. Its token is `acl.tokens.initial_management`, if that is set. */
+  readonly client: Client;
+  /**
+   * Sends a request to the agent's HTTP API. It takes a path or a URL, whose host is ignored. It adds no token and
+   * follows no redirect. It rejects with a TypeError once the agent is closed.
+   */
+  readonly fetch: (input: string | URL | Request, init?: RequestInit) => Promise<Response>;
+  /** Closes the client and stops the agent. Calling it again does nothing. */
+  close(): Promise<void>;
+}
+
+const ORIGIN = "http://127.0.0.1:8500";
+const READY_MS_MAX = 60_000;
+const READY_POLL_MS = 2;
+
+/** @param stop stops the agent and frees what it holds */
+export function inProcess(running: RunningAgent, stop: () => Promise<void>): InProcessAgent {
+  /** Ends each request in flight. */
+  const open = new Set<(reason: unknown) => void>();
+  let isStopped = false;
+  const closed = (): TypeError => new TypeError("the agent is closed");
+
+  const fetch: InProcessAgent["fetch"] = async (input, init) => {
+    if (isStopped) throw closed();
+    const given = new Request(typeof input === "string" ? new URL(input, ORIGIN) : input, init);
+    // Node drops the link from a request's signal to the caller's when the request is collected.
+    const signal = init?.signal ?? (input instanceof Request ? input : given).signal;
+    signal.throwIfAborted();
+    const gone = new AbortController();
+    const { promise: ended, reject } = Promise.withResolvers<never>();
+    let stream: TransformStreamDefaultController | undefined;
+    const forget = (): void => {
+      open.delete(end);
+      signal.removeEventListener("abort", aborted);
+    };
+    const end = (reason: unknown): void => {
+      forget();
+      reject(reason);
+      stream?.error(reason);
+      gone.abort(reason);
+    };
+    const aborted = (): void => end(signal.reason);
+    open.add(end);
+    signal.addEventListener("abort", aborted);
+    try {
+      const request = new Request(given, { signal: gone.signal });
+      const reply = await Promise.race([running.handle(new WebRequest(request, () => "127.0.0.1")), ended]);
+      if (!(reply.body instanceof ReadableStream)) {
+        forget();
+        return toResponse(reply);
+      }
+      // As over a socket, an abort also ends a body that is still being read.
+      const through = new TransformStream({ start: (controller) => void (stream = controller) });
+      reply.body.pipeTo(through.writable).then(forget, end);
+      return toResponse({ status: reply.status, headers: reply.headers, body: through.readable });
+    } catch (error) {
+      forget();
+      throw error;
+    }
+  };
+
+  const client = createClient({ fetch, token: running.agent.config.acl.tokens.initialManagement });
+  let closing: Promise<void> | undefined;
+  const closeOnce = async (): Promise<void> => {
+    try {
+      // The client goes first, because it deregisters its services.
+      await client.close();
+    } finally {
+      isStopped = true;
+      for (const end of open) end(closed());
+      await stop();
+    }
+  };
+  const close = (): Promise<void> => (closing ??= closeOnce());
+  return { client, fetch, close, [asyncDispose]: close } as InProcessAgent;
+}
+
+/**
+ * Waits until a lone server leads and its node is in the catalog, which sessions and locks need.
+ * @param hasStopped true once the agent has stopped by itself
+ * @throws OperationalError if it stops or takes over a minute
+ */
+export async function untilLeading({ agent }: RunningAgent, hasStopped: () => boolean): Promise<void> {
+  const { server, config, platform } = agent;
+  const deadline = platform.now() + READY_MS_MAX;
+  while (!server.leading || !server.readable || server.state.check(config.nodeName, SERF_HEALTH).value === null) {
+    if (hasStopped() || platform.now() > deadline)
+      throw new OperationalError("no-leader", "the agent did not become the leader; its log says why");
+    await new Promise((resolve) => setTimeout(resolve, READY_POLL_MS));
+  }
+}
