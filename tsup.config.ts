@@ -7,6 +7,7 @@ const shared: Options = {
   target: "node22",
   outDir: "dist",
   sourcemap: false,
+  external: ["cloudflare:sockets"],
   // The two builds run in parallel, so the npm script does the cleaning.
   clean: false,
 };
@@ -22,6 +23,7 @@ export const libraryEntries: Record<string, string> = {
   bun: "runtimes/bun/index.ts",
   deno: "runtimes/deno/index.ts",
   browser: "runtimes/browser/index.ts",
+  cloudflare: "runtimes/cloudflare/library.ts",
   testing: "runtimes/testing/index.ts",
 };
 

@@ -11,6 +11,9 @@ for (const [name, source] of Object.entries({ ...libraryEntries, ...commandEntry
     writeFileSync(path, `#!/usr/bin/env bun\nimport "${target}";\n`, { mode: 0o755 });
     continue;
   }
-  writeFileSync(path, `export * from "${target}";\n`);
-  writeFileSync(`dist/${name}.d.ts`, `export * from "${target.replace(/\.ts$/, ".js")}";\n`);
+  // `export *` leaves out the default export, which is the Worker.
+  const exported = name === "cloudflare" ? ["*", "{ default }"] : ["*"];
+  const linkTo = (file: string): string => exported.map((what) => `export ${what} from "${file}";\n`).join("");
+  writeFileSync(path, linkTo(target));
+  writeFileSync(`dist/${name}.d.ts`, linkTo(target.replace(/\.ts$/, ".js")));
 }

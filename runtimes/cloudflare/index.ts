@@ -1,9 +1,7 @@
 // The entry point that wrangler deploys (wrangler.toml): the Worker and its lazily loaded Durable Object classes.
 import { loadedObject, type ObjectClass } from "./worker/lazy-object.ts";
-import type { Environment } from "./settings.ts";
+import type { Bindings } from "./settings.ts";
 import { answer } from "./worker/worker.ts";
-
-export type { Environment } from "./settings.ts";
 
 /** A datacenter: datacenter-object.ts. */
 export const DatacenterObject: ObjectClass = loadedObject(
@@ -23,5 +21,7 @@ export const WitnessObject: ObjectClass = loadedObject(
 );
 
 /** The Worker. */
-const worker: { fetch(request: Request, environment: Environment): Promise<Response> } = { fetch: answer };
+const worker: { fetch(request: Request, env: Bindings): Promise<Response> } = {
+  fetch: (request, env) => answer(request, env),
+};
 export default worker;

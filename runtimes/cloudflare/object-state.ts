@@ -51,7 +51,7 @@ export interface ObjectState {
   /** Returns the accepted sockets, optionally filtered by tag. */
   getWebSockets(tag?: string): ObjectSocket[];
   getTags(socket: ObjectSocket): string[];
-  setWebSocketAutoResponse(pair: WebSocketRequestResponsePair): void;
+  setWebSocketAutoResponse(pair: AutoResponse): void;
   getWebSocketAutoResponseTimestamp(socket: ObjectSocket): Date | null;
   /** Ends this instance. The next event creates a new one. */
   abort(reason?: string): void;
@@ -78,17 +78,9 @@ export interface ObjectNamespace {
   get(id: unknown, options?: { locationHint?: string }): ObjectStub;
 }
 
-declare global {
-  /** A text message that Cloudflare answers automatically, and the reply. */
-  class WebSocketRequestResponsePair {
-    constructor(request: string, response: string);
-    readonly request: string;
-  }
-  /** The two ends of a socket: the first goes to the client, and the object accepts the second. */
-  class WebSocketPair {
-    0: ObjectSocket;
-    1: ObjectSocket;
-  }
+/** A text message that Cloudflare answers automatically, and the reply. */
+export interface AutoResponse {
+  readonly request: string;
 }
 
 /** The binding of an R2 bucket. */

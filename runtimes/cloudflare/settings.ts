@@ -4,10 +4,14 @@ import { OperationalError } from "../../src/types/error.ts";
 import type { BoundBucket, ObjectNamespace, ObjectStub } from "./object-state.ts";
 import { type AskerPlace, nearestRegion, REGION_NAMES } from "./regions.ts";
 
-/** The Worker's bindings, variables and secrets. */
-export interface Environment {
+/** What a Worker's `env` must have. The other settings are optional, and an app may have its own. */
+export interface Bindings {
   /** One object per datacenter. */
   readonly DATACENTER: ObjectNamespace;
+}
+
+/** The Worker's bindings, variables and secrets. */
+export interface Environment extends Bindings {
   /** Comma-separated datacenter names. The first is the default. */
   readonly DATACENTERS?: string;
   /** Agent configuration for all datacenters, in HCL or JSON as in a config file. */
@@ -38,6 +42,26 @@ export interface Environment {
   readonly PROCONSUL_WITNESS_TOKEN?: string;
 }
 
+const OWN_PREFIX = "PROCONSUL_";
+const environments = new WeakMap<Bindings, Environment>();
+
+/**
+ * Reads the settings from a Worker's `env`. `PROCONSUL_X` wins over `X`, because the app around the datacenter may have
+ * its own `CONFIG` or `CORS_ORIGIN`. wrangler.jsonc can also give a list as an array, and CONFIG as an object.
+ */
+export function environmentOf(bindings: Bindings): Environment {
+  let environment = environments.get(bindings);
+  if (environment !== undefined) return environment;
+  const all: Record<string, unknown> = { ...bindings };
+  for (const [name, value] of Object.entries(all))
+    if (name.startsWith(OWN_PREFIX)) all[name.slice(OWN_PREFIX.length)] = value;
+  for (const [name, value] of Object.entries(all)) if (Array.isArray(value)) all[name] = value.join();
+  if (typeof all.CONFIG === "object") all.CONFIG = JSON.stringify(all.CONFIG);
+  environment = all as unknown as Environment;
+  environments.set(bindings, environment);
+  return environment;
+}
+
 /** The datacenters of a Worker, the default one first. */
 export function datacentersOf({ DATACENTERS = "" }: Environment): [string, ...string[]] {
   const [first = "dc1", ...others] = DATACENTERS.toLowerCase()
@@ -58,7 +82,7 @@ export function checkerRegionsOf({ CHECKER_REGIONS, CHECKER }: Environment): str
   const regions = regionsOf("CHECKER_REGIONS", CHECKER_REGIONS);
   const wrong = (what: string): OperationalError => new OperationalError("invalid-request", `CHECKER_REGIONS: ${what}`);
   if (regions.length > CHECKER_REGIONS_MAX) throw wrong(`at most ${CHECKER_REGIONS_MAX} regions`);
-  if (regions.length > 0 && CHECKER === undefined) throw wrong("wrangler.toml binds no CHECKER");
+  if (regions.length > 0 && CHECKER === undefined) throw wrong("Wrangler's configuration binds no CHECKER");
   return regions;
 }
 
@@ -71,7 +95,7 @@ export function replicaRegionOf(environment: Environment, asker: AskerPlace | un
   if (REPLICA_REGIONS === "") return null;
   const regions = regionsOf("REPLICA_REGIONS", REPLICA_REGIONS);
   if (REPLICA === undefined)
-    throw new OperationalError("invalid-request", "REPLICA_REGIONS: wrangler.toml binds no REPLICA");
+    throw new OperationalError("invalid-request", "REPLICA_REGIONS: Wrangler's configuration binds no REPLICA");
   const others = REGION_NAMES.includes(LOCATION_HINT) ? [LOCATION_HINT] : [];
   const nearest = nearestRegion([...regions, ...others], asker);
   return regions.includes(nearest) ? nearest : null;

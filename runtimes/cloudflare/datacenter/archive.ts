@@ -17,7 +17,8 @@ export function bucketArchive(
 ): ArchivePlace {
   if (!to.startsWith("r2://")) throw invalid("backup.to must be r2://bucket/path here");
   if (keyFile !== "") throw invalid("a Worker has no backup.key_file: set the secret PROCONSUL_BACKUP_KEY instead");
-  if (bucket === undefined) throw invalid("backup.to is set, but wrangler.toml binds no R2 bucket as BACKUP");
+  if (bucket === undefined)
+    throw invalid("backup.to is set, but Wrangler's configuration binds no R2 bucket as BACKUP");
   const prefix = `${decodeURIComponent(new URL(to).pathname).replace(/\/+$/, "")}/`.slice(1);
   return {
     gzip,

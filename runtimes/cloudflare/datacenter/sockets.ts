@@ -4,7 +4,12 @@
 import type { RunningAgent } from "../../../src/index.ts";
 import { assert } from "../../../src/util/assert.ts";
 import { PING, PONG } from "../object-protocol.ts";
-import type { ObjectSocket, ObjectState } from "../object-state.ts";
+import type { AutoResponse, ObjectSocket, ObjectState } from "../object-state.ts";
+
+// These globals are declared here alone, so that the package's types do not clash with Cloudflare's own.
+declare const WebSocketRequestResponsePair: new (request: string, response: string) => AutoResponse;
+/** The two ends of a socket: the first goes to the client, and the object accepts the second. */
+declare const WebSocketPair: new () => { 0: ObjectSocket; 1: ObjectSocket };
 
 /** Cloudflare limits attachments to 16 KiB. This leaves room for serialization overhead. */
 const ATTACHMENT_CHARS_MAX = 15_000;
@@ -122,10 +127,17 @@ export function attachmentOf<T>(socket: ObjectSocket): T {
 /** Reserved close codes, which must not be sent. */
 const UNSAID = new Set([1004, 1005, 1006, 1015]);
 
+/** The longest reason that a close frame can carry (RFC 6455, 5.5). */
+const REASON_BYTES_MAX = 123;
+
+/** Cuts a reason to fit, between characters. */
+const closeReason = (reason: string): string =>
+  reason.slice(0, new TextEncoder().encodeInto(reason, new Uint8Array(REASON_BYTES_MAX)).read);
+
 /** Closes a socket, if it is not closed already. */
 export function hangUp(socket: ObjectSocket, code: number, reason: string): void {
   try {
-    socket.close(UNSAID.has(code) ? 1000 : code, reason.slice(0, 100));
+    socket.close(UNSAID.has(code) ? 1000 : code, closeReason(reason));
   } catch {
     // Already closed.
   }

@@ -31,13 +31,16 @@ export async function refusalOf(
   const secrets = [secret];
   if (pathname.startsWith(WITNESS_PREFIX)) secrets.push(environment.PROCONSUL_WITNESS_TOKEN ?? "");
   else if (hasAcls && isCallPath(pathname)) secrets.push(environment.PROCONSUL_GATEWAY_TOKEN ?? "");
-  else if (hasAcls && !pathname.startsWith(OBJECT_PREFIX))
-    return JSON.stringify(aclTokenOf(request, url)).length > TOKEN_CHARS_MAX ? refused("ACL not found") : null;
+  else if (hasAcls && !pathname.startsWith(OBJECT_PREFIX)) return tokenRefusal(request, url);
   const given = tokenOf(request);
   if (given === null) return refused("Permission denied: the secret of this datacenter is missing (X-Consul-Token)\n");
   for (const one of secrets) if (one !== "" && (await isSame(given, one))) return null;
   return refused("Permission denied: this is not the secret of this datacenter\n");
 }
+
+/** Refuses an ACL token that is too long to pass on. */
+export const tokenRefusal = (request: Request, url: URL): Response | null =>
+  JSON.stringify(aclTokenOf(request, url)).length > TOKEN_CHARS_MAX ? refused("ACL not found") : null;
 
 /** A request's ACL token, or "". As in Consul, `?token=` comes first. */
 export const aclTokenOf = (request: Request, url: URL): string =>

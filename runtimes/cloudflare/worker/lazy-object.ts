@@ -1,7 +1,7 @@
 // Loads an object class when its first instance is created. The Worker starts at every location that gets a request,
 // and Cloudflare compiles only imported modules, so the Worker starts without the datacenter's code.
 import type { ObjectSocket, ObjectState } from "../object-state.ts";
-import type { Environment } from "../settings.ts";
+import { type Bindings, type Environment, environmentOf } from "../settings.ts";
 
 /** The methods that Cloudflare calls on an object. */
 interface Handlers {
@@ -20,8 +20,8 @@ export function loadedObject(load: () => Promise<ObjectClass>): ObjectClass {
   return class implements Required<Handlers> {
     readonly #object: Promise<Handlers>;
 
-    constructor(state: ObjectState, environment: Environment) {
-      this.#object = load().then((Loaded) => new Loaded(state, environment));
+    constructor(state: ObjectState, bindings: Bindings) {
+      this.#object = load().then((Loaded) => new Loaded(state, environmentOf(bindings)));
     }
 
     async fetch(request: Request): Promise<Response> {

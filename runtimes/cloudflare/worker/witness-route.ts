@@ -1,6 +1,7 @@
 // Routes `/witness/<datacenter>/…` to the witness of a datacenter listed in WITNESS_FOR.
 import { WITNESS_PREFIX } from "../../../src/config/witness.ts";
 import type { Environment } from "../settings.ts";
+import { surviving } from "./lost-object.ts";
 
 /** Splits a witness path into the datacenter and the call's path. Returns null for other paths. */
 export function witnessPathOf(path: string): { datacenter: string; path: string } | null {
@@ -22,5 +23,6 @@ export function answerWitness(request: Request, path: string, environment: Envir
     const why = `This Worker has no witness for a datacenter '${datacenter}': name it in WITNESS_FOR\n`;
     return Promise.resolve(new Response(why, { status: 404 }));
   }
-  return objects.get(objects.idFromName(datacenter), locationHint === "" ? {} : { locationHint }).fetch(request);
+  const place = locationHint === "" ? {} : { locationHint };
+  return surviving(() => objects.get(objects.idFromName(datacenter), place)).fetch(request);
 }

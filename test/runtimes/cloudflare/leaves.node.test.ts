@@ -45,7 +45,7 @@ const ask = <T>(worker: LocalWorker, path: string): Promise<T> =>
 
 /** Aborts the object. The next request creates a new instance. */
 async function evict(worker: LocalWorker): Promise<void> {
-  await worker.text("/test/evict?dc=edge", { headers: HEADERS }).catch(() => "");
+  await worker.text("/test/evict?dc=edge", { method: "POST", headers: HEADERS }).catch(() => "");
 }
 
 async function statusOf(worker: LocalWorker, node: string): Promise<string | undefined> {

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { createRequire } from "node:module";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Miniflare, type WorkerOptions } from "miniflare";
 import type { BoundBucket } from "../../../runtimes/cloudflare/object-state.ts";
@@ -20,7 +20,7 @@ export type WorkerCode = Readonly<Record<string, string>>;
 
 /** Builds a Worker as for wrangler. */
 export function bundle(main: string = PRODUCT): Promise<WorkerCode> {
-  return madeOnce(main === PRODUCT ? "worker" : "worker-harness", async () => {
+  return madeOnce(main === PRODUCT ? "worker" : `worker-${basename(main, ".ts")}`, async () => {
     const dir = mkdtempSync(join(tmpdir(), "proconsul-worker-"));
     try {
       await buildWorker(main, dir);
@@ -153,7 +153,7 @@ export class LocalWorker {
 
   /** Aborts the object, like an eviction. The next request creates a new instance. */
   async evict(): Promise<void> {
-    await this.text("/test/evict").catch(() => "");
+    await this.text("/test/evict", { method: "POST" }).catch(() => "");
   }
 
   /** Stops workerd. It is safe to call this twice. */

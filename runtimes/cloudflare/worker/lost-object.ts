@@ -1,0 +1,45 @@
+// Handles calls to an object that fail. Cloudflare resets objects at deployments and moves, and sheds load.
+// https://developers.cloudflare.com/durable-objects/best-practices/error-handling/
+import type { ObjectStub } from "../object-state.ts";
+
+/** The properties that Cloudflare sets on the error of a call. */
+interface CallError {
+  readonly retryable?: boolean;
+  readonly durableObjectReset?: boolean;
+  readonly overloaded?: boolean;
+}
+
+/** The longest pauses before the repeats of a read. */
+const PAUSES_MS = [50, 200, 800];
+
+/**
+ * Returns a stub that repeats reads after a reset, and turns other failures into replies.
+ * @param reach returns a fresh stub, since one that has failed stays unusable
+ */
+export const surviving = (reach: () => ObjectStub): ObjectStub => ({
+  async fetch(request) {
+    const isRead = request.method === "GET" || request.method === "HEAD";
+    for (let tries = 0; ; tries++) {
+      try {
+        return await reach().fetch(request);
+      } catch (error) {
+        if (request.signal.aborted) throw error;
+        const { retryable, durableObjectReset, overloaded = false } = (error ?? {}) as CallError;
+        const pauseMs = isRead && !overloaded && (retryable || durableObjectReset) ? PAUSES_MS[tries] : undefined;
+        if (pauseMs === undefined) return failure(error, overloaded, isRead);
+        await new Promise((resolve) => setTimeout(resolve, (pauseMs * (1 + Math.random())) / 2));
+      }
+    }
+  },
+});
+
+/** Only the log gets the reason: with ACLs on, anybody can get this reply. */
+function failure(error: unknown, isOverloaded: boolean, isRead: boolean): Response {
+  console.error(`[ERROR] a call to an object failed: ${String(error)}`);
+  const what = isOverloaded ? "is overloaded" : "did not answer";
+  const next = isRead ? "try again" : "the request may or may not have been carried out";
+  return new Response(`The Durable Object ${what}: ${next}\n`, {
+    status: isOverloaded ? 429 : 503,
+    headers: { "Retry-After": "1" },
+  });
+}

@@ -1,0 +1,67 @@
+// Tests the Worker's answers to objects that fail, and to the forms that its settings can take.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { hangUp } from "../../../runtimes/cloudflare/datacenter/sockets.ts";
+import worker from "../../../runtimes/cloudflare/index.ts";
+import type { ObjectSocket } from "../../../runtimes/cloudflare/object-state.ts";
+import { type Bindings, datacentersOf, environmentOf } from "../../../runtimes/cloudflare/settings.ts";
+
+/** Sends a request to an object whose first calls fail with errors that have these properties. */
+async function ask(method: string, failures: readonly object[]) {
+  let stubs = 0;
+  const get = () => {
+    const failure = failures[stubs++];
+    return {
+      fetch: () =>
+        failure ? Promise.reject(Object.assign(new Error("why"), failure)) : Promise.resolve(new Response("answer")),
+    };
+  };
+  const env = { DATACENTER: { idFromName: String, get }, CORS_ORIGIN: "*" };
+  const { error } = console;
+  const logged: string[] = [];
+  console.error = (line: string) => logged.push(line);
+  try {
+    const response = await worker.fetch(new Request("http://localhost/v1/kv/a", { method }), env);
+    assert.equal(response.headers.get("access-control-allow-origin"), "*");
+    assert.equal(logged.join().includes("why"), !response.ok);
+    return [response.status, stubs];
+  } finally {
+    console.error = error;
+  }
+}
+
+test("the Worker repeats a read with a fresh stub, but only a few times", async () => {
+  assert.deepEqual(await ask("GET", [{ retryable: true }, { durableObjectReset: true }]), [200, 3]);
+  assert.deepEqual(
+    await ask(
+      "GET",
+      Array.from({ length: 9 }, () => ({ retryable: true })),
+    ),
+    [503, 4],
+  );
+});
+
+test("the Worker never repeats a write, a call to an overloaded object, or one that met a bug", async () => {
+  assert.deepEqual(await ask("PUT", [{ retryable: true }]), [503, 1]);
+  assert.deepEqual(await ask("GET", [{ retryable: true, overloaded: true }]), [429, 1]);
+  assert.deepEqual(await ask("GET", [{}]), [503, 1]);
+});
+
+test("a Worker without the binding says what to bind", async () => {
+  const response = await worker.fetch(new Request("http://localhost/v1/kv/a"), {} as Bindings);
+  assert.equal(response.status, 500);
+  assert.match(await response.text(), /DatacenterObject as DATACENTER/);
+});
+
+test("settings may be JSON, as wrangler.jsonc allows", () => {
+  const env = { DATACENTERS: ["eu", "us"], CONFIG: { acl: { enabled: true } } } as unknown as Bindings;
+  assert.deepEqual(datacentersOf(environmentOf(env)), ["eu", "us"]);
+  assert.equal(environmentOf(env).CONFIG, '{"acl":{"enabled":true}}');
+});
+
+test("the reason for closing a socket is cut to the 123 bytes that fit", () => {
+  const reasons: string[] = [];
+  const socket = { close: (_code: number, reason: string) => void reasons.push(reason) } as ObjectSocket;
+  for (const reason of ["short", "😀".repeat(40)]) hangUp(socket, 1000, reason);
+  assert.deepEqual(reasons, ["short", "😀".repeat(30)]);
+});

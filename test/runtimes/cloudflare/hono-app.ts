@@ -1,0 +1,24 @@
+// Somebody's Hono app with a datacenter inside: mounted under a path, and reached from the app's own code.
+import { Hono } from "hono";
+import { secureHeaders } from "hono/secure-headers";
+import { type Bindings, datacenterFetch, serveDatacenter } from "../../../runtimes/cloudflare/library.ts";
+import { createClient } from "../../../src/client/index.ts";
+
+export { CheckerObject, DatacenterObject, ReplicaObject, WitnessObject } from "./harness.ts";
+
+const app = new Hono<{ Bindings: Bindings }>();
+app.onError((error, c) => c.text(error.message, 500));
+// It changes the headers of every reply.
+app.use(secureHeaders());
+app.all("/ops/consul/*", (c) => serveDatacenter(c.req.raw, c.env, "/ops/consul/"));
+app.all("/misplaced/*", (c) => serveDatacenter(c.req.raw, c.env, "/mis"));
+app.post("/own/:key", async (c) => {
+  const { kv } = createClient({ fetch: datacenterFetch(c.env), token: c.req.query("as") });
+  await kv.put(c.req.param("key"), "from the app");
+  return c.text(new TextDecoder().decode((await kv.get(c.req.param("key"))).value?.Value ?? undefined));
+});
+app.get("/own-path", (c) => datacenterFetch(c.env)(`http://datacenter${c.req.query("path")}`));
+// A mistake: the app passes on its visitors' requests.
+app.all("/v1/*", (c) => datacenterFetch(c.env)(c.req.raw));
+
+export default app;

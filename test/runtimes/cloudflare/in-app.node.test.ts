@@ -1,0 +1,118 @@
+// Tests a datacenter inside a Hono app (hono-app.ts), in workerd.
+import assert from "node:assert/strict";
+import { after, before, describe, test } from "node:test";
+import { bundle, LocalWorker, type WorkerCode } from "./local-worker.ts";
+import { TestSocket } from "./socket.ts";
+
+const SECRET = "the secret";
+const BASE = "/ops/consul";
+/** Cloudflare's edge adds this header to every visitor's request. */
+const VISITOR = { "cf-ray": "1" };
+let code: WorkerCode;
+before(async () => {
+  code = await bundle("test/runtimes/cloudflare/hono-app.ts");
+});
+
+function appWith(bindings: Record<string, string>): () => LocalWorker {
+  let worker: LocalWorker;
+  before(async () => {
+    worker = await LocalWorker.start({ code, bindings });
+  });
+  after(() => worker?.stop());
+  return () => worker;
+}
+
+describe("in an app without a secret", () => {
+  const app = appWith({ CONFIG: "the app's own", PROCONSUL_CONFIG: "", CORS_ORIGIN: "*", PROCONSUL_CORS_ORIGIN: "" });
+
+  test("the API works below the path, and the app's middleware can add headers", async () => {
+    const put = await app().put(`${BASE}/v1/kv/a%20b/c?flags=3`, "one");
+    assert.deepEqual([await put.text(), put.headers.get("x-frame-options")], ["true", "SAMEORIGIN"]);
+    const [entry] = await app().json<{ Key: string; Flags: number }[]>(`${BASE}/v1/kv/a%20b/c`);
+    assert.deepEqual([entry?.Key, entry?.Flags], ["a b/c", 3]);
+    assert.match(await app().text(`${BASE}/dns-query?name=consul.service.consul&type=A`), /"127.0.0.1"/);
+  });
+
+  test("a redirect stays below the path", async () => {
+    const put = await app().put(`${BASE}/v1/kv/joined//key?flags=1`, "value");
+    assert.deepEqual([put.url, await put.text()], [`${app().base}${BASE}/v1/kv/joined/key?flags=1`, "true"]);
+  });
+
+  test("the path leads to the page, whose files are below it", async () => {
+    for (const path of ["", "/", "/ui"]) assert.equal((await app().fetch(BASE + path)).url, `${app().base}${BASE}/ui/`);
+    const page = await app().fetch(`${BASE}/ui/dc1/kv/a`);
+    const script = new URL(/src="([^"]+)"/.exec(await page.text())?.[1] ?? "", page.url);
+    assert.ok(script.pathname.startsWith(`${BASE}/ui/page-`));
+    assert.match((await fetch(script)).headers.get("content-type") ?? "", /javascript/);
+  });
+
+  test("a stream, a WebSocket and a blocking query see a change", async () => {
+    await app().put(`${BASE}/v1/kv/watched`, "first");
+    const index = (await app().fetch(`${BASE}/v1/kv/watched`)).headers.get("x-consul-index");
+    const blocked = app().text(`${BASE}/v1/kv/watched?raw&index=${index}`);
+    const { body } = await app().fetch(`${BASE}/v1/watch/kv/watched`);
+    const socket = new TestSocket(`${app().base.replace("http", "ws")}${BASE}/v1/watch/kv/watched`);
+    assert.ok((await socket.next()).includes(btoa("first")));
+    socket.send("next");
+    await app().put(`${BASE}/v1/kv/watched`, "second");
+    assert.equal(await blocked, "second");
+    assert.ok((await socket.next()).includes(btoa("second")));
+    socket.close();
+    let streamed = "";
+    for await (const text of body?.pipeThrough(new TextDecoderStream()) ?? [])
+      if ((streamed += text).includes(btoa("second"))) break;
+    assert.ok(streamed.includes(btoa("second")));
+  });
+
+  test("once deployed, the path is closed, and the app's own code still reaches the datacenter", async () => {
+    for (const path of [`${BASE}/v1/kv/own`, "/v1/kv/own"]) {
+      const refused = await app().fetch(path, { headers: VISITOR });
+      assert.equal(refused.status, 403, path);
+      assert.match(await refused.text(), /no secret is set/);
+    }
+    assert.equal(await app().text("/own/own", { method: "POST", headers: VISITOR }), "from the app");
+  });
+
+  test("the app's CORS_ORIGIN does not open the datacenter when PROCONSUL_CORS_ORIGIN is set", async () => {
+    const headers = { origin: "https://elsewhere.example" };
+    assert.equal((await app().fetch(`${BASE}/v1/kv/own`, { headers })).status, 403);
+  });
+
+  test("a path that does not fit the route is an error", async () => {
+    assert.match(await app().text("/misplaced/v1/kv/a"), /\/misplaced\/v1\/kv\/a is not below \/mis:/);
+  });
+
+  test("reads outlive resets of the object, and a write that a reset cuts off gets 503", async () => {
+    await app().put(`${BASE}/v1/kv/kept`, "value");
+    // The object is reset at its next statement.
+    await app().text(`${BASE}/test/crash?after=0`);
+    assert.equal(await app().text(`${BASE}/v1/kv/kept?raw&consistent`), "value");
+    await app().text(`${BASE}/test/crash?after=0`);
+    const cut = await app().put(`${BASE}/v1/kv/kept`, "other");
+    assert.equal(cut.status, 503);
+    assert.match(await cut.text(), /may or may not have been carried out/);
+    assert.equal(await app().text(`${BASE}/v1/kv/kept?raw`), "value");
+  });
+});
+
+describe("in an app with a secret", () => {
+  const app = appWith({ PROCONSUL_TOKEN: SECRET });
+
+  test("the path needs the secret, and the app's own code needs it only for calls between agents", async () => {
+    assert.equal(await app().text("/own/key", { method: "POST" }), "from the app");
+    assert.equal((await app().fetch(`${BASE}/v1/kv/key`)).status, 403);
+    assert.equal(await app().text(`${BASE}/v1/kv/key?raw`, { headers: { "x-consul-token": SECRET } }), "from the app");
+    for (const path of ["/rpc/call", "/object/poll", "/v1/../object/poll"])
+      assert.equal((await app().fetch(`/own-path?path=${path}`)).status, 403, path);
+  });
+});
+
+describe("in an app with ACLs", () => {
+  const app = appWith({ PROCONSUL_TOKEN: SECRET, PROCONSUL_CONFIG: "acl { enabled = true }" });
+
+  test("the app's own code has the rights of its token", async () => {
+    assert.match(await app().text("/own/key", { method: "POST" }), /403 \(Permission denied/);
+    assert.equal(await app().text(`/own/key?as=${SECRET}`, { method: "POST" }), "from the app");
+    assert.equal((await app().fetch(`${BASE}/v1/kv/key`)).status, 403);
+  });
+});
