@@ -1,4 +1,8 @@
 // `proconsul/deno`: everything an agent needs on Deno. The platform, stores and configuration are shared with Node.
+import { type EmbeddedAgent, embed, type EmbedOptions } from "../node/embed.ts";
+import { runtime } from "./main.ts";
+
+export type { EmbeddedAgent, EmbedOptions } from "../node/embed.ts";
 export {
   acquireDataDir,
   listenGossip,
@@ -32,3 +36,6 @@ export { listenDns, recurse } from "./dns.ts";
 export { listenHttp } from "./http.ts";
 export { main } from "./main.ts";
 export { httpPeers, listenPeers } from "./peers.ts";
+
+/** Starts an agent inside this program. @throws OperationalError that explains the problem and the fix */
+export const startAgent = (options: EmbedOptions): Promise<EmbeddedAgent> => embed(options, runtime);

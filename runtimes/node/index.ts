@@ -1,4 +1,8 @@
 // `proconsul/node`: everything an agent needs on Node: the platform, durable stores, listeners and configuration.
+import { type EmbeddedAgent, embed, type EmbedOptions } from "./embed.ts";
+import { runtime } from "./main.ts";
+
+export type { EmbeddedAgent, EmbedOptions } from "./embed.ts";
 export { parseAgentFlags } from "../../src/config/agent-flags.ts";
 export type { AgentFlags } from "../../src/config/agent-flags.ts";
 export { openBlobs } from "./storage/blobs.ts";
@@ -21,3 +25,6 @@ export { NodePlatform } from "./platform.ts";
 export type { NodePlatformOptions } from "./platform.ts";
 export { httpPeers, listenPeers } from "./peers.ts";
 export type { PeerHandle, PeerListener } from "./peers.ts";
+
+/** Starts an agent inside this program. @throws OperationalError that explains the problem and the fix */
+export const startAgent = (options: EmbedOptions): Promise<EmbeddedAgent> => embed(options, runtime);

@@ -40,7 +40,7 @@ export function print(text: string): void {
 
 export class LogSink {
   #options: LogSinkOptions;
-  readonly #file: LogFile | null;
+  #file: LogFile | null;
   #syslog: Syslog | null = null;
 
   /** @throws OperationalError when the file cannot be written to. */
@@ -62,6 +62,13 @@ export class LogSink {
         fields: { error },
       }),
     ));
+  }
+
+  /** Closes the file. Later lines go only to standard output. */
+  close(): void {
+    this.#file?.close();
+    this.#file = null;
+    this.#syslog = null;
   }
 
   /** A reload may change the level. */

@@ -99,6 +99,7 @@ export class NodePlatform implements Platform {
   readonly #wake: () => void;
   #timer: NodeJS.Timeout | undefined;
   #immediate: NodeJS.Immediate | undefined;
+  #isClosed = false;
   #lastMemory: ReturnType<HostFacts["memory"]> = { rss: 0, heapUsed: 0, heapTotal: 0 };
 
   constructor(options: NodePlatformOptions) {
@@ -133,11 +134,17 @@ export class NodePlatform implements Platform {
     clearImmediate(this.#immediate);
     this.#timer = undefined;
     this.#immediate = undefined;
-    if (at === null) return;
+    if (at === null || this.#isClosed) return;
     const delay = Math.ceil(at - performance.now());
     // Run a due timer at the end of this turn. `setTimeout` would add at least a millisecond.
     if (delay <= 0) this.#immediate = setImmediate(() => this.#wake());
     else this.#timer = setTimeout(() => this.#wake(), Math.min(delay, TIMER_MS_MAX));
+  }
+
+  /** Clears the timer for good, so that a stopped agent does not keep the program alive. */
+  close(): void {
+    this.#isClosed = true;
+    this.wakeAt(null);
   }
 
   random(length: number): Uint8Array<ArrayBuffer> {

@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { RUNTIMES, runtimeCommand, startAgentProcess } from "../conformance/agent-process.ts";
+import { AGENT_FROM_PARTS } from "./agent-from-parts.ts";
 import { appEntryTests } from "./app-entries.ts";
 import { type BuiltPackage, installBuiltPackage, runProgram } from "./built-package.ts";
 
@@ -86,7 +87,7 @@ describe("package", () => {
 
     test(`package: on ${runtime}, the exports make an agent inside another program`, async () => {
       const file = join(built.dir, `embedded-${runtime}.ts`);
-      const withPage = embedding.replace('"-server",', '"-server", "-ui",').replace(
+      const withPage = AGENT_FROM_PARTS.replace('"-server",', '"-server", "-ui",').replace(
         "await http.close();",
         `const page = await running.fetch(new Request("http://localhost/ui/"));
 if (!(await page.text()).includes("<title>")) throw new Error("the web page is missing");
@@ -110,6 +111,14 @@ process.exit(0);
         const { code, out, err } = await runProgram([...runtimeCommand(runtime), file], built.dir);
         assert.equal(code, 0, err);
         assert.equal(out, `hello\n${version}\ntrue\n`);
+      }
+      // The manual's program opens the same directory, and ends by itself.
+      const reading = embedding.replace(/^.*kv\.put.*$/m, "");
+      assert.notEqual(reading, embedding);
+      for (const program of [reading, embedding]) {
+        writeFileSync(file, program.replace("/node", `/${runtime}`).replace("./data", `./data-${runtime}`));
+        const ran = await runProgram([...runtimeCommand(runtime), file], built.dir);
+        assert.deepEqual(ran, { code: 0, out: "hello\n", err: "" });
       }
     });
   }
@@ -154,6 +163,11 @@ process.exit(0);
       what: "of a page, which has no types of Node's",
       program: snippet("README.md"),
       options: { ...strict, module: "ESNext", moduleResolution: "Bundler", lib: ["ES2022", "DOM"], types: [] },
+    },
+    {
+      what: "that puts an agent together from its parts",
+      program: AGENT_FROM_PARTS,
+      options: { ...strict, module: "NodeNext", lib: ["ES2023", "DOM", "DOM.Iterable"], types: ["node"] },
     },
   ];
   for (const { what, program, options } of typed)

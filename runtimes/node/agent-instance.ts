@@ -1,0 +1,401 @@
+// One agent on Node, Bun or Deno with all that its configuration opens: data directory, logs and listeners. It leaves
+// the process alone, so both the `agent` command (run-agent.ts) and other programs (embed.ts) can run it.
+import { rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { CLUSTER_ID_BLOB } from "../../src/agent/pool/cluster-id.ts";
+import type { AgentConfig, ConfigResult, ListenAddress } from "../../src/config/agent-config.ts";
+import type { AgentFlags } from "../../src/config/agent-flags.ts";
+import type { GossipPoolConfig } from "../../src/config/config-types.ts";
+import type { ConfigSource } from "../../src/config/merge.ts";
+import { exposureWarning, lonelyAdvice, remoteExecWarning } from "../../src/config/start-advice.ts";
+import { tlsSettingInUse, usesTlsBetweenAgents } from "../../src/config/tls-config.ts";
+import { MemoryBlobs, MemoryLogStore } from "../../src/host/memory-store.ts";
+import { createAgent, type RunningAgent } from "../../src/index.ts";
+import type { Blobs, LogStore, Peers } from "../../src/platform.ts";
+import type { StateStore } from "../../src/state/store.ts";
+import { OperationalError } from "../../src/types/error.ts";
+import { readIntroToken, settingsFromServers } from "./auto-config.ts";
+import type { CallListenerOptions } from "./call-listener.ts";
+import { readConfig } from "./config-files.ts";
+import { ConfigWatch, tlsPaths } from "./config-watch.ts";
+import { DescriptorBudget, descriptorLimit } from "./descriptors.ts";
+import { listenDnsTcp } from "./dns-tcp.ts";
+import { listenGateway } from "./gateway.ts";
+import { listenGossip } from "./gossip.ts";
+import type { Handle, HttpListener, HttpListenerOptions } from "./http.ts";
+import { LogSink } from "./log-output.ts";
+import { listenPeers, type PeerHandle, type PeerListener } from "./peers.ts";
+import { NodePlatform } from "./platform.ts";
+import { serverPortLimit } from "./server-port-limit.ts";
+import { keepSpareDescriptors } from "./spare-descriptors.ts";
+import { openBlobs } from "./storage/blobs.ts";
+import type { ConsulDataDir } from "./storage/consul-data-dir.ts";
+import { acquireDataDir, type DataDirLock } from "./storage/data-dir-lock.ts";
+import { trackLastSeen } from "./storage/last-seen.ts";
+import { openLogStore } from "./storage/log-store.ts";
+import { withNodeId } from "./storage/node-id.ts";
+import type { NodeTls } from "./tls/agent-tls.ts";
+
+/** The parts that differ between runtimes. */
+export interface Runtime {
+  name: "node" | "bun" | "deno";
+  listenHttp(handle: Handle, options: HttpListenerOptions): Promise<HttpListener>;
+  listenPeers(handle: PeerHandle, options: CallListenerOptions): Promise<PeerListener>;
+  httpPeers(): Peers;
+  listenDns(handle: DnsHandle, options: CallListenerOptions): Promise<{ port: number; close(): Promise<void> }>;
+  /** Tells systemd that the API is ready, if systemd is waiting. @returns the reason for a failure, or null */
+  tellReady(): string | null;
+}
+export type DnsHandle = (
+  packet: Uint8Array,
+  transport: "udp" | "tcp",
+  from: string,
+) => Uint8Array | null | Promise<Uint8Array | null>;
+
+interface Closable {
+  close(): Promise<void>;
+}
+
+/** The options of an `AgentInstance`. */
+export interface InstanceOptions {
+  runtime: Runtime;
+  /** The result of `readConfig(flags, sources)`. */
+  config: AgentConfig;
+  warnings: readonly string[];
+  flags: AgentFlags;
+  /** Settings that files and flags override. */
+  sources?: readonly ConfigSource[];
+  /** Opens no port for other agents. */
+  isAlone?: boolean;
+  /** The words that start the `proconsul` command. Without them, the server does not prove its backups. */
+  tool?: readonly string[];
+  backupStore?: StateStore | undefined;
+  /** Called before the first port opens. @param advice set if a new agent would never find a leader */
+  starting(config: AgentConfig, advice: string | null): void;
+  /** Called when the agent has stopped by itself. The caller must then call `close`. */
+  stopped(exitCode: number): void;
+}
+
+/** An agent and its resources. Call `close` even if `start` fails. */
+export class AgentInstance {
+  readonly sink: LogSink;
+  readonly #options: InstanceOptions;
+  #config: AgentConfig;
+  /** The settings from auto_config. */
+  #fromServers: ConfigSource[] = [];
+  readonly #runtime: Runtime;
+  readonly #listeners: Closable[] = [];
+  readonly #http: HttpListener[] = [];
+  readonly #room = new DescriptorBudget(descriptorLimit(), (message) => this.#running?.agent.log.error(message));
+  readonly #watch: ConfigWatch | null;
+  /** The TLS files of the configuration that was read last. */
+  #tlsPaths: readonly string[];
+  #tls: NodeTls | undefined;
+  #syslog: Closable | null = null;
+  #lastSeen: Closable | null = null;
+  #lock: DataDirLock | null = null;
+  /** The PID file's path; "" until it has been written. */
+  #pidFile = "";
+  #running: RunningAgent | null = null;
+  #log: LogStore | null = null;
+  #platform: NodePlatform | null = null;
+  #stopWatching: (() => void) | undefined;
+  /** Configuration warnings that have already been logged. */
+  #warnings: readonly string[] = [];
+
+  /** @throws OperationalError if the log file cannot be opened */
+  constructor(options: InstanceOptions) {
+    const { config, flags, runtime } = options;
+    this.#options = options;
+    this.#config = config;
+    this.sink = new LogSink({
+      level: config.logLevel,
+      json: config.logJson,
+      file: config.logFile,
+      rotateBytes: config.logRotateBytes,
+      rotateDurationMs: config.logRotateDurationMs,
+      rotateMaxFiles: config.logRotateMaxFiles,
+    });
+    this.#runtime = runtime;
+    this.#tlsPaths = tlsPaths(config);
+    this.#watch = config.autoReloadConfig ? new ConfigWatch(() => [...flags.configPaths, ...this.#tlsPaths]) : null;
+  }
+
+  /** The configuration at the start. */
+  get config(): AgentConfig {
+    return this.#config;
+  }
+
+  /** @throws OperationalError that explains the problem and the fix */
+  async start(): Promise<RunningAgent> {
+    const { sink } = this;
+    const { backupStore, tool } = this.#options;
+    if (this.#config.syslog !== null) this.#syslog = await sink.openSyslog(this.#config.syslog);
+    const warn = (message: string): void => sink.report({ type: "log", level: "warn", module: "agent", message });
+    if (tlsSettingInUse(this.#config) !== null) {
+      const { NodeTls } = await import("./tls/agent-tls.ts");
+      this.#tls = new NodeTls(this.#config, sink.report);
+    }
+    const consulDir = await this.#consulDataDir();
+    const { raftFiles, ...stores } = await this.#storage((message) =>
+      sink.report({ type: "log", level: "warn", module: "agent.server.raft", message }),
+    );
+    for (const message of (await consulDir?.copyTo(stores.blobs)) ?? [])
+      sink.report({ type: "log", level: "info", module: "agent", message });
+    this.#lastSeen = await trackLastSeen(this.#config, stores.blobs, warn);
+    if (this.#config.enrolment.mode === "auto_config") await this.#autoConfigure(stores.blobs, sink);
+    const advice = (await stores.blobs.read(CLUSTER_ID_BLOB)) === null ? lonelyAdvice(this.#config) : null;
+    const config = await withNodeId(this.#config, stores.blobs);
+    const platform = new NodePlatform({
+      ...stores,
+      ...(raftFiles === undefined ? {} : { raftFiles }),
+      report: sink.report,
+      wake: () => this.#running?.wake(),
+      peers: this.#runtime.httpPeers(),
+      tls: this.#tls,
+      watchesConfig: true,
+      tool,
+    });
+    this.#platform = platform;
+    this.#options.starting(config, advice);
+    // Listen first: other agents may call as soon as this one starts, and bind errors must surface before then. Early
+    // calls wait until it has started.
+    let made: (running: RunningAgent) => void = () => {};
+    const started = new Promise<RunningAgent>((resolve) => {
+      made = resolve;
+    });
+    if (this.#options.isAlone !== true)
+      await this.#listenToPeers(async (path, body, from) => (await started).peer(path, body, from), config);
+    if (config.server && config.ports.gateway > 0) {
+      const at = { address: config.bindAddress, port: config.ports.gateway, ...this.#protection() };
+      await this.#open(
+        "ports.gateway, -bind",
+        listenGateway(async () => (await started).gateway, at),
+      );
+    }
+    const running = await createAgent({
+      config,
+      platform,
+      stopped: this.#options.stopped,
+      introToken: () => readIntroToken(config),
+      migration: async (agent) => (await import("./migration.ts")).loadMigration(agent),
+      backupStore,
+    });
+    this.#running = running;
+    made(running);
+    // Run any timer that fired while the agent was starting.
+    running.wake();
+    if (!config.disableRemoteExec)
+      this.#listeners.push((await import("./remote-exec.ts")).serveRemoteExec(running.agent));
+    await this.#listen(running, config);
+
+    this.#warn(running, this.#options.warnings, config);
+    if (config.pidFile !== "") {
+      writePid(config.pidFile);
+      this.#pidFile = config.pidFile;
+    }
+    this.#stopWatching = this.#watch?.start(() => this.tryReload());
+    running.agent.onReload = () => this.#reload(running);
+    return running;
+  }
+
+  /** Rereads the configuration. An error in it is logged, since there is no caller to report to. */
+  tryReload(): void {
+    try {
+      if (this.#running !== null) this.#reload(this.#running);
+    } catch (error) {
+      if (!(error instanceof OperationalError)) throw error;
+    }
+  }
+
+  /** Stops the agent at once and frees what it holds. */
+  async close(): Promise<void> {
+    this.#stopWatching?.();
+    await Promise.all([...this.#listeners, ...this.#http].map((listener) => listener.close()));
+    // A running agent closes its own log.
+    await (this.#running?.stop() ?? this.#log?.close());
+    this.#platform?.close();
+    // Remove the PID file before unlocking the data directory, because the next agent writes its own.
+    if (this.#pidFile !== "") removePid(this.#pidFile);
+    await this.#lastSeen?.close();
+    await this.#lock?.release();
+    await this.#syslog?.close();
+    this.sink.close();
+  }
+
+  #readConfig(): ConfigResult {
+    return readConfig(this.#options.flags, [...this.#fromServers, ...(this.#options.sources ?? [])]);
+  }
+
+  async #autoConfigure(blobs: Blobs, { report }: LogSink): Promise<void> {
+    const tls = this.#tls as NodeTls;
+    this.#fromServers = [await settingsFromServers(this.#config, { blobs, report, peers: tls.peers as Peers })];
+    const read = this.#readConfig();
+    if ("errors" in read)
+      throw new OperationalError(
+        "refused",
+        `${read.errors.join("; ")}; delete auto-config.json to ask the servers again`,
+      );
+    this.#config = read.config;
+    tls.prepareReload(read.config)();
+  }
+
+  async #consulDataDir(): Promise<ConsulDataDir | null> {
+    const dir = this.#config.takeOverDir;
+    if (dir === "") return null;
+    return new (await import("./storage/consul-data-dir.ts")).ConsulDataDir(dir, this.#config.dataDir);
+  }
+
+  /** @param notice called for each repair made after a crash */
+  async #storage(notice: (message: string) => void): Promise<{ log: LogStore; blobs: Blobs; raftFiles?: Blobs }> {
+    const { dataDir } = this.#config;
+    if (dataDir === "") return { log: new MemoryLogStore(), blobs: new MemoryBlobs() };
+    this.#lock = await acquireDataDir(dataDir);
+    keepSpareDescriptors();
+    const log = await openLogStore(join(dataDir, "raft"), { notice, segmentBytes: this.#config.raft.segmentBytes });
+    this.#log = log;
+    return { log, blobs: await openBlobs(dataDir), raftFiles: await openBlobs(join(dataDir, "raft")) };
+  }
+
+  async #listen(running: RunningAgent, config: AgentConfig): Promise<void> {
+    const { httpConfig, limits } = config;
+    const httpOptions = (at: ListenAddress): HttpListenerOptions => ({
+      ...(at.type === "tcp"
+        ? { address: at.host, port: at.port }
+        : { address: "", port: 0, unix: { ...config.unixSockets, path: at.path } }),
+      connectionsPerClientMax: limits.httpMaxConnsPerClient,
+      readTimeoutMs: httpConfig.readTimeoutMs,
+      headersTimeoutMs: httpConfig.readHeaderTimeoutMs,
+      writeTimeoutMs: httpConfig.writeTimeoutMs,
+      idleTimeoutMs: httpConfig.idleTimeoutMs,
+      room: this.#room,
+      ...(httpConfig.headerBytesMax > 0 ? { headersMaxBytes: httpConfig.headerBytesMax } : {}),
+    });
+    for (const at of config.addresses.http) {
+      const advice =
+        at.type === "tcp"
+          ? `the client's URL for this agent must begin with http://, as in http://${at.host}:${at.port}`
+          : `the client's address for this agent must be unix://${at.path}`;
+      this.#http.push(
+        await this.#runtime.listenHttp(running.handle, {
+          ...httpOptions(at),
+          spokeTls: (from) =>
+            running.agent.logs.log("warn", "agent.http", "a client attempted TLS on a plain HTTP port", {
+              from,
+              advice,
+            }),
+        }),
+      );
+    }
+    for (const at of config.addresses.dns.filter((each) => each.type === "tcp")) {
+      const options = { address: at.host, port: at.port, room: this.#room };
+      this.#listeners.push(await this.#runtime.listenDns(running.dns, options));
+    }
+    const tls = this.#tls;
+    if (tls === undefined) return;
+    for (const at of config.addresses.https) this.#http.push(await tls.listenHttps(running.handle, httpOptions(at)));
+    for (const at of config.addresses.dnsTls.filter((each) => each.type === "tcp")) {
+      const options = { address: at.host, port: at.port, room: this.#room };
+      await this.#open("ports.dns_tls", listenDnsTcp(running.dns, options, tls.dnsAcceptor()));
+    }
+  }
+
+  /** The options that protect one port for calls between agents. */
+  #protection(): Pick<CallListenerOptions, "room" | "security"> {
+    return { room: this.#room, security: this.#tls?.callSecurity() };
+  }
+
+  async #listenToPeers(peer: PeerHandle, config: AgentConfig): Promise<void> {
+    const max = config.limits.rpcMaxConnsPerClient;
+    const limit = max > 0 ? { admit: serverPortLimit(max, () => this.#running?.agent) } : {};
+    // The native servers of Bun and Deno reveal neither connections nor the caller's certificate.
+    const listen = max > 0 || usesTlsBetweenAgents(config) ? listenPeers : this.#runtime.listenPeers;
+    if (config.server && config.ports.server > 0)
+      await this.#open(
+        "-server-port, -bind",
+        listen(peer, { address: config.bindAddress, port: config.ports.server, ...this.#protection(), ...limit }),
+      );
+    if (config.gossipLan.port > 0) await this.#listenGossip(peer, "lan", config.gossipLan);
+    if (config.server && config.gossipWan !== null) await this.#listenGossip(peer, "wan", config.gossipWan);
+  }
+
+  #listenGossip(
+    peer: PeerHandle,
+    kind: "lan" | "wan",
+    { bindAddress: address, port }: GossipPoolConfig,
+  ): Promise<void> {
+    const path = `/gossip/1/${kind}`;
+    return this.#open(
+      `-serf-${kind}-port, -serf-${kind}-bind`,
+      listenGossip(peer, { address, port, path, ...this.#protection() }),
+    );
+  }
+
+  /** @throws OperationalError that names the flags for choosing another address. */
+  async #open(flags: string, opening: Promise<Closable>): Promise<void> {
+    try {
+      this.#listeners.push(await opening);
+    } catch (error) {
+      if (!(error instanceof OperationalError)) throw error;
+      throw new OperationalError(error.code, `${error.message} (${flags})`, { cause: error });
+    }
+  }
+
+  /** Rereads the configuration. @throws OperationalError if it is invalid; the agent then keeps the old one. */
+  #reload(running: RunningAgent): void {
+    running.agent.log.info("Reloading configuration...");
+    const read = this.#readConfig();
+    if ("errors" in read) {
+      running.agent.log.error("Reloading the configuration failed", { error: read.errors.join("; ") });
+      throw new OperationalError("refused", read.errors.join("\n"));
+    }
+    this.sink.level = read.config.logLevel;
+    this.#warn(running, read.warnings, read.config);
+    this.#tlsPaths = tlsPaths(read.config);
+    try {
+      refuseEnablingTls(this.#config, read.config);
+      const useCertificates = this.#tls?.prepareReload(read.config);
+      running.reload({ ...read.config, nodeId: running.agent.config.nodeId });
+      useCertificates?.();
+    } catch (error) {
+      running.agent.log.error("Reloading the configuration failed", { error });
+      throw error;
+    }
+    for (const listener of this.#http) listener.limit(read.config.limits.httpMaxConnsPerClient);
+  }
+
+  /** Logs configuration warnings that are new. */
+  #warn({ agent }: RunningAgent, ofFiles: readonly string[], { limits }: AgentConfig): void {
+    const complaint = this.#room.complaint(limits.httpMaxConnsPerClient);
+    const warnings = [...ofFiles, complaint, exposureWarning(agent.config), remoteExecWarning(agent.config)].filter(
+      (line) => line !== null,
+    );
+    for (const warning of warnings) if (!this.#warnings.includes(warning)) agent.log.warn(warning);
+    this.#warnings = warnings;
+  }
+}
+
+/** Refuses a reload that enables TLS. It must not appear to succeed, since open ports would stay without TLS. */
+function refuseEnablingTls(before: AgentConfig, after: AgentConfig): void {
+  const isFirstUse = tlsSettingInUse(before) === null && tlsSettingInUse(after) !== null;
+  if (isFirstUse || (usesTlsBetweenAgents(after) && !usesTlsBetweenAgents(before)))
+    throw new OperationalError("refused", "tls: a reload cannot turn TLS on; restart the agent");
+}
+
+function writePid(path: string): void {
+  try {
+    writeFileSync(path, String(process.pid));
+  } catch (error) {
+    throw new OperationalError("storage-failed", `Could not write pid file ${path}: ${(error as Error).message}`, {
+      cause: error,
+    });
+  }
+}
+
+function removePid(path: string): void {
+  try {
+    rmSync(path, { force: true });
+  } catch {
+    // Permission to write a file does not imply permission to delete it.
+  }
+}
