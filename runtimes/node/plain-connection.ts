@@ -4,7 +4,7 @@
 // from the start of that request. This parser accepts a subset of what `node:http` does, with the same meaning (RFC
 // 9112).
 import type { Socket } from "node:net";
-import type { Reply } from "../../src/http/reply.ts";
+import { isEndless, type Reply } from "../../src/http/reply.ts";
 import type { HttpRequest } from "../../src/http/request.ts";
 import { tooLarge } from "../../src/http/web-request.ts";
 import { headOf, type LastLines, writeReply } from "./plain-reply.ts";
@@ -116,6 +116,8 @@ export class PlainConnection {
   #waiting: Buffer | null = null;
   /** The client has half-closed the connection and is still reading. */
   #isHalf = false;
+  /** The reply is a stream that ends only when the client leaves. */
+  #isEndless = false;
   #gone: Set<() => void> | null = null;
 
   constructor(socket: Socket, options: PlainOptions) {
@@ -150,9 +152,13 @@ export class PlainConnection {
     if (this.#waiting.length > WAITING_BYTES_MAX) this.#socket.pause();
   };
 
-  /** After a half-close, ordinary requests are still answered. Blocking queries are not, as the client may be gone. */
+  /**
+   * After a half-close, ordinary requests are still answered. Blocking queries and endless streams are not, because
+   * the client may be gone: a full close looks the same until something is written.
+   */
   readonly #ended = (): void => {
-    if (this.#isBusy && (this.#gone === null || this.#gone.size === 0)) this.#isHalf = true;
+    if (this.#isEndless) this.#socket.destroy();
+    else if (this.#isBusy && (this.#gone === null || this.#gone.size === 0)) this.#isHalf = true;
     else this.#socket.end();
   };
 
@@ -292,6 +298,8 @@ export class PlainConnection {
       `${headOf(reply)}Transfer-Encoding: chunked\r\n${this.#options.lastLines.text(this.#isLast)}`,
       "latin1",
     );
+    this.#isEndless = isEndless(body);
+    if (this.#isEndless && this.#isHalf) socket.destroySoon();
     const isWhole = await pump(body, socket, (piece) => {
       // An empty chunk would end the body.
       if (piece.length === 0) return true;
@@ -302,6 +310,7 @@ export class PlainConnection {
       socket.uncork();
       return isTaken;
     });
+    this.#isEndless = false;
     if (!isWhole) return;
     socket.write("0\r\n\r\n", "latin1");
     this.#next();

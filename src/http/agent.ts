@@ -23,7 +23,7 @@ import { CONSUL_VERSION, VERSION } from "../version.ts";
 import { setMaintenance } from "./agent-services.ts";
 import type { Context } from "./context.ts";
 import { filteredRows } from "./filtered-map.ts";
-import { reply, type Reply } from "./reply.ts";
+import { endlessReply, type Reply } from "./reply.ts";
 import type { RouteRow } from "./route-table.ts";
 
 export const agentRoutes: readonly RouteRow[] = [
@@ -172,5 +172,5 @@ async function monitor(c: Context): Promise<Reply> {
     },
     { highWaterMark: MONITOR_LINES_MAX },
   );
-  return reply(200, ["Content-Type", "text/plain; charset=utf-8"], body);
+  return endlessReply(["Content-Type", "text/plain; charset=utf-8"], body);
 }

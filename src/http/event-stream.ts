@@ -1,7 +1,7 @@
 // A watch as server-sent events (https://html.spec.whatwg.org/multipage/server-sent-events.html).
 import { utf8 } from "../util/bytes.ts";
 import type { Feed, FeedMessage } from "./change-feed.ts";
-import { reply, type Reply } from "./reply.ts";
+import { endlessReply, type Reply } from "./reply.ts";
 
 type Chunk = Uint8Array<ArrayBuffer>;
 
@@ -42,7 +42,7 @@ export function eventStream(feed: Feed, gone: () => void): Reply {
     { highWaterMark: 0 },
   );
   feeds.set(body, feed);
-  return reply(200, HEADERS, body);
+  return endlessReply(HEADERS, body);
 }
 
 /** The feed behind a watch reply, for use over another transport. The caller must not also read the body. */

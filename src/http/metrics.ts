@@ -4,7 +4,7 @@ import { metricsSummary, PROMETHEUS_TYPE, prometheusText } from "../agent/teleme
 import { utf8 } from "../util/bytes.ts";
 import { stringifyJson } from "../util/json.ts";
 import type { Context } from "./context.ts";
-import { JSON_TYPE, reply, type Reply } from "./reply.ts";
+import { endlessReply, JSON_TYPE, reply, type Reply } from "./reply.ts";
 import type { RouteRow } from "./route-table.ts";
 
 /** The metrics routes. */
@@ -64,5 +64,5 @@ async function stream(c: Context): Promise<Reply> {
     },
     { highWaterMark: INTERVALS_MAX },
   );
-  return reply(200, ["Content-Type", JSON_TYPE], body);
+  return endlessReply(["Content-Type", JSON_TYPE], body);
 }

@@ -13,6 +13,17 @@ export interface Reply {
 /** Milliseconds since the answering server last heard from the leader. */
 export const LAST_CONTACT = "X-Consul-Lastcontact";
 
+const endlessBodies = new WeakSet<object>();
+
+/** A stream that runs until its client leaves, such as a watch. */
+export function endlessReply(headers: readonly string[], body: ReadableStream<Uint8Array<ArrayBuffer>>): Reply {
+  endlessBodies.add(body);
+  return { status: 200, headers, body };
+}
+
+/** Whether this is the body of an `endlessReply`. */
+export const isEndless = (body: ReadableStream): boolean => endlessBodies.has(body);
+
 /** Bodies at least this long are encoded once and shared. Shorter ones are faster to write along with the headers. */
 const SHARED_BYTES_MIN = 64 * 1024;
 
