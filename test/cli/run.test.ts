@@ -110,6 +110,7 @@ test("an unknown flag or a bad value is an error, with the flag that may be mean
 
 /** How many operands each command takes, at least and at most; all others take none. */
 const OPERANDS: Record<string, readonly [min: number, max: number]> = {
+  "acl token create-app": [1, 1],
   "intention check": [2, 2],
   "intention create": [2, Infinity],
   "intention delete": [1, 2],

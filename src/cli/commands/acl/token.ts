@@ -3,6 +3,7 @@ import type { FlagSpec } from "../../../config/flags.ts";
 import { formatDuration } from "../../../util/duration.ts";
 import type { Command, Invocation } from "../../command.ts";
 import { action, descriptionFlag, formatted, metaFlag, required } from "./action.ts";
+import { createAppToken } from "./app-token.ts";
 import type { Grants } from "./grants.ts";
 import {
   grantFlags,
@@ -66,6 +67,7 @@ SecretID. Its AccessorID identifies it in commands and logs.
       return tokenView(token);
     },
   }),
+  createAppToken,
   formatted({
     name: "acl token read",
     synopsis: "Shows a token",

@@ -1,0 +1,51 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { runCli } from "../../src/cli/run.ts";
+import { as, manage, ROOT, withServer } from "../agent/acl/fixture.ts";
+import { FakeIo } from "./fake-io.ts";
+
+async function createApp({ running }, ...words) {
+  const io = new FakeIo(["acl", "token", "create-app", `-token=${ROOT}`, "-format=json", ...words]);
+  Object.defineProperty(io, "fetch", { value: (url, init) => running.fetch(new Request(url, init)) });
+  const code = await runCli(io);
+  return { code, err: io.err, secret: code === 0 ? JSON.parse(io.out).SecretID : "" };
+}
+
+const asking = (agent, secret) => async (method, path, body) =>
+  (await agent.fetch(method, `/v1/${path}`, body, as(secret))).status;
+
+test("an app's token discovers, registers, writes and locks, and may do no more", () =>
+  withServer(async (agent) => {
+    await manage(agent, "PUT", "catalog/register", { Node: "n", Address: "10.0.0.1", Service: { Service: "api" } });
+    await manage(agent, "PUT", "kv/flags/on", "1");
+    const { secret } = await createApp(agent, "shop", "-read-keys=flags/", "-read-keys=shop/a", '-write-keys=${"}/');
+    const ask = asking(agent, secret);
+    assert.equal((await agent.fetch("GET", "/v1/health/service/api", undefined, as(secret))).json().length, 1);
+    assert.equal(await ask("PUT", "agent/service/register", { Name: "shop" }), 200);
+    assert.equal(await ask("PUT", "agent/service/register", { Name: "api" }), 403);
+    assert.equal(await ask("PUT", "session/create", { Node: "n", Checks: [] }), 200);
+    assert.equal(await ask("GET", "kv/flags/on"), 200);
+    for (const key of ["shop/a", encodeURIComponent('${"}/b')]) assert.equal(await ask("PUT", `kv/${key}`, "1"), 200);
+    for (const key of ["flags/on", "shopping"]) assert.equal(await ask("PUT", `kv/${key}`, "1"), 403);
+  }));
+
+test("-no-locks leaves out sessions", () =>
+  withServer(async (agent) => {
+    const { secret } = await createApp(agent, "shop", "-no-locks");
+    assert.equal(await asking(agent, secret)("PUT", "session/create", {}), 403);
+  }));
+
+test("a second token shares the policy, and other rules never change it", () =>
+  withServer(async (agent) => {
+    const [first, second] = [await createApp(agent, "shop"), await createApp(agent, "shop")];
+    assert.deepEqual([first.code, second.code], [0, 0]);
+    assert.notEqual(first.secret, second.secret);
+    assert.match((await createApp(agent, "shop", "-write-keys=other/")).err, /app-shop exists with other rules/);
+    assert.equal(await asking(agent, first.secret)("PUT", "kv/other/a", "1"), 403);
+  }));
+
+test("an empty prefix and an impossible name are refused", () =>
+  withServer(async (agent) => {
+    assert.match((await createApp(agent, "shop", "-write-keys=")).err, /-write-keys is empty/);
+    assert.match((await createApp(agent, "my shop")).err, /NAME takes up to 124 letters/);
+  }));
