@@ -1,30 +1,51 @@
 // The summary that an agent prints when it starts.
-import type { AgentConfig } from "../../src/config/agent-config.ts";
+import type { AgentConfig, ListenAddress } from "../../src/config/agent-config.ts";
 import { tlsSettingInUse } from "../../src/config/tls-config.ts";
+import { joinHostPort } from "../../src/util/ip-address.ts";
 import { CONSUL_VERSION, levelsText, VERSION } from "../../src/version.ts";
 
 /** Formats the summary in Consul's layout. */
 export function banner(config: AgentConfig, runtime: string): string {
-  const { ports } = config;
+  const wanPort = config.server ? config.gossipWan?.port : undefined;
   const rows: [string, string][] = [
     ["Version", `'${VERSION}' (level ${levelsText()}, Consul ${CONSUL_VERSION}, ${runtime})`],
     ["Node ID", `'${config.nodeId}'`],
     ["Node name", `'${config.nodeName}'`],
     ["Datacenter", `'${config.datacenter}' (Segment: '<all>')`],
     ["Server", `${config.server} (Bootstrap: ${config.bootstrap})`],
-    [
-      "Client Addr",
-      `[${config.clientAddresses.join(" ")}] (HTTP: ${ports.http}, HTTPS: ${ports.https}, gRPC: ${ports.grpc}, DNS: ${ports.dns})`,
-    ],
-    ["Cluster Addr", `${config.advertiseAddress} (LAN: ${ports.serfLan}, WAN: ${ports.serfWan})`],
+    ["Client Addr", `[${config.clientAddresses.join(" ")}]${portList(clientPorts(config))}`],
+    ["Cluster Addr", `${config.advertiseAddress}${portList({ LAN: config.gossipLan.port, WAN: wanPort })}`],
     ["Gossip Encryption", String(config.encrypt !== "")],
     ["Auto-Encrypt-TLS", String(config.settings.get("auto_encrypt.tls") === true)],
     ...(tlsSettingInUse(config) === null ? [] : tlsRows(config)),
     ["ACL Enabled", String(config.acl.enabled)],
     ["ACL Default Policy", config.acl.defaultPolicy],
+    ...pageRow(config),
   ];
   const width = Math.max(...rows.map(([name]) => name.length)) + 6;
   return `${rows.map(([name, value]) => `${name.padStart(width)}: ${value}`).join("\n")}\n\n==> Log data will now stream in as it occurs:\n`;
+}
+
+const tcp = (addresses: readonly ListenAddress[]): { host: string; port: number } | undefined =>
+  addresses.find((at) => at.type === "tcp");
+
+function clientPorts({ addresses: { http, https, dns, dnsTls } }: AgentConfig): Record<string, number | undefined> {
+  return { HTTP: tcp(http)?.port, HTTPS: tcp(https)?.port, DNS: tcp(dns)?.port, "DNS over TLS": tcp(dnsTls)?.port };
+}
+
+/** Leaves out the ports on which nothing listens. */
+function portList(ports: Record<string, number | undefined>): string {
+  const open = Object.entries(ports).filter(([, port = -1]) => port > 0);
+  return open.length === 0 ? "" : ` (${open.map(([name, port]) => `${name}: ${port}`).join(", ")})`;
+}
+
+function pageRow({ uiConfig, addresses }: AgentConfig): [string, string][] {
+  const plain = tcp(addresses.http);
+  const at = plain ?? tcp(addresses.https);
+  if (at === undefined || !(uiConfig.enabled || uiConfig.dir !== "")) return [];
+  // A browser cannot open a wildcard address.
+  const host = at.host === "0.0.0.0" ? "127.0.0.1" : at.host === "::" ? "::1" : at.host;
+  return [["Web Page", `${plain ? "http" : "https"}://${joinHostPort(host, at.port)}${uiConfig.contentPath}`]];
 }
 
 function tlsRows({ tls: { https, internalRpc: rpc, verifyGossip } }: AgentConfig): [string, string][] {
