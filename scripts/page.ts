@@ -1,6 +1,7 @@
 // Builds the web page into one module, src/http/page-built.js, so that serving it needs no file system.
+// The module is committed, so that a fresh clone has the page on every runtime without a bundler.
 //
-//   node scripts/page.ts
+//   node scripts/page.ts [--check]       # --check also fails if the module was out of date
 import { createHash } from "node:crypto";
 import { existsSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
@@ -9,6 +10,8 @@ const root = fileURLToPath(new URL("..", import.meta.url));
 const TARGET = `${root}src/http/page-built.js`;
 const LICENCES =
   "/*! Includes Preact (c) Jason Miller, Preact Signals (c) Preact Team, and node-diff3 (c) Tony Garnock-Jones and LShift Ltd. All are under the MIT licence. */";
+
+const written = (): string => (existsSync(TARGET) ? readFileSync(TARGET, "utf8") : "");
 
 /** Builds the page. Several processes may do so at once. @returns the paths of its source files */
 export async function buildPage(): Promise<string[]> {
@@ -31,9 +34,9 @@ export async function buildPage(): Promise<string[]> {
   });
   const [script, style] = [".js", ".css"].map((end) => outputFiles.find(({ path }) => path.endsWith(end))?.text);
   const hash = createHash("sha256").update(`${script}${style}`).digest("hex").slice(0, 12);
-  const text = `// Written by scripts/page.ts.\nexport const built = ${JSON.stringify({ hash, script, style })};\n`;
+  const text = `// Written by scripts/page.ts.\n/* oxlint-disable */\nexport const built = ${JSON.stringify({ hash, script, style })};\n`;
   // `wrangler dev` watches src, and would rebuild forever if every build touched the file.
-  if (!existsSync(TARGET) || readFileSync(TARGET, "utf8") !== text) {
+  if (written() !== text) {
     writeFileSync(`${TARGET}.${process.pid}`, text);
     renameSync(`${TARGET}.${process.pid}`, TARGET);
   }
@@ -41,11 +44,10 @@ export async function buildPage(): Promise<string[]> {
 }
 
 if (import.meta.main) {
-  try {
-    await buildPage();
-  } catch (error) {
-    // After `npm ci --omit=dev` there is no bundler. The agent then serves the page that the install built.
-    if (!process.argv.includes("--optional")) throw error;
-    if (!existsSync(TARGET)) console.error(`The web page was not built: ${(error as Error).message}`);
+  const before = written();
+  await buildPage();
+  if (process.argv.includes("--check") && written() !== before) {
+    console.error("src/http/page-built.js was out of date, and has been built again. Commit it.");
+    process.exitCode = 1;
   }
 }

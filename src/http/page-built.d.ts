@@ -1,4 +1,4 @@
-// The type of page-built.js, which scripts/page.ts writes. That file is absent until the page has been built.
+// The type of page-built.js, which scripts/page.ts writes.
 
 /** The page's two files, and a hash of both. */
 export declare const built: { readonly hash: string; readonly script: string; readonly style: string };

@@ -5,43 +5,21 @@ import type { Reply } from "./reply.ts";
 const POLICY =
   "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; img-src 'self' data:; " +
   "base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'";
-const NOT_BUILT = "The web page has not been built. Run `npm ci && npm run build:page` in a clone, then start again.\n";
-
-interface Page {
-  readonly hash: string;
-  readonly assets: ReadonlyMap<string, Reply>;
-}
-let loaded: Promise<Page | null> | undefined;
-
-async function load(): Promise<Page | null> {
-  try {
-    // Bundlers accept a missing module only if it is imported inside a `try`.
-    const { built } = await import("./page-built.js");
-    const forever = ["Cache-Control", "public, max-age=31536000, immutable"];
-    const assets = new Map([
-      [`page-${built.hash}.js`, file(200, "text/javascript", built.script, forever)],
-      [`page-${built.hash}.css`, file(200, "text/css", built.style, forever)],
-    ]);
-    return { hash: built.hash, assets };
-  } catch {
-    return null;
-  }
-}
+const FOREVER = ["Cache-Control", "public, max-age=31536000, immutable"];
 
 /** Answers a GET for `path`, which is below `root`. All views of the page get the same HTML document. */
 export async function pageFile(root: string, path: string, ifNoneMatch: string | null): Promise<Reply> {
   if (!path.startsWith(root)) return toPage(root, path);
-  const page = await (loaded ??= load());
-  if (page === null) return file(503, "text/plain", NOT_BUILT, []);
+  const { built } = await import("./page-built.js");
   const name = path.slice(root.length);
+  if (name === `page-${built.hash}.js`) return file(200, "text/javascript", built.script, FOREVER);
+  if (name === `page-${built.hash}.css`) return file(200, "text/css", built.style, FOREVER);
   if (/^page-\w+\.\w+$/.test(name))
-    return (
-      page.assets.get(name) ?? file(404, "text/plain", "This file belongs to another version. Reload the page.\n", [])
-    );
-  const tag = `"${page.hash}"`;
+    return file(404, "text/plain", "This file belongs to another version. Reload the page.\n", []);
+  const tag = `"${built.hash}"`;
   const headers = ["Cache-Control", "no-cache", "ETag", tag];
   if (ifNoneMatch?.includes(tag)) return file(304, "text/html", null, headers);
-  return file(200, "text/html", documentOf(root, `${up(name)}page-${page.hash}`), headers);
+  return file(200, "text/html", documentOf(root, `${up(name)}page-${built.hash}`), headers);
 }
 
 /** Redirects to the page. The address is relative, so that it keeps a proxy's prefix. */
