@@ -2,7 +2,8 @@
 // `node:tls` client (2.9) accepts it without checking signatures, so anybody could forge one.
 import { X509Certificate } from "node:crypto";
 import type { RequestOptions } from "node:https";
-import { checkServerIdentity, type DetailedPeerCertificate, getCACertificates, type TLSSocket } from "node:tls";
+// Old runtimes lack `getCACertificates`. Importing it by name would stop every command there.
+import nodeTls, { checkServerIdentity, type DetailedPeerCertificate, type TLSSocket } from "node:tls";
 
 /** Only Deno needs the second check. */
 export const IS_DENO: boolean = "Deno" in globalThis;
@@ -30,7 +31,8 @@ export function withChainCheck<T extends Pick<RequestOptions, "ca" | "checkServe
 let parsedSystemRoots: X509Certificate[] | undefined;
 
 /** The authorities that the runtime trusts by default. */
-export const systemRoots = (): X509Certificate[] => (parsedSystemRoots ??= getCACertificates().flatMap(certificatesIn));
+export const systemRoots = (): X509Certificate[] =>
+  (parsedSystemRoots ??= nodeTls.getCACertificates().flatMap(certificatesIn));
 
 function certificatesIn(text: string): X509Certificate[] {
   return (text.match(/-----BEGIN CERTIFICATE-----[^-]*-----END CERTIFICATE-----/g) ?? []).flatMap((pem) => {

@@ -3,7 +3,7 @@
 import { readFileSync } from "node:fs";
 import type { IncomingMessage } from "node:http";
 import { Agent, request as httpsRequest } from "node:https";
-import { createSecureContext, getCACertificates } from "node:tls";
+import nodeTls, { createSecureContext } from "node:tls";
 import { checkTlsOptions } from "../checks/check-tls.ts";
 import { requestByTunnel } from "../checks/http-proxy.ts";
 import { type Environment, proxyFor } from "../checks/proxy-environment.ts";
@@ -40,7 +40,7 @@ export async function verifiedFetchWithRedirects(url: URL, init: RequestInit): P
 /** Deno's `fetch` also trusts the file in `DENO_CERT`, which `node:tls` ignores. */
 export function denoAuthorities(): string[] {
   const file = process.env["DENO_CERT"];
-  return [...getCACertificates(), ...(file ? [readFileSync(file, "utf8")] : [])];
+  return [...nodeTls.getCACertificates(), ...(file ? [readFileSync(file, "utf8")] : [])];
 }
 
 /** A `fetch` for `https:` that trusts these authorities. It buffers both bodies and follows no redirects. */
