@@ -41,7 +41,9 @@ const builds: Options[] = [
     entry: commandEntry,
     noExternal: [/./],
     dts: false,
-    esbuildOptions: (options) => void (options.alias = commandAliases),
+    // The command is a second copy of the code. Its names stay, so that stack traces can be read.
+    minifyWhitespace: true,
+    esbuildOptions: (options) => void Object.assign(options, { alias: commandAliases, lineLimit: 200 }),
   },
 ];
 

@@ -1,5 +1,6 @@
 // Runs an agent in its own process, on any runtime, for tests that drive the product as a user would.
 import { type ChildProcess, spawn } from "node:child_process";
+import { once } from "node:events";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { tmpdir } from "node:os";
@@ -49,6 +50,8 @@ export interface AgentProcess {
   /** Its output so far. */
   log(): string;
   stop(): Promise<void>;
+  /** Does what Ctrl-C does to a `group`, and waits for the end of its output. */
+  interrupt?(): Promise<unknown>;
   /** Answers a DNS message, for agents that do not use UDP. */
   dns?(query: Uint8Array<ArrayBuffer>): Promise<Buffer>;
   /** Runs a command line, for setups where the command is not a separate process. */
@@ -65,6 +68,8 @@ export interface AgentProcessOptions {
   role?: "server" | "client";
   /** Set this if the command starts the agent as a child, as `npm run` does, so that both are stopped. */
   group?: boolean;
+  /** Passes no configuration file, for a command that may not read one. */
+  flagsOnly?: boolean;
 }
 
 /** These run when the test process exits, so that no agent outlives it. */
@@ -96,7 +101,7 @@ export async function startAgentProcess(
     "-client=127.0.0.1",
     ...PORTS.map((name) => `-${name}-port=${ports[name]}`),
     "-grpc-port=-1",
-    `-config-file=${file}`,
+    ...(options.flagsOnly ? [] : [`-config-file=${file}`]),
     ...args,
   ];
   const child = spawn(command[0] as string, words, {
@@ -119,6 +124,10 @@ export async function startAgentProcess(
     dir,
     pid: child.pid,
     log: () => log,
+    interrupt: () => {
+      process.kill(-(child.pid as number), "SIGINT");
+      return once(child, "close");
+    },
     stop: async () => {
       await end(child, kill);
       rmSync(dir, { recursive: true, force: true });

@@ -1,7 +1,7 @@
 // Installs the built package in its own folder, as a user would: `npm run build`, `npm pack`, `npm install`. Nothing is
 // downloaded, because dependencies are packed from the project's node_modules.
 import { execFile } from "node:child_process";
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -59,6 +59,19 @@ export async function succeed(
   const { code, out, err } = await runProgram(words, cwd, more);
   if (code !== 0) throw new Error(`${words.join(" ")} ended with ${code}\n${out}\n${err}`);
   return out;
+}
+
+/** The files that a build or an agent reads. */
+const SOURCES = /^(?:[^/]+|(?:page|src|runtimes|scripts|examples)\/.*)$/;
+
+/** Commits the working tree's sources to a new repository. @param change edits them first */
+export async function makeRepository(path: string, change: () => void = () => {}): Promise<void> {
+  const files = await succeed(["git", "ls-files", "-co", "--exclude-standard", "--deduplicate"], root);
+  for (const file of files.split("\n"))
+    if (SOURCES.test(file) && existsSync(join(root, file))) cpSync(join(root, file), join(path, file));
+  change();
+  const git = ["git", "-c", "user.name=test", "-c", "user.email=test@localhost"];
+  for (const words of ["init -q", "add .", "commit -q -m all"]) await succeed([...git, ...words.split(" ")], path);
 }
 
 interface Packed {
