@@ -38,26 +38,21 @@ export function agentArea(transport: Transport): AgentArea {
     path: string,
     options?: RequestOptions,
     query?: Record<string, string | boolean | undefined>,
-  ): Promise<void> => transport.write("PUT", `agent/${path}`, options, query);
+    body?: object,
+  ): Promise<void> => transport.write("PUT", `agent/${path}`, options, query, body);
   return {
     self: (options) => transport.read("agent/self", options),
     services: (options) => transport.read("agent/services", options),
     service: (id, options) => transport.read(`agent/service/${segment(id)}`, options, { hash: options?.hash }, null),
     checks: (options) => transport.read("agent/checks", options),
     registerService: (service, { replaceExistingChecks, ...options } = {}) =>
-      transport.write(
-        "PUT",
-        "agent/service/register",
-        options,
-        { "replace-existing-checks": replaceExistingChecks && "true" },
-        service,
-      ),
+      put("service/register", options, { "replace-existing-checks": replaceExistingChecks && "true" }, service),
     deregisterService: (id, options) => put(`service/deregister/${segment(id)}`, options),
     serviceMaintenance: (id, enable, reason, options) =>
       put(`service/maintenance/${segment(id)}`, options, { enable: String(enable), reason }),
-    registerCheck: (check, options) => transport.write("PUT", "agent/check/register", options, {}, check),
+    registerCheck: (check, options) => put("check/register", options, {}, check),
     deregisterCheck: (id, options) => put(`check/deregister/${segment(id)}`, options),
     updateCheck: (id, status, output = "", options) =>
-      transport.write("PUT", `agent/check/update/${segment(id)}`, options, {}, { Status: status, Output: output }),
+      put(`check/update/${segment(id)}`, options, {}, { Status: status, Output: output }),
   };
 }

@@ -1,5 +1,6 @@
 // The journal of changes, and several watches in one stream (docs/watching.md). Consul has neither.
 import type { FailingCheck, JournalKind, JournalRow } from "../types/journal.ts";
+import { serializable } from "./json.ts";
 import { messagesOf } from "./stream.ts";
 import { ClientError, type Query, type ReadOptions, type Transport } from "./transport.ts";
 
@@ -64,7 +65,7 @@ async function* stream<T>(
     reader = (await transport.send({ method: "GET", path, query, options })).body!.getReader();
     for await (const message of messagesOf(() => reader!.read())) {
       if (message.Event === "end") throw new ClientError(0, "", `the stream has ended: ${message.Reason}`);
-      if (message.Event !== undefined) yield message as WatchMessage<T>;
+      if (message.Event !== undefined) yield serializable(message) as WatchMessage<T>;
     }
     throw new ClientError(0, "", "the stream has ended");
   } catch (error) {
@@ -78,7 +79,7 @@ async function* stream<T>(
 async function stateOf<T>(messages: AsyncIterable<WatchMessage<T>>, options: ReadOptions = {}): Promise<T[]> {
   const rows: T[] = [];
   for await (const { Changes = [], More } of messages) {
-    for (const { Value } of Changes) rows.push(Value as T);
+    for (const { Value } of Changes) rows.push(serializable(Value as T & object));
     if (!More) break;
   }
   options.signal?.throwIfAborted();

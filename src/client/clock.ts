@@ -15,6 +15,12 @@ export interface Clock {
   random(): number;
 }
 
+/** Calls `listener` when the signal aborts, or at once if it has. Stops listening when `until` aborts. */
+export function onAbort(signal: AbortSignal | null | undefined, listener: () => void, until: AbortSignal): void {
+  if (signal?.aborted) listener();
+  else signal?.addEventListener("abort", listener, { signal: until });
+}
+
 const defaultSleep: Sleep = (ms, signal) =>
   new Promise((resolve) => {
     const done = (): void => {
@@ -24,7 +30,7 @@ const defaultSleep: Sleep = (ms, signal) =>
     };
     const timer = setTimeout(done, ms);
     if (signal?.aborted) done();
-    signal?.addEventListener("abort", done);
+    else signal?.addEventListener("abort", done);
   });
 
 /** The runtime's real clock. */
@@ -51,7 +57,7 @@ export class TimeoutError extends Error {
  * @throws TimeoutError, the reason of `outer`, or the task's error
  */
 export async function within<T>(
-  clock: Pick<Clock, "sleep">,
+  sleep: Sleep,
   ms: number,
   outer: AbortSignal | null | undefined,
   task: (signal: AbortSignal) => Promise<T>,
@@ -59,27 +65,32 @@ export async function within<T>(
   outer?.throwIfAborted();
   const inner = new AbortController();
   const over = new AbortController();
-  const aborted = new Promise<never>((_, reject) => {
+  return new Promise<T>((resolve, reject) => {
     const stop = (reason: unknown): void => {
       inner.abort(reason);
       reject(reason as Error);
     };
-    outer?.addEventListener("abort", () => stop(outer.reason), { signal: over.signal });
-    if (ms !== Infinity)
-      void clock.sleep(ms, over.signal).then(() => {
-        if (!over.signal.aborted) stop(new TimeoutError(`no answer within ${Math.round(ms)} ms`));
-      });
-  });
-  try {
-    return await Promise.race([task(inner.signal), aborted]);
-  } finally {
-    over.abort();
-  }
+    onAbort(outer, () => stop(outer?.reason), over.signal);
+    if (ms < Infinity)
+      void sleep(ms, over.signal).then(
+        () => over.signal.aborted || stop(new TimeoutError(`no answer within ${Math.round(ms)} ms`)),
+      );
+    task(inner.signal).then(resolve, reject);
+  }).finally(() => over.abort());
 }
 
-/** Returns a signal that aborts when any of the given signals does. */
-export function either(...signals: (AbortSignal | null | undefined)[]): AbortSignal {
-  return AbortSignal.any(signals.filter((signal) => signal != null));
+/** Returns a signal that aborts when either signal does. */
+export function either(one: AbortSignal, other: AbortSignal = one): AbortSignal {
+  // The edge runtime of Next.js lacks the built-in. Ours leaves a listener on both signals until one of them aborts.
+  if (AbortSignal.any) return AbortSignal.any([one, other]);
+  const both = new AbortController();
+  for (const signal of [one, other]) onAbort(signal, () => both.abort(signal.reason), both.signal);
+  return both.signal;
+}
+
+/** True in runtimes that allow no work between requests: Workers, and the edge runtime of Next.js. */
+export function isEdgeRuntime(): boolean {
+  return globalThis.navigator?.userAgent === "Cloudflare-Workers" || "EdgeRuntime" in globalThis;
 }
 
 /** The symbol for `await using`, with a fallback for runtimes that lack it. */

@@ -16,10 +16,14 @@ export const text: Codec<string> = {
 /** Raw bytes. */
 export const bytes: Codec<Uint8Array> = { encode: (value) => value, decode: (value) => value };
 
-/** JSON. @param check validates the value and throws if it is not a `T`. By default nothing is validated. */
-export function json<T>(check: (value: unknown) => T = (value) => value as T): Codec<T> {
-  return {
-    encode: (value) => JSON.stringify(value),
-    decode: (value) => check(JSON.parse(text.decode(value))),
-  };
+const anyJson: Codec<unknown> = {
+  encode: (value) => JSON.stringify(value),
+  // This decoder drops a byte order mark, which some editors write and JSON does not allow.
+  decode: (value) => JSON.parse(new TextDecoder().decode(value)),
+};
+
+/** JSON. `check` validates the value and throws if it is not a `T`. By default nothing is validated. */
+export function json<T>(check?: (value: unknown) => T): Codec<T> {
+  // Replicas with the same codec share their decoded value.
+  return check ? { ...anyJson, decode: (value) => check(anyJson.decode(value)) } : (anyJson as Codec<T>);
 }

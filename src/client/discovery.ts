@@ -1,13 +1,16 @@
 // Service discovery. An in-memory replica holds a service's healthy instances. `fetch` picks one, measures its latency,
 // ejects failing instances, and retries on another instance when that is safe.
 import type { BalancerOptions } from "./balancer.ts";
-import { Balancer } from "./balancer.ts";
+import { balancer } from "./balancer.ts";
 import type { Clock } from "./clock.ts";
 import { either, within } from "./clock.ts";
 import type { Instance, InstanceOptions } from "./instance.ts";
-import type { ReplicaOptions, ReplicaParts } from "./replica.ts";
-import { Replica } from "./replica.ts";
+import { instanceOf, rooted } from "./instance.ts";
+import { BUDGET_MAX, BUDGET_SHARE, PAUSE_MS } from "./limits.ts";
+import type { LookupOptions, Replica, ReplicaOptions } from "./replica.ts";
+import type { FeedOf } from "./replicas.ts";
 import type { ClientFetch, ReadOptions } from "./transport.ts";
+import { callFetch, isStream, segment } from "./transport.ts";
 import type { ServiceEntry } from "./types.ts";
 
 /** Options for selecting, caching and calling instances. */
@@ -21,8 +24,8 @@ export interface DiscoverOptions
   tag?: string | readonly string[];
   /** Set to false to include instances with warning or critical checks. */
   passing?: boolean;
-  /** Used for requests to the instances. Defaults to the global `fetch`. */
-  fetch?: ClientFetch;
+  /** Sends the requests to the instances: a function, or a service binding. Defaults to the global `fetch`. */
+  fetch?: ClientFetch | { fetch: ClientFetch };
 }
 
 /** The standard `fetch` options, plus retries and a timeout. */
@@ -33,6 +36,7 @@ export interface ServiceRequest extends RequestInit {
   idempotent?: boolean;
   /** How long to wait for the response headers. Default: 30 s. */
   timeoutMs?: number;
+  /** Keeps a refresh of the instances alive after the response. */
   waitUntil?(promise: Promise<unknown>): void;
 }
 
@@ -41,106 +45,88 @@ export class NoInstanceError extends Error {
   override readonly name: string = "NoInstanceError";
 }
 
-const IDEMPOTENT = /^(?:GET|HEAD|OPTIONS|PUT|DELETE)$/i;
-/** Statuses that indicate a proxy error or an unavailable instance. */
-const UNAVAILABLE = /^50[234]$/;
+const IDEMPOTENT = /^(GET|HEAD|OPTIONS|PUT|DELETE)$/i;
 /** Matches each runtime's errors for a failed connection attempt, which means that nothing was sent. */
 const NOT_SENT =
   /conn(ection ?)?refused|ENOTFOUND|EAI_AGAIN|(HOST|NET)UNREACH|CONNECT_TIMEOUT|dns error|unable to connect/i;
-/** The retry budget. Each request earns a fifth of a retry, and at most ten retries accumulate. */
-const BUDGET_MAX = 10;
-const BUDGET_SHARE = 0.2;
-const PAUSE_MS = 50;
 
 /** Finds and calls the instances of one service. Returned by `discover`. */
-export class Discovery extends Replica<ServiceEntry[], readonly Instance[]> {
+export interface Discovery extends Replica<readonly Instance[]> {
   readonly name: string;
-  readonly #balancer: Balancer;
-  readonly #clock: Clock;
-  readonly #options: DiscoverOptions;
-  #budget = BUDGET_MAX;
-
-  constructor(name: string, parts: ReplicaParts<ServiceEntry[], readonly Instance[]>, options: DiscoverOptions) {
-    super(parts, options);
-    this.name = name;
-    this.#clock = parts.clock;
-    this.#balancer = new Balancer(parts.clock, options);
-    this.#options = options;
-  }
-
-  /** Picks the instance for the next request from memory. Returns null if none is known. */
-  pick(tried?: ReadonlySet<string>): Instance | null {
-    const { value } = this.lookup();
-    // With `near`, the closest half counts as nearby. With neither `near` nor `zone`, all instances do.
-    this.#balancer.update(
-      value,
-      this.#options.near === undefined ? value.length : Math.max(2, Math.ceil(value.length / 2)),
-    );
-    return this.#balancer.pick(tried);
-  }
-
   /** Keys of the instances that are temporarily ejected after failures. */
-  get ejected(): string[] {
-    return this.#balancer.ejected;
-  }
-
+  readonly ejected: string[];
+  /** Picks the instance for the next request from memory. Returns null if none is known. */
+  pick(tried?: ReadonlySet<string>): Instance | null;
   /**
    * Sends the request to one instance. Retries on another if the request cannot have been received, or if it is
    * idempotent and either failed or got a 502, 503 or 504.
    * @throws NoInstanceError, the error from loading the instances, or the last attempt's error
    */
-  async fetch(path: string, request: ServiceRequest = {}): Promise<Response> {
-    const { retries = 2, idempotent, timeoutMs = 30_000, waitUntil, ...init } = request;
-    // If no instance is known, wait for the refresh instead of running it in the background.
-    const isKnown = this.lookup().value.length > 0;
-    await this.ready({ signal: init.signal ?? undefined, waitUntil: isKnown ? waitUntil : undefined });
-    // Streams (including Node's) and generators can be read only once.
-    const isReplayable = !(Symbol.asyncIterator in Object(init.body));
-    const isSafe = isReplayable && (idempotent ?? IDEMPOTENT.test(init.method ?? "GET"));
-    this.#budget = Math.min(BUDGET_MAX, this.#budget + BUDGET_SHARE);
-    const tried = new Set<string>();
-    for (let attempt = 0; ; attempt += 1) {
-      const instance = this.pick(tried);
-      if (instance === null) throw new NoInstanceError(`no instance of ${this.name} is known`);
-      if (tried.has(instance.key)) await this.#clock.sleep(PAUSE_MS * 2 ** attempt * this.#clock.random());
-      init.signal?.throwIfAborted();
-      tried.add(instance.key);
-      const mayRetry = attempt < retries && this.#budget >= 1;
-      try {
-        const response = await this.#attempt(instance, path, init, timeoutMs);
-        if (!mayRetry || !isSafe || !UNAVAILABLE.test(String(response.status))) return response;
-        await response.body?.cancel();
-      } catch (error) {
-        if (init.signal?.aborted || !mayRetry || !(isSafe || (isReplayable && NOT_SENT.test(errorText(error)))))
-          throw error;
-      }
-      this.#budget -= 1;
-    }
-  }
+  fetch(path: string, request?: ServiceRequest): Promise<Response>;
+}
 
-  async #attempt(instance: Instance, path: string, init: RequestInit, timeoutMs: number): Promise<Response> {
-    const { fetch = globalThis.fetch } = this.#options;
-    const done = this.#balancer.begin(instance);
-    // Pass the caller's signal too, so that it can still abort the body after `within` has returned.
-    const call = (late: AbortSignal): Promise<Response> =>
-      fetch(`${instance.url}${path.startsWith("/") ? "" : "/"}${path}`, {
-        ...init,
-        signal: either(init.signal, late),
-      });
-    try {
-      const response = await within(this.#clock, timeoutMs, init.signal, call);
-      done(response.status < 500);
-      return response;
-    } catch (error) {
-      done(init.signal?.aborted ? null : false);
-      throw error;
-    }
-  }
+type WaitUntil = LookupOptions["waitUntil"];
+
+/** Implements the client's `discover`. */
+export function discover(
+  feedOf: FeedOf,
+  clock: Clock,
+  clientWaitUntil: WaitUntil,
+  name: string,
+  { fetch, waitUntil, ...options }: DiscoverOptions = {},
+): Discovery {
+  const { tag, passing = true } = options;
+  const feed = feedOf<ServiceEntry[]>(`health/service/${segment(name)}`, { passing, tag }, options);
+  // Callers with another `fetch` or `waitUntil` get another object, but share what is known about the instances.
+  const loads = feed.shared(balancer, () => ({ ...balancer(clock, options), budget: BUDGET_MAX }));
+  const key = waitUntil ? {} : (fetch ?? feed);
+  return feed.shared(key, (): Discovery => {
+    const decode = (entries: ServiceEntry[]): readonly Instance[] => entries.map((entry) => instanceOf(entry, options));
+    const [replica, peek] = feed.open(instanceOf, decode, [], waitUntil ?? clientWaitUntil, key);
+    return {
+      ...replica,
+      name,
+      get ejected() {
+        return loads.ejected();
+      },
+      pick: (tried) => loads.pick(replica.lookup().value, tried),
+      async fetch(path, { retries = 2, idempotent, timeoutMs = 30_000, waitUntil: later, ...init } = {}) {
+        const { signal, body, method = "GET" } = init;
+        // If no instance is known, wait for the refresh instead of running it in the background.
+        await replica.ready({ signal, waitUntil: peek().value.length ? later : null } as LookupOptions);
+        const isSafe = idempotent ?? IDEMPOTENT.test(method);
+        const tried = new Set<string>();
+        loads.budget = Math.min(BUDGET_MAX, loads.budget + BUDGET_SHARE);
+        for (let attempt = 0; ; attempt++, loads.budget--) {
+          const instance = loads.pick(peek().value, tried);
+          if (!instance) {
+            const hint = (await feed.filteredByAcls()) ? ": the token needs service:read and node:read" : "";
+            throw new NoInstanceError(`no instance of ${name} is known${hint}`);
+          }
+          if (tried.has(instance.key)) await clock.sleep(PAUSE_MS * 2 ** attempt * clock.random());
+          tried.add(instance.key);
+          const mayRetry = attempt < retries && loads.budget >= 1 && !isStream(body);
+          const done = loads.begin(instance);
+          try {
+            // Pass the caller's signal too, so that it can still abort the body after `within` has returned.
+            const response = await within(clock.sleep, timeoutMs, signal, (late) =>
+              callFetch(fetch, instance.url + rooted(path), { ...init, signal: signal ? either(late, signal) : late }),
+            );
+            done(response.status < 500);
+            if (!mayRetry || !isSafe || ![502, 503, 504].includes(response.status)) return response;
+            response.body?.cancel().catch(() => {});
+          } catch (error) {
+            done(signal?.aborted ? null : false);
+            if (signal?.aborted || !mayRetry || !(isSafe || NOT_SENT.test(errorText(error)))) throw error;
+          }
+        }
+      },
+    };
+  });
 }
 
 /** Joins the messages and codes of an error and its causes. */
 function errorText(error: unknown): string {
   const { code, cause, errors = [] } = error as { code?: string; cause?: unknown; errors?: unknown[] };
-  const inner = cause ? [cause, ...errors] : errors;
-  return [error, code, ...inner.map(errorText)].join(" ");
+  return [error, code, cause && errorText(cause), errors.map(errorText)].join();
 }

@@ -1,38 +1,38 @@
 // The application client, small enough for edge runtimes. It needs only `fetch`, and works with both Consul and
 // Proconsul. Every uint64 (flags, indexes) is exact: a number up to 2^53, and a bigint above that.
-import type { Instance } from "./instance.ts";
-import { instanceOf } from "./instance.ts";
+import type { Clock } from "./clock.ts";
+import { asyncDispose, systemClock } from "./clock.ts";
+import type { TransportOptions } from "./transport.ts";
+import { Transport } from "./transport.ts";
 import type { AgentArea } from "./agent.ts";
 import { agentArea } from "./agent.ts";
 import type { CatalogArea } from "./catalog.ts";
 import { catalogArea } from "./catalog.ts";
-import type { Clock } from "./clock.ts";
-import { asyncDispose, systemClock } from "./clock.ts";
-import type { DiscoverOptions } from "./discovery.ts";
-import { Discovery } from "./discovery.ts";
 import type { HealthArea } from "./health.ts";
 import { healthArea } from "./health.ts";
-import type { KvArea } from "./kv.ts";
-import { kvArea } from "./kv.ts";
-import type { Lock, LockOptions, PatientLockOptions } from "./lock.ts";
-import { acquireLock } from "./lock.ts";
 import type { QueryArea } from "./query.ts";
 import { queryArea } from "./query.ts";
-import type { RegisteredService, RegisterOptions, Registration } from "./registration.ts";
-import { register } from "./registration.ts";
-import { Replicas } from "./replicas.ts";
 import type { SessionArea } from "./session.ts";
 import { sessionArea } from "./session.ts";
 import type { StatusArea } from "./status.ts";
 import { statusArea } from "./status.ts";
-import type { ClientStorage } from "./storage.ts";
-import { streamsOrPolls } from "./stream.ts";
-import type { TransportOptions } from "./transport.ts";
-import { segment, Transport } from "./transport.ts";
 import type { Txn } from "./txn.ts";
 import { txnCall } from "./txn.ts";
-import type { ServiceEntry } from "./types.ts";
+import type { KvArea } from "./kv.ts";
+import { kvArea } from "./kv.ts";
+import type { Lock, LockOptions, PatientLockOptions } from "./lock.ts";
+import { acquireLock } from "./lock.ts";
+import type { RegisteredService, RegisterOptions, Registration } from "./registration.ts";
+import { register } from "./registration.ts";
+import type { UrlServiceOptions } from "./url-service.ts";
+import { registerUrl } from "./url-service.ts";
+import { sharedFeeds } from "./replicas.ts";
+import type { Feed } from "./feed.ts";
+import type { ClientStorage } from "./storage.ts";
+import { streamsOrPolls } from "./stream.ts";
 import type { WatchSource } from "./watch.ts";
+import type { DiscoverOptions, Discovery } from "./discovery.ts";
+import { discover } from "./discovery.ts";
 
 /** Options for `createClient`. */
 export interface ClientOptions extends TransportOptions {
@@ -62,6 +62,11 @@ export interface Client extends AsyncDisposable {
   lock(key: string, options?: LockOptions): Promise<Lock | null>;
   /** Registers this program as an instance of a service, and keeps it passing. @throws ClientError */
   register(service: RegisteredService, options?: RegisterOptions): Promise<Registration>;
+  /**
+   * Registers a URL as an instance of a service, with an HTTP check that the agent runs. It stays until
+   * `agent.deregisterService` removes it. Returns its id. @throws ClientError
+   */
+  registerUrl(name: string, url: string, options?: UrlServiceOptions): Promise<string>;
   /** Stops background watches and registrations. Locks must be released separately. */
   close(): Promise<void>;
   readonly kv: KvArea;
@@ -81,41 +86,20 @@ export function createClient(options: ClientOptions = {}): Client {
   const transport = new Transport(options);
   const clock: Clock = { ...systemClock, ...options.clock };
   const { storage, waitUntil, watchSource = streamsOrPolls } = options;
-  const replicas = new Replicas(transport, { clock, source: watchSource, storage, waitUntil });
-  const discoveries = new Map<string, Discovery>();
+  const feeds = new Map<string, Feed<unknown>>();
+  const feedOf = sharedFeeds(feeds, transport, clock, watchSource, storage);
   const registrations = new Set<Registration>();
   const close = async (): Promise<void> => {
-    await Promise.all([replicas.close(), ...[...registrations].map((registration) => registration.close())]);
+    await Promise.all([...feeds.values(), ...registrations].map((each) => each.close()));
   };
   const client: Client = {
-    discover(service, given = {}) {
-      const question = JSON.stringify([service, given]);
-      const known = discoveries.get(question);
-      if (known !== undefined) return known;
-      const { tag, passing = true } = given;
-      const discovery = replicas.open(
-        `health/service/${segment(service)}`,
-        { passing, tag },
-        given,
-        {
-          empty: [] as readonly Instance[],
-          decode: (entries: ServiceEntry[]): readonly Instance[] => entries.map((entry) => instanceOf(entry, given)),
-          closed: () => discoveries.delete(question),
-        },
-        (parts) => new Discovery(service, parts, given),
-      );
-      discoveries.set(question, discovery);
-      return discovery;
-    },
+    discover: (name, given) => discover(feedOf, clock, waitUntil, name, given),
     lock: ((key, given) => acquireLock(client, key, { ...clock, ...given })) as Client["lock"],
-    async register(service, given) {
-      const registration = await register(client, clock, service, given);
-      registrations.add(registration);
-      return registration;
-    },
+    register: (service, given) => register(client, clock, registrations, service, given),
+    registerUrl: (name, url, given) => registerUrl(client.agent, name, url, given),
     close,
     [asyncDispose]: close,
-    kv: kvArea(transport, replicas),
+    kv: kvArea(transport, feedOf, watchSource, waitUntil),
     catalog: catalogArea(transport),
     health: healthArea(transport),
     agent: agentArea(transport),

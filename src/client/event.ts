@@ -1,5 +1,5 @@
 // User events: https://developer.hashicorp.com/consul/api-docs/event
-import { decodeBase64 } from "./json.ts";
+import { decodeBase64, serializable } from "./json.ts";
 import type { Body, Read, ReadOptions, RequestOptions, Transport } from "./transport.ts";
 import { segment } from "./transport.ts";
 import type { UserEvent } from "./types.ts";
@@ -21,7 +21,8 @@ export interface EventArea {
 type WireEvent = Omit<UserEvent, "Payload"> & { Payload: string | null };
 
 export function eventArea(transport: Transport): EventArea {
-  const decode = (event: WireEvent): UserEvent => ({ ...event, Payload: decodeBase64(event.Payload ?? "") });
+  const decode = (event: WireEvent): UserEvent =>
+    serializable({ ...event, Payload: decodeBase64(event.Payload ?? "") });
   return {
     async fire(name, payload, { node, service, tag, ...options } = {}) {
       const query = { node, service, tag };
@@ -31,7 +32,7 @@ export function eventArea(transport: Transport): EventArea {
     },
     async list(options = {}) {
       const read = await transport.read<WireEvent[]>("event/list", options, { name: options.name });
-      return { ...read, value: read.value.map(decode) };
+      return serializable({ ...read, value: read.value.map(decode) });
     },
   };
 }

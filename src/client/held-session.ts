@@ -1,11 +1,10 @@
 // Keeps a session alive by renewing it at half its TTL, as Consul's own clients do.
 import type { Clock } from "./clock.ts";
 import { within } from "./clock.ts";
+import { RENEW_RETRY_MS } from "./limits.ts";
 import type { SessionArea } from "./session.ts";
-import { ClientError } from "./transport.ts";
+import type { ClientError } from "./transport.ts";
 import type { SessionRequest } from "./types.ts";
-
-const RETRY_MS = 1_000;
 
 /** Time is injected so that tests and other schedulers can control it. */
 export type Timing = Pick<Clock, "sleep" | "now">;
@@ -24,29 +23,29 @@ export async function holdSession(
   sessions: SessionArea,
   request: SessionRequest,
   ttlMs: number,
-  timing: Timing,
+  { now, sleep }: Timing,
 ): Promise<HeldSession> {
   // Count from the send time. The agent cannot start the TTL any earlier.
-  let endsAt = timing.now() + ttlMs;
+  let endsAt = now() + ttlMs;
   const id = await sessions.create({ ...request, TTL: `${ttlMs / 1000}s` });
   const over = new AbortController();
   /** Returns when the session is lost or ended. */
   const keep = async (): Promise<void> => {
     let waitMs = ttlMs / 2;
     for (;;) {
-      await timing.sleep(Math.min(waitMs, Math.max(0, endsAt - timing.now())), over.signal);
-      const sentAt = timing.now();
+      await sleep(Math.min(waitMs, Math.max(0, endsAt - now())), over.signal);
+      const sentAt = now();
       if (over.signal.aborted || sentAt >= endsAt) return;
       try {
         // Time out when the TTL expires. After that, another client may hold our locks.
         const renew = (signal: AbortSignal): Promise<unknown> => sessions.renew(id, { signal });
-        if ((await within(timing, endsAt - sentAt, over.signal, renew)) === null) return;
+        if (!(await within(sleep, endsAt - sentAt, over.signal, renew))) return;
         endsAt = sentAt + ttlMs;
         waitMs = ttlMs / 2;
       } catch (error) {
         // A 403 is final. Other errors may be transient.
-        if (error instanceof ClientError && error.status === 403) return;
-        waitMs = Math.min(RETRY_MS, ttlMs / 2);
+        if ((error as ClientError).status === 403) return;
+        waitMs = Math.min(RENEW_RETRY_MS, ttlMs / 2);
       }
     }
   };
@@ -56,7 +55,7 @@ export async function holdSession(
     lost: over.signal,
     async end() {
       over.abort();
-      await within(timing, ttlMs, null, (signal) => sessions.destroy(id, { signal })).catch(() => {});
+      await within(sleep, ttlMs, null, (signal) => sessions.destroy(id, { signal })).catch(() => {});
     },
   };
 }

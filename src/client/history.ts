@@ -1,6 +1,7 @@
 // The history of a datacenter (docs/history.md). To read an earlier state, pass `at` to any read.
 import type { History, JournalKind } from "../types/journal.ts";
 import type { Uint64 } from "../types/records.ts";
+import { serializable } from "./json.ts";
 import { type Read, type ReadOptions, type RequestOptions, segment, segments, type Transport } from "./transport.ts";
 
 /** Selects rows. A moment is an index, an RFC 3339 time or an age such as "10m". */
@@ -45,7 +46,10 @@ export function historyArea(transport: Transport): HistoryArea {
   const read = (
     path: string,
     { since, until, limit, kinds, recurse, ...options }: Recursive<HistoryOptions> = {},
-  ): Promise<Read<History>> => transport.read(`history${path}`, options, { since, until, limit, recurse, kind: kinds });
+  ): Promise<Read<History>> =>
+    transport
+      .read<History>(`history${path}`, options, { since, until, limit, recurse, kind: kinds })
+      .then(serializable);
   return {
     all: (options) => read("", options),
     kv: (key, options) => read(`/kv/${segments(key)}`, options),

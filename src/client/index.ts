@@ -17,7 +17,7 @@ export type { Lock, LockOptions, PatientLockOptions } from "./lock.ts";
 export { acquireLock, LockConflict, lockFlags } from "./lock.ts";
 export type { QueryArea } from "./query.ts";
 export type { RegisteredService, RegisterOptions, Registration } from "./registration.ts";
-export type { Lookup, LookupOptions, ReplicaOptions } from "./replica.ts";
+export type { Lookup, LookupOptions, Replica, ReplicaOptions } from "./replica.ts";
 export type { SessionArea } from "./session.ts";
 export type { StatusArea } from "./status.ts";
 export type { ClientStorage } from "./storage.ts";
@@ -34,5 +34,6 @@ export type {
 export { ClientError } from "./transport.ts";
 export type { Txn } from "./txn.ts";
 export type * from "./types.ts";
+export type { UrlServiceOptions } from "./url-service.ts";
 export type { Watched, WatchOptions, WatchSource, WatchTarget } from "./watch.ts";
 export { longPolls, watch } from "./watch.ts";

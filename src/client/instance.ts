@@ -9,7 +9,7 @@ export interface Instance {
   readonly node: string;
   readonly address: string;
   readonly port: number;
-  /** Scheme, address and port: "http://10.0.0.1:8080". */
+  /** Scheme, address, port and base path: "http://10.0.0.1:8080" or "https://api.example.com:443/v2". */
   readonly url: string;
   readonly tags: readonly string[];
   readonly meta: Readonly<UserMap>;
@@ -31,16 +31,26 @@ export interface InstanceOptions {
   zoneMeta?: string;
 }
 
+/** The scheme, host, port and path of a URL. */
+export const URL_PARTS: RegExp = /^(https?):\/\/(\[.*?\]|[^\s:/?#@]+):?(\d*)(\/[^\s?#]*)?$/;
+
+/** The path with a leading slash. */
+export function rooted(path: string): string {
+  return path.replace(/^\/?/, "/");
+}
+
 /** Converts a health entry to an `Instance`. */
 export function instanceOf(entry: ServiceEntry, options: InstanceOptions): Instance {
   const { Node, Service, Checks } = entry;
   const { addressTag = "", zoneMeta = "zone" } = options;
   const tagged = Service.TaggedAddresses?.[addressTag];
-  const address = tagged?.Address || Service.Address || Node.TaggedAddresses?.[addressTag] || Node.Address;
-  const port = tagged?.Port || Service.Port;
+  const given = tagged?.Address || Service.Address || Node.TaggedAddresses?.[addressTag] || Node.Address;
   const meta = Service.Meta ?? {};
-  const scheme = options.scheme ?? (meta.scheme || (port === 443 ? "https" : "http"));
-  const host = address.includes(":") && !address.startsWith("[") ? `[${address}]` : address;
+  // Consul accepts any text as an address, and some people register a URL.
+  const [, urlScheme, address = given, urlPort, path = meta.base_path ?? ""] = URL_PARTS.exec(given) ?? [];
+  const port = Number(urlPort) || tagged?.Port || Service.Port;
+  const scheme = options.scheme ?? (urlScheme || meta.scheme || (port === 443 ? "https" : "http"));
+  const host = /^(?!\[).*:/.test(address) ? `[${address}]` : address;
   const { Passing = 1, Warning = 1 } = Service.Weights ?? {};
   const { Locality } = Service as { Locality?: { Zone?: string } | null };
   return {
@@ -49,7 +59,7 @@ export function instanceOf(entry: ServiceEntry, options: InstanceOptions): Insta
     node: Node.Node,
     address,
     port,
-    url: `${scheme}://${host}${port === 0 ? "" : `:${port}`}`,
+    url: `${scheme}://${host}${port ? `:${port}` : ""}${rooted(path).replace(/\/$/, "")}`,
     tags: Service.Tags ?? [],
     meta,
     zone: Locality?.Zone || meta[zoneMeta] || Node.Meta?.[zoneMeta] || "",

@@ -16,20 +16,27 @@ export function parseJson(text: string): unknown {
   );
 }
 
-/** Bigints are written as bare numbers, bytes as base64 strings; undefined fields are left out. */
-export function stringifyJson(value: unknown): string {
+/** Bigints are written as numbers between `quote`s, bytes as base64 strings; undefined fields are left out. */
+export function stringifyJson(value: unknown, quote: "" | '"' = ""): string {
   // Generated at the first bigint. Most values have none and skip the second pass.
   let mark = "";
   const text = JSON.stringify(value, function write(this: Record<string, unknown>, name: string, given: unknown) {
-    // Read the original field, because Buffer's `toJSON` has already turned `given` into a plain object.
-    const field = this[name];
-    return field instanceof Uint8Array
-      ? encodeBase64(field)
-      : typeof field === "bigint"
-        ? (mark ||= `${systemClock.random()}`) + field
-        : given;
+    // Read the original field, because `given` has already been through `toJSON`.
+    const field = this[name] as { toJSON?: unknown } | bigint | null;
+    if (field instanceof Uint8Array) return encodeBase64(field);
+    if (typeof field === "bigint") return (mark ||= `${systemClock.random()}`) + field;
+    return field?.toJSON === toJSON ? field : given;
   });
-  return mark ? text.replace(RegExp(`"${mark}(.*?)"`, "g"), "$1") : (text ?? "null");
+  return mark ? text.replace(RegExp(`"${mark}(.*?)"`, "g"), `${quote}$1${quote}`) : (text ?? "null");
+}
+
+/** Makes `JSON.stringify` work on an object that may hold bigints (as decimal strings) and bytes (as base64). */
+export function serializable<T extends object>(value: T): T {
+  return Object.defineProperty(value, "toJSON", { value: toJSON });
+}
+
+function toJSON(this: object): unknown {
+  return JSON.parse(stringifyJson({ ...this }, '"'));
 }
 
 /** Standard base64, padded. */
@@ -43,6 +50,6 @@ export function encodeBase64(bytes: Uint8Array): string {
 export function decodeBase64(text: string): Uint8Array<ArrayBuffer> {
   const binary = atob(text);
   const bytes = new Uint8Array(binary.length);
-  for (let at = 0; at < binary.length; at += 1) bytes[at] = binary.charCodeAt(at);
+  for (let at = 0; at < binary.length; at++) bytes[at] = binary.charCodeAt(at);
   return bytes;
 }

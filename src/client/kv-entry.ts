@@ -1,8 +1,10 @@
 // Typed access to one key: get, set, check-and-set update and watch.
-import type { Uint64 } from "../types/records.ts";
+import type { Indexed, Uint64 } from "../types/records.ts";
 import type { Codec } from "./codec.ts";
+import { decodeBase64, serializable } from "./json.ts";
 import type { DeleteOptions, KvArea, PutOptions } from "./kv.ts";
-import type { ReadOptions, RequestOptions } from "./transport.ts";
+import { UPDATE_ATTEMPTS } from "./limits.ts";
+import type { Read, ReadOptions, RequestOptions } from "./transport.ts";
 import type { KeyValue } from "./types.ts";
 import type { WatchOptions } from "./watch.ts";
 
@@ -35,21 +37,30 @@ export interface KvEntry<T> {
   watch(options?: WatchOptions): AsyncGenerator<KvValue<T>, void, undefined>;
 }
 
-const ATTEMPTS = 16;
+/** An entry in its JSON form. */
+export interface WireKeyValue extends Indexed, Omit<KeyValue, "Value"> {
+  Value?: string | null;
+}
+
+/** Decodes an entry's base64 value. */
+export function decodeEntry(entry: WireKeyValue): KeyValue {
+  return serializable({ ...entry, Value: decodeBase64(entry.Value ?? "") });
+}
 
 /** Builds a `KvEntry` on top of the KV methods. */
 export function kvEntry<T>(
   kv: KvArea,
   key: string,
   codec: Codec<T>,
-  watched: (options?: WatchOptions) => AsyncIterable<KeyValue | null>,
+  watched: (options: WatchOptions) => AsyncIterable<Read<WireKeyValue[]>>,
 ): KvEntry<T> {
-  const decode = (entry: KeyValue | null): KvValue<T> => ({
-    value: entry === null ? null : codec.decode(entry.Value),
-    modifyIndex: entry?.ModifyIndex ?? 0,
-    flags: entry?.Flags ?? 0,
-    session: entry?.Session ?? null,
-  });
+  const decode = (entry: KeyValue | null = null): KvValue<T> =>
+    serializable({
+      value: entry && codec.decode(entry.Value),
+      modifyIndex: entry?.ModifyIndex ?? 0,
+      flags: entry?.Flags ?? 0,
+      session: entry?.Session ?? null,
+    });
   const get = async (options?: ReadOptions): Promise<KvValue<T>> => decode((await kv.get(key, options)).value);
   return {
     key,
@@ -57,7 +68,7 @@ export function kvEntry<T>(
     set: (value, options) => kv.put(key, codec.encode(value), options),
     delete: (options) => kv.delete(key, options),
     async update(change, options) {
-      for (let attempt = 0; attempt < ATTEMPTS; attempt += 1) {
+      for (let attempt = 0; attempt < UPDATE_ATTEMPTS; attempt++) {
         const { value, modifyIndex, flags } = await get(options);
         const next = await change(value);
         // Nothing to delete. A cas of 0 means "must not exist" only for puts.
@@ -67,10 +78,10 @@ export function kvEntry<T>(
           next === null ? await kv.delete(key, cas) : await kv.put(key, codec.encode(next), { flags, ...cas });
         if (isDone) return next;
       }
-      throw new Error(`${key}: update conflicted ${ATTEMPTS} times`);
+      throw new Error(`${key}: update conflicted ${UPDATE_ATTEMPTS} times`);
     },
-    async *watch(options) {
-      for await (const entry of watched(options)) yield decode(entry);
+    async *watch(options = {}) {
+      for await (const { value } of watched(options)) yield decode(value.map(decodeEntry)[0]);
     },
   };
 }

@@ -1,15 +1,16 @@
 // The KV store: https://developer.hashicorp.com/consul/api-docs/kv. Values are bytes, and a missing key is null.
-import type { Indexed, Uint64 } from "../types/records.ts";
-import { decodeBase64 } from "./json.ts";
+import type { Uint64 } from "../types/records.ts";
 import type { Codec } from "./codec.ts";
-import type { KvEntry } from "./kv-entry.ts";
-import { kvEntry } from "./kv-entry.ts";
-import type { ReplicaOptions } from "./replica.ts";
-import { Replica } from "./replica.ts";
-import type { Replicas } from "./replicas.ts";
+import type { KvEntry, WireKeyValue } from "./kv-entry.ts";
+import { decodeEntry, kvEntry } from "./kv-entry.ts";
+import type { Decode } from "./feed.ts";
+import type { Replica, ReplicaOptions } from "./replica.ts";
+import type { FeedOf } from "./replicas.ts";
+import { watchTarget } from "./replicas.ts";
 import type { Body, Read, ReadOptions, RequestOptions, Transport } from "./transport.ts";
 import { segments } from "./transport.ts";
 import type { KeyValue } from "./types.ts";
+import type { WatchSource } from "./watch.ts";
 
 /** Set at most one of `cas`, `acquire` and `release`. */
 export interface PutOptions extends RequestOptions {
@@ -41,7 +42,10 @@ export interface KvArea {
   deleteTree(prefix: string, options?: RequestOptions): Promise<boolean>;
   /** Returns a typed handle for one key. */
   entry<T>(key: string, codec: Codec<T>): KvEntry<T>;
-  /** Tracks a key's value in memory (null if absent). If decoding fails, the previous value stays. */
+  /**
+   * Tracks a key's value in memory (null if absent). If decoding fails, the previous value stays. Calls with the same key
+   * and options share one replica.
+   */
   follow<T>(key: string, codec: Codec<T>, options?: FollowOptions): KvReplica<T | null>;
   /** Tracks all values under `prefix` in memory. The map's keys omit the prefix. */
   followTree<T>(prefix: string, codec: Codec<T>, options?: FollowOptions): KvReplica<ReadonlyMap<string, T>>;
@@ -50,20 +54,15 @@ export interface KvArea {
 /** Replica and read options. `consistency` defaults to "stale". */
 export type FollowOptions = ReplicaOptions & Pick<ReadOptions, "datacenter" | "token" | "consistency">;
 /** An in-memory replica of keys. See `lookup`, `ready`, `changes` and `close`. */
-export type KvReplica<T> = Replica<WireKeyValue[], T>;
-
-/** An entry in its JSON form. */
-export interface WireKeyValue extends Indexed, Omit<KeyValue, "Value"> {
-  Value?: string | null;
-}
-
-/** Decodes an entry's base64 value. */
-export function decodeEntry(entry: WireKeyValue): KeyValue {
-  return { ...entry, Value: decodeBase64(entry.Value ?? "") };
-}
+export type KvReplica<T> = Replica<T>;
 
 /** Creates the KV methods. */
-export function kvArea(transport: Transport, replicas: Replicas): KvArea {
+export function kvArea(
+  transport: Transport,
+  feedOf: FeedOf,
+  source: WatchSource,
+  clientWaitUntil: FollowOptions["waitUntil"],
+): KvArea {
   const path = (key: string): string => `kv/${segments(key)}`;
   const list = async (prefix: string, recurse: boolean, options?: ReadOptions): Promise<Read<KeyValue[]>> => {
     const read = await transport.read<WireKeyValue[]>(path(prefix), options, { recurse }, []);
@@ -72,21 +71,12 @@ export function kvArea(transport: Transport, replicas: Replicas): KvArea {
   const follow = <T>(
     key: string,
     recurse: boolean,
+    codec: object,
+    decode: Decode<WireKeyValue[], T>,
     empty: T,
-    decode: (entries: KeyValue[], before: T, report: (error: unknown) => void) => T,
-    options: FollowOptions = {},
+    { waitUntil = clientWaitUntil, ...options }: FollowOptions = {},
   ): KvReplica<T> =>
-    replicas.open(
-      path(key),
-      { recurse },
-      options,
-      {
-        missing: [],
-        empty,
-        decode: (wire: WireKeyValue[], before: T, report) => decode(wire.map(decodeEntry), before, report),
-      },
-      (parts) => new Replica(parts, options),
-    );
+    feedOf<WireKeyValue[]>(path(key), { recurse }, options, []).open(codec, decode, empty, waitUntil)[0];
   const area: KvArea = {
     async get(key, options) {
       const read = await list(key, false, options);
@@ -102,33 +92,28 @@ export function kvArea(transport: Transport, replicas: Replicas): KvArea {
     delete: (key, { cas, ...options } = {}) => transport.write("DELETE", path(key), options, { cas }),
     deleteTree: (prefix, options) => transport.write("DELETE", path(prefix), options, { recurse: true }),
     entry: (key, codec) =>
-      kvEntry(area, key, codec, async function* watched(options) {
-        const answers = replicas.watch<WireKeyValue[]>(path(key), {}, [], options);
-        for await (const { value } of answers) yield value[0] ? decodeEntry(value[0]) : null;
-      }),
-    follow: <T>(key: string, codec: Codec<T>, options?: FollowOptions) =>
-      follow<T | null>(key, false, null, ([entry]) => (entry ? codec.decode(entry.Value) : null), options),
-    followTree: <T>(prefix: string, codec: Codec<T>, options?: FollowOptions) =>
-      follow<ReadonlyMap<string, T>>(
-        prefix,
-        true,
-        new Map(),
-        (entries, before, report) => {
-          const values = new Map<string, T>();
-          for (const { Key, Value } of entries) {
-            const name = Key.slice(prefix.length);
-            try {
-              values.set(name, codec.decode(Value));
-            } catch (error) {
-              // One undecodable value must not block updates to the others.
-              report(new Error(`${Key}: ${String(error)}`, { cause: error }));
-              if (before.has(name)) values.set(name, before.get(name) as T);
-            }
+      kvEntry(area, key, codec, (options) => source(watchTarget(transport, path(key), {}, {}, []), options)),
+    follow: (key, codec, options) =>
+      follow(key, false, codec, ([entry]) => (entry ? codec.decode(decodeEntry(entry).Value) : null), null, options),
+    followTree<T>(prefix: string, codec: Codec<T>, options?: FollowOptions) {
+      // The agent sees the prefix without leading and repeated slashes.
+      const { length } = decodeURIComponent(segments(prefix));
+      const decode: Decode<WireKeyValue[], ReadonlyMap<string, T>> = (entries, before, report) => {
+        const values = new Map<string, T>();
+        for (const { Key, Value } of entries.map(decodeEntry)) {
+          const name = Key.slice(length);
+          try {
+            values.set(name, codec.decode(Value));
+          } catch (error) {
+            // One undecodable value must not block updates to the others.
+            report(new Error(`${Key}: ${String(error)}`, { cause: error }));
+            if (before.has(name)) values.set(name, before.get(name) as T);
           }
-          return values;
-        },
-        options,
-      ),
+        }
+        return values;
+      };
+      return follow(prefix, true, codec, decode, new Map(), options);
+    },
   };
   return area;
 }

@@ -2,12 +2,10 @@
 // either to a TTL check on the client's agent or directly to the catalog under its own node.
 import type { Client } from "./edge.ts";
 import type { Clock } from "./clock.ts";
-import { asyncDispose, within } from "./clock.ts";
-import { ClientError } from "./transport.ts";
+import { asyncDispose, isEdgeRuntime, onAbort, within } from "./clock.ts";
+import { RENEW_RETRY_MS } from "./limits.ts";
+import type { ClientError } from "./transport.ts";
 import type { CheckStatus, ServiceRegistration } from "./types.ts";
-
-const TTL_MS = 15_000;
-const RETRY_MS = 1_000;
 
 /** The service to register, with Consul's field names. */
 export interface RegisteredService extends Pick<
@@ -36,7 +34,10 @@ export interface RegisterOptions {
    * keeps its last status. The node is marked as external, so that an external monitor can check it.
    */
   node?: { Node: string; Address: string; Meta?: Record<string, string> };
-  /** Set to false to turn off background heartbeats and call `beat` yourself, as in a Worker's scheduled event. */
+  /**
+   * Set to false to turn off background heartbeats and call `beat` yourself, as in a Worker's scheduled event. An edge
+   * runtime requires this option. Set it to true there only in a Durable Object that stays awake.
+   */
   background?: boolean;
   /** Ends the registration, as `close` does. */
   signal?: AbortSignal;
@@ -55,35 +56,35 @@ export interface Registration extends AsyncDisposable {
   close(): Promise<void>;
 }
 
-/** @throws ClientError when the first registration fails. */
+/** Registers the service, which is in `open` until it is closed. @throws ClientError when the first heartbeat fails. */
 export async function register(
   client: Client,
-  clock: Clock,
+  { sleep }: Clock,
+  open: Set<Pick<Registration, "close">>,
   service: RegisteredService,
   options: RegisterOptions = {},
 ): Promise<Registration> {
-  const { ttlMs = TTL_MS, background = true, signal } = options;
+  const { ttlMs = 15_000, background, node, signal } = options;
+  if (isEdgeRuntime() && !node && background === undefined)
+    throw new Error("register() needs background work: use registerUrl(), or set background");
   const id = service.ID ?? service.Name;
-  const place = options.node
-    ? inCatalog(client, id, service, options.node)
-    : atAgent(client, id, service, ttlMs, options);
+  const [report, leave] = node ? inCatalog(client, id, service, node) : atAgent(client, id, service, ttlMs, options);
   const over = new AbortController();
   let error: unknown = null;
   const beat = async (): Promise<void> => {
-    let status: CheckStatus = "passing";
+    let status: CheckStatus = "critical";
     let output = "";
     try {
       status = (await options.check?.()) ?? "passing";
     } catch (failure) {
-      status = "critical";
       output = String(failure);
     }
-    if (!over.signal.aborted) await within(clock, ttlMs, over.signal, (inner) => place.beat(status, output, inner));
+    if (!over.signal.aborted) await within(sleep, ttlMs, over.signal, (inner) => report(status, output, inner));
   };
   await beat();
   const beats = async (): Promise<void> => {
     for (;;) {
-      await clock.sleep(error === null ? ttlMs / 3 : Math.min(RETRY_MS, ttlMs / 3), over.signal);
+      await sleep(Math.min(error ? RENEW_RETRY_MS : Infinity, ttlMs / 3), over.signal);
       if (over.signal.aborted) return;
       try {
         await beat();
@@ -95,17 +96,16 @@ export async function register(
       }
     }
   };
-  const running = background && beats();
-  let closing: Promise<void> | null = null;
+  const running = background !== false && beats();
+  let closing: Promise<void> | undefined;
   const close = (): Promise<void> => {
     over.abort();
+    open.delete(registration);
     return (closing ??= Promise.resolve(running)
-      .then(() => within(clock, ttlMs, null, place.leave))
+      .then(() => within(sleep, ttlMs, null, leave))
       .catch(() => {}));
   };
-  if (signal?.aborted) await close();
-  signal?.addEventListener("abort", close, { signal: over.signal });
-  return {
+  const registration: Registration = {
     id,
     get error() {
       return error;
@@ -114,57 +114,64 @@ export async function register(
     close,
     [asyncDispose]: close,
   };
+  open.add(registration);
+  onAbort(signal, close, over.signal);
+  await closing;
+  return registration;
 }
 
-interface Place {
-  beat(status: CheckStatus, output: string, signal: AbortSignal): Promise<void>;
-  leave(signal: AbortSignal): Promise<void>;
-}
+/** How to report a status, and how to deregister. */
+type Place = [
+  report: (status: CheckStatus, output: string, signal: AbortSignal) => Promise<unknown>,
+  leave: (signal: AbortSignal) => Promise<void>,
+];
 
 function atAgent(
   { agent }: Client,
-  id: string,
-  given: RegisteredService,
+  ID: string,
+  service: RegisteredService,
   ttlMs: number,
   { forgetMs = Math.max(60_000, ttlMs * 10) }: RegisterOptions,
 ): Place {
-  const CheckID = `service:${id}`;
+  const CheckID = `service:${ID}`;
   const Check = { CheckID, TTL: `${ttlMs}ms`, DeregisterCriticalServiceAfter: `${forgetMs}ms` };
-  const service = { ...given, ID: id, Check };
   let isRegistered = false;
-  return {
-    async beat(status, output, signal) {
+  return [
+    async (status, output, signal) => {
       const update = (): Promise<void> => agent.updateCheck(CheckID, status, output, { signal });
       try {
         if (isRegistered) return await update();
       } catch (error) {
         // "Unknown check ID": the agent was replaced, or has forgotten the service.
-        if (!(error instanceof ClientError) || ![404, 500].includes(error.status)) throw error;
+        if (![404, 500].includes((error as ClientError).status)) throw error;
       }
-      await agent.registerService(service, { signal });
+      await agent.registerService({ ...service, ID, Check }, { signal });
       isRegistered = true;
-      await update();
+      return update();
     },
-    leave: (signal) => agent.deregisterService(id, { signal }),
-  };
+    (signal) => agent.deregisterService(ID, { signal }),
+  ];
 }
 
 function inCatalog(
   { catalog }: Client,
-  id: string,
+  ID: string,
   { Name, ...service }: RegisteredService,
   { Node, Address, Meta }: NonNullable<RegisterOptions["node"]>,
 ): Place {
-  const NodeMeta = { "external-node": "true", ...Meta };
-  const Service = { ...service, ID: id, Service: Name };
-  return {
-    async beat(Status, Output, signal) {
-      const Check = { Node, CheckID: `service:${id}`, Name: `Service '${Name}' check`, ServiceID: id, Status, Output };
-      // Registering is idempotent, and restores the entry if it was lost.
-      await catalog.register({ Node, Address, NodeMeta, Service, Check }, { signal });
-    },
-    async leave(signal) {
-      await catalog.deregister({ Node, ServiceID: id }, { signal });
-    },
-  };
+  return [
+    // Registering is idempotent, and restores the entry if it was lost.
+    (Status, Output, signal) =>
+      catalog.register(
+        {
+          Node,
+          Address,
+          NodeMeta: { "external-node": "true", ...Meta },
+          Service: { ...service, ID, Service: Name },
+          Check: { Node, CheckID: `service:${ID}`, Name: `Service '${Name}' check`, ServiceID: ID, Status, Output },
+        },
+        { signal },
+      ),
+    async (signal) => void (await catalog.deregister({ Node, ServiceID: ID }, { signal })),
+  ];
 }

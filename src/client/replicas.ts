@@ -1,78 +1,73 @@
-// Creates a client's replicas, and closes them when the client closes.
+// A client's feeds, one for each question, so that a handler can ask for a replica in every request.
 import type { Clock } from "./clock.ts";
-import type { Replica, ReplicaOptions, ReplicaParts } from "./replica.ts";
+import { isEdgeRuntime } from "./clock.ts";
+import type { Feed } from "./feed.ts";
+import { openFeed } from "./feed.ts";
+import { FEEDS_MAX, WATCHES_MAX } from "./limits.ts";
+import type { ReplicaOptions } from "./replica.ts";
 import type { ClientStorage } from "./storage.ts";
-import type { Query, Read, ReadOptions, Transport } from "./transport.ts";
-import type { WatchOptions, WatchSource, WatchTarget } from "./watch.ts";
+import { kept } from "./storage.ts";
+import type { Query, ReadOptions, Transport } from "./transport.ts";
+import type { WatchSource, WatchTarget } from "./watch.ts";
 
-/** Options shared by all replicas of a client. */
-export interface ReplicasOptions {
-  clock: Clock;
-  source: WatchSource;
-  storage?: ClientStorage;
-  waitUntil?(promise: Promise<unknown>): void;
+/** Returns the feed of a GET, and starts it if there is none. */
+export type FeedOf = <W>(path: string, query: Query, options: ReplicaOptions & ReadOptions, missing?: W) => Feed<W>;
+
+/** Returns the `FeedOf` that keeps its feeds in `feeds`, the most recently used last. */
+export function sharedFeeds(
+  feeds: Map<string, Feed<unknown>>,
+  transport: Transport,
+  clock: Clock,
+  source: WatchSource,
+  storage: ClientStorage | undefined,
+): FeedOf {
+  let watches = 0;
+  return <W>(path: string, query: Query, options: ReplicaOptions & ReadOptions, missing?: W) => {
+    const id = JSON.stringify([path, query, options]);
+    let feed = feeds.get(id);
+    if (!feed) {
+      const { consistency = "stale", filter, near, nodeMeta } = options;
+      const { background = watches < WATCHES_MAX && !isEdgeRuntime() } = options;
+      const { token = "", ...place } = transport.identity(options);
+      const settled = { ...options, consistency, background };
+      const slot = storage && kept(storage, JSON.stringify([place, path, query, filter, near, nodeMeta]), token);
+      watches += +background;
+      feed = openFeed(watchTarget(transport, path, query, settled, missing), settled, clock, source, slot, () => {
+        watches -= +background;
+        if (feeds.get(id) === feed) feeds.delete(id);
+      });
+    }
+    feeds.delete(id);
+    feeds.set(id, feed);
+    for (const [oldId, old] of feeds) {
+      if (feeds.size <= FEEDS_MAX + watches) break;
+      if (!old.background) feeds.delete(oldId);
+    }
+    return feed as Feed<W>;
+  };
 }
 
-/** The replicas of one client. */
-export class Replicas {
-  readonly #transport: Transport;
-  readonly #options: ReplicasOptions;
-  readonly #open = new Set<{ close(): Promise<void> }>();
-
-  constructor(transport: Transport, options: ReplicasOptions) {
-    this.#transport = transport;
-    this.#options = options;
-  }
-
-  /** Opens a replica of a GET. `parts` defines how to decode the JSON and which value a 404 maps to. */
-  open<W, T, R extends Replica<W, T>>(
-    path: string,
-    query: Query,
-    options: ReplicaOptions & ReadOptions,
-    parts: Pick<ReplicaParts<W, T>, "decode" | "empty"> & { missing?: W; closed?(): void },
-    make: (parts: ReplicaParts<W, T>) => R,
-  ): R {
-    const { consistency = "stale", filter, near, nodeMeta } = options;
-    const reads: ReadOptions = { ...options, consistency };
-    const { token: secret = "", ...place } = this.#transport.identity(reads);
-    const replica = make({
-      ...this.#options,
-      ...parts,
-      target: this.#target(path, query, reads, parts.missing),
-      question: JSON.stringify([place, path, query, filter, near, nodeMeta]),
-      secret,
-      closed: () => {
-        this.#open.delete(replica);
-        parts.closed?.();
-      },
-    });
-    this.#open.add(replica);
-    return replica;
-  }
-
-  /** Yields the answers of a GET as they change, without caching them. */
-  watch<W>(path: string, query: Query, missing: W, options: WatchOptions = {}): AsyncIterable<Read<W>> {
-    return this.#options.source(this.#target(path, query, {}, missing), options);
-  }
-
-  #target<W>(path: string, query: Query, reads: ReadOptions, missing?: W): WatchTarget<W> {
-    const target: WatchTarget<W> = {
-      path,
-      read: (given) => this.#transport.read<W>(path, { ...reads, ...given }, query, missing),
-    };
+/** The requests with which a GET can be watched. `missing` is the value for a 404. */
+export function watchTarget<W>(
+  transport: Transport,
+  path: string,
+  query: Query,
+  reads: ReadOptions,
+  missing?: W,
+): WatchTarget<W> {
+  return {
+    path,
+    read: (given) => transport.read<W>(path, { ...reads, ...given }, query, missing),
     // Streams cannot sort by distance.
-    if (reads.near === undefined)
-      target.stream = (since, signal) =>
-        this.#transport.send({
-          method: "GET",
-          path: `watch/${path}`,
-          query: { ...query, since: since || undefined },
-          options: { ...reads, signal },
-        });
-    return target;
-  }
-
-  async close(): Promise<void> {
-    await Promise.all([...this.#open].map((replica) => replica.close()));
-  }
+    stream:
+      reads.near === undefined
+        ? (since, signal) =>
+            transport.send({
+              method: "GET",
+              path: `watch/${path}`,
+              query: { ...query, since: since || undefined },
+              options: { ...reads, signal },
+            })
+        : undefined,
+  };
 }

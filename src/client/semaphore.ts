@@ -55,13 +55,13 @@ export function acquireSemaphore(
     return kv.put(lockKey, stringifyJson({ Limit: limit, Holders }), { cas: index, flags: semaphoreFlags });
   };
   return acquire(client, options, "Consul API Semaphore", {
-    key: contender,
-    async enter(session) {
+    async key(session) {
       const entered = await kv.put(contender(session), options.value ?? "", {
         acquire: session,
         flags: semaphoreFlags,
       });
       if (!entered) throw new LockConflict("Failed to make contender entry");
+      return contender(session);
     },
     read: (wait) => kv.list(`${base}/`, wait),
     async attempt(entries, session) {
@@ -71,7 +71,9 @@ export function acquireSemaphore(
       if (found.holders.size >= limit) return "taken";
       return (await store(found.index, found.holders.add(session))) ? "ours" : "again";
     },
-    holds: (entries, session) => slots(entries).holders.has(session),
+    // The key that lists the holders is the one written last.
+    fence: (entries, session) =>
+      slots(entries).holders.has(session) && entries.reduce((most, { ModifyIndex }) => Math.max(most, ModifyIndex), 0),
     async release(session) {
       for (;;) {
         const found = slots((await kv.list(`${base}/`)).value);

@@ -26,7 +26,7 @@ export function sessionArea(transport: Transport): SessionArea {
       const path = `session/renew/${segment(id)}`;
       const response = await transport.send({ method: "PUT", path, options, outcomes: [404] });
       const text = await response.text();
-      return response.status === 404 ? null : ((parseJson(text) as Session[])[0] ?? null);
+      return response.ok ? ((parseJson(text) as Session[])[0] ?? null) : null;
     },
     async info(id, options) {
       const read = await transport.read<Session[]>(`session/info/${segment(id)}`, options);

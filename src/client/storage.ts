@@ -1,5 +1,5 @@
 // A replica's second-level cache, from which a new process, page or isolate loads the last known answer. It stores
-// bytes under names that need no escaping in any backend. Storage failures are ignored.
+// bytes under names that need no escaping in any backend.
 import type { Uint64 } from "../types/records.ts";
 import { parseJson, stringifyJson } from "./json.ts";
 
@@ -19,39 +19,29 @@ export interface KeptAnswer {
   wire: unknown;
 }
 
-/** The storage slot for one answer. */
+/** The storage slot for one answer. Both methods reject if the storage fails. */
 export interface Kept {
-  /** Returns null if the slot is empty or unreadable, or holds the answer to another question. */
-  read(): Promise<KeptAnswer | null>;
-  write(answer: KeptAnswer): Promise<unknown>;
+  /** Returns null if the slot is empty, or holds the answer to another question. */
+  readonly read: () => Promise<KeptAnswer | null>;
+  readonly write: (answer: KeptAnswer) => Promise<void>;
 }
 
-/**
- * Returns the storage slot for `question`. The token (`secret`) is hashed into the slot's name. `attempt` runs a
- * storage operation and returns null if it fails or times out.
- */
-export function kept(
-  storage: ClientStorage,
-  question: string,
-  secret: string,
-  attempt: <T>(task: () => Promise<T>) => Promise<T | null>,
-): Kept {
+/** Returns the storage slot for `question`. The token (`secret`) is hashed into the slot's name. */
+export function kept(storage: ClientStorage, question: string, secret: string): Kept {
   const name = `proconsul-${hash(`${question}\n${secret}`)}`;
   return {
-    read: () =>
-      attempt(async () => {
-        const bytes = await storage.get(name);
-        const answer = bytes ? (parseJson(new TextDecoder().decode(bytes)) as KeptAnswer & { of: string }) : null;
-        return answer?.of === question ? answer : null;
-      }),
-    write: (answer) =>
-      attempt(() => storage.set(name, new TextEncoder().encode(stringifyJson({ of: question, ...answer })))),
+    async read() {
+      const bytes = await storage.get(name);
+      const answer = bytes && (parseJson(new TextDecoder().decode(bytes)) as KeptAnswer & { of: string });
+      return answer?.of === question ? answer : null;
+    },
+    write: (answer) => storage.set(name, new TextEncoder().encode(stringifyJson({ of: question, ...answer }))),
   };
 }
 
 /** 64-bit FNV-1a, for names. It is not cryptographic, but is too short to recover a token from. */
 function hash(text: string): string {
   let hash = 0xcbf29ce484222325n;
-  for (const byte of new TextEncoder().encode(text)) hash = BigInt.asUintN(64, (hash ^ BigInt(byte)) * 0x100000001b3n);
+  for (const byte of new TextEncoder().encode(text)) hash = ((hash ^ BigInt(byte)) * 0x100000001b3n) % 2n ** 64n;
   return hash.toString(16);
 }

@@ -3,15 +3,9 @@
 import type { Uint64 } from "../types/records.ts";
 import { backoffMs, systemClock, TimeoutError, within } from "./clock.ts";
 import { parseJson, stringifyJson } from "./json.ts";
+import { FIRST_MS, REFUSALS_MAX, SILENT_MS } from "./limits.ts";
 import { type Read, readMeta } from "./transport.ts";
-import { longPolls, type WatchOptions, type WatchSource, type WatchTarget } from "./watch.ts";
-
-/** The server sends a message about every 25 s. A stream that is silent for this long is dropped. */
-const SILENT_MS = 60_000;
-/** If the first message takes longer than this, assume that a proxy is buffering the stream. */
-const FIRST_MS = 10_000;
-/** Fall back to long polling after this many consecutive 5xx or 429 replies. */
-const REFUSALS_MAX = 3;
+import { watch, type WatchOptions, type WatchSource, type WatchTarget } from "./watch.ts";
 
 /** One message of a stream. */
 export interface Message {
@@ -30,7 +24,7 @@ export interface Message {
 export const streamsOrPolls: WatchSource = async function* streamed<T>(target: WatchTarget<T>, options: WatchOptions) {
   const { signal, sleep = systemClock.sleep, retryMs = backoffMs } = options;
   const inTime = <R>(task: (inner: AbortSignal) => Promise<R>): Promise<R> =>
-    within({ sleep }, value === undefined ? FIRST_MS : SILENT_MS, signal, task);
+    within(sleep, value ? SILENT_MS : FIRST_MS, signal, task);
   const rows = new Map<string, unknown>();
   let since = "";
   let failures = 0;
@@ -38,12 +32,12 @@ export const streamsOrPolls: WatchSource = async function* streamed<T>(target: W
   let shown: string | undefined;
   let value: T | undefined;
   let index: Uint64 = 0;
-  while (target.stream !== undefined) {
+  while (target.stream) {
     let reader: ReadableStreamDefaultReader<Uint8Array> | undefined;
     try {
       const { headers, body } = await inTime((inner) => target.stream!(since, inner));
       reader = body?.getReader();
-      if (reader === undefined || !headers.get("Content-Type")?.startsWith("text/event-stream")) break;
+      if (!reader || !headers.get("Content-Type")?.startsWith("text/event-stream")) break;
       for await (const message of messagesOf(() => inTime(() => reader!.read()))) {
         failures = refusals = 0;
         const { Event = "progress", ID, Index, Part, More, Changes = [], LastContact = 0 } = message;
@@ -59,9 +53,9 @@ export const streamsOrPolls: WatchSource = async function* streamed<T>(target: W
         if (ID) since = ID;
         if (More || Event === "compacted") continue;
         index = Index ?? index;
-        if (Event !== "progress") value = [...rows].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, row]) => row) as T;
+        if (Event !== "progress") value = [...rows.keys()].sort().map((key) => rows.get(key)) as T;
         // A comment may come before the first state.
-        if (value === undefined) continue;
+        if (!value) continue;
         const read: Read<T> = { ...readMeta(headers), knownLeader: true, lastContactMs: LastContact, index, value };
         options.onAnswer?.(read);
         if (Event === "progress") continue;
@@ -72,11 +66,10 @@ export const streamsOrPolls: WatchSource = async function* streamed<T>(target: W
       throw new Error("the stream has ended");
     } catch (error) {
       if (signal?.aborted) return;
-      if (value === undefined && error instanceof TimeoutError) break;
-      const { status = 0 } = error as { status?: number };
-      if ((status >= 400 && status < 500 && status !== 429) || (status > 0 && ++refusals === REFUSALS_MAX)) break;
-      failures += 1;
-      const pauseMs = retryMs(failures);
+      if (!value && error instanceof TimeoutError) break;
+      const { status } = error as { status?: number };
+      if (status && ((status < 500 && status !== 429) || ++refusals === REFUSALS_MAX)) break;
+      const pauseMs = retryMs(++failures);
       options.onError?.(error, pauseMs);
       await sleep(pauseMs, signal);
     } finally {
@@ -84,7 +77,7 @@ export const streamsOrPolls: WatchSource = async function* streamed<T>(target: W
       reader?.cancel().catch(() => {});
     }
   }
-  yield* longPolls(target, options);
+  yield* watch(target.read, options);
 };
 
 /** Parses the stream into messages. A keep-alive comment yields an empty message. */
@@ -92,22 +85,22 @@ export async function* messagesOf(
   read: () => Promise<ReadableStreamReadResult<Uint8Array>>,
 ): AsyncGenerator<Partial<Message>, void, undefined> {
   const decoder = new TextDecoder();
-  // Chunks of an incomplete message. A large message has many, so they are joined only once.
-  let pieces: string[] = [];
+  let text = "";
   let last = "";
   for (;;) {
     const { done, value } = await read();
     if (done) return;
     const piece = decoder.decode(value, { stream: true });
+    // A large message has many pieces. Search only the new one, so that the text is scanned once.
     const isEnd = (last + piece).includes("\n\n");
-    pieces.push(piece);
+    text += piece;
     last = piece.slice(-1) || last;
     if (!isEnd) continue;
-    const blocks = pieces.join("").split("\n\n");
-    pieces = [blocks.pop() as string];
+    const blocks = text.split("\n\n");
+    text = blocks.pop() as string;
     for (const block of blocks) {
       const data = /^data: (.*)$/m.exec(block)?.[1];
-      yield data === undefined ? {} : (parseJson(data) as Message);
+      yield data ? (parseJson(data) as Message) : {};
     }
   }
 }

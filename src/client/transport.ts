@@ -75,9 +75,9 @@ export interface Read<T> extends ReadMeta {
 export class ClientError extends Error {
   override readonly name: string = "ClientError";
   /** The HTTP status, or 0 if there was no response (see `cause`). */
-  readonly status: number;
+  declare readonly status: number;
   /** The response body. */
-  readonly body: string;
+  declare readonly body: string;
   constructor(
     status: number,
     body: string,
@@ -126,26 +126,18 @@ export class Transport {
   }
 
   /** @throws ClientError if the agent is unreachable or returns an error, or the signal's reason if aborted. */
-  async send(request: ClientRequest): Promise<Response> {
-    const { method, path, options = {}, body } = request;
+  async send({ method, path, query, options = {}, body, outcomes }: ClientRequest): Promise<Response> {
     const { base, datacenter, token } = this.identity(options);
-    const url = `${base}${path}${queryString(request.query, { ...options, datacenter })}`;
+    const url = `${base}${path}${queryString(query, options, datacenter)}`;
     const headers = new Headers(this.#defaults.headers);
     if (token) headers.set("X-Consul-Token", token);
-    const init: RequestInit & { duplex?: "half" } = { method, headers, body: body as BodyInit, signal: options.signal };
-    if (body instanceof ReadableStream) init.duplex = "half";
-    // Browsers and Workers throw if the global `fetch` is called as a method of another object.
-    const { fetch = globalThis } = this.#defaults;
-    let response: Response;
-    try {
-      response = await (typeof fetch === "function" ? fetch(url, init) : fetch.fetch(url, init));
-    } catch (error) {
-      if (options.signal?.aborted) throw error;
-      throw new ClientError(0, "", `${method[0]}${method.slice(1).toLowerCase()} "${url}": ${reason(error)}`, {
-        cause: error,
-      });
-    }
-    if (!response.ok && !request.outcomes?.includes(response.status))
+    const { signal } = options;
+    const init = { method, headers, body: body as BodyInit, signal };
+    const response = await callFetch(this.#defaults.fetch, url, init).catch((cause: unknown) => {
+      const message = `${method[0]}${method.slice(1).toLowerCase()} "${url}": ${reason(cause)}`;
+      throw signal?.aborted ? cause : new ClientError(0, "", message, { cause });
+    });
+    if (!response.ok && !outcomes?.includes(response.status))
       throw new ClientError(response.status, (await response.text()).trim());
     // Consul and version 0.1.0 ignore `at`, and answer for the present.
     if (options.at === undefined || response.headers.has("X-Proconsul-At")) return response;
@@ -158,7 +150,7 @@ export class Transport {
     const outcomes = missing === undefined ? [] : [404];
     const response = await this.send({ method: "GET", path, query, options, outcomes });
     const text = await response.text();
-    return { value: response.status === 404 ? (missing as T) : (parseJson(text) as T), ...readMeta(response.headers) };
+    return { value: (response.ok ? parseJson(text) : missing) as T, ...readMeta(response.headers) };
   }
 
   /** Sends a write with `body` as JSON. Returns the parsed reply, or undefined if it is empty. */
@@ -171,20 +163,36 @@ export class Transport {
   ): Promise<T> {
     const response = await this.send({ method, path, query, options, body: body && stringifyJson(body) });
     const text = await response.text();
-    return (text === "" ? undefined : parseJson(text)) as T;
+    return (text ? parseJson(text) : undefined) as T;
   }
 }
 
-function queryString(query: Query = {}, options: ReadOptions): string {
-  const { datacenter, consistency = "default", maxStale, cached, index, wait, filter, near, nodeMeta = {} } = options;
+/** True for bodies that can be read only once: streams (including Node's) and generators. */
+export function isStream(body: unknown): boolean {
+  return body instanceof ReadableStream || Symbol.asyncIterator in Object(body);
+}
+
+/** Calls a `fetch` function, or the `fetch` method of an object. */
+export async function callFetch(
+  fetch: TransportOptions["fetch"] = globalThis,
+  url: string,
+  init: RequestInit & { duplex?: "half" },
+): Promise<Response> {
+  if (isStream(init.body)) init.duplex = "half";
+  // Browsers and Workers throw if the global `fetch` is called as a method of another object.
+  return typeof fetch === "function" ? fetch(url, init) : fetch.fetch(url, init);
+}
+
+function queryString(query: Query = {}, options: ReadOptions, dc?: string): string {
+  const { consistency = "default", maxStale, cached, index, wait, at, filter, near, nodeMeta = {} } = options;
   const common: Query = {
-    dc: datacenter,
+    dc,
     [consistency]: consistency !== "default",
     max_stale: maxStale,
     cached,
     index,
     wait,
-    at: options.at,
+    at,
     filter,
     near,
     "node-meta": Object.entries(nodeMeta).map(([name, value]) => `${name}:${value}`),
@@ -194,12 +202,12 @@ function queryString(query: Query = {}, options: ReadOptions): string {
   for (const [name, value] of [query, common].flatMap(Object.entries<Query[string]>))
     for (const item of [value ?? false].flat())
       if (item !== false) parameters.append(name, item === true ? "" : `${item}`);
-  return parameters.size > 0 ? `?${parameters}` : "";
+  return `${parameters}` && `?${parameters}`;
 }
 
 /** Encodes a name or id as one path segment. */
 export function segment(name: string): string {
-  if (name === "." || name === "..") throw new ClientError(0, "", `"${name}" cannot be part of a path`);
+  if (/^\.\.?$/.test(name)) throw new ClientError(0, "", `"${name}" cannot be part of a path`);
   return encodeURIComponent(name);
 }
 
@@ -215,20 +223,16 @@ export function segments(key: string): string {
     .join("/");
 }
 
-/** A uint64 written in decimal. */
-function uint64(text: string | null): Uint64 {
-  return text !== null && /^\d+$/.test(text) ? (parseJson(text) as Uint64) : 0;
-}
-
 /** Parses the metadata in the response headers. */
 export function readMeta(headers: Headers): ReadMeta {
   const cache = headers.get("X-Cache");
+  const index = `${headers.get("X-Consul-Index")}`;
   return {
-    index: uint64(headers.get("X-Consul-Index")),
+    index: /^\d+$/.test(index) ? (parseJson(index) as Uint64) : 0,
     knownLeader: headers.get("X-Consul-KnownLeader") === "true",
     lastContactMs: Number(headers.get("X-Consul-LastContact")) || 0,
     contentHash: headers.get("X-Consul-ContentHash"),
-    cacheHit: cache === null ? null : cache === "HIT",
+    cacheHit: cache ? cache === "HIT" : null,
     cacheAgeSeconds: Number(headers.get("Age")) || 0,
     filteredByAcls: headers.get("X-Consul-Results-Filtered-By-ACLs") === "true",
   };

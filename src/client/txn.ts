@@ -1,7 +1,7 @@
 // Atomic transactions: https://developer.hashicorp.com/consul/api-docs/txn
 import { parseJson, stringifyJson } from "./json.ts";
-import type { WireKeyValue } from "./kv.ts";
-import { decodeEntry } from "./kv.ts";
+import type { WireKeyValue } from "./kv-entry.ts";
+import { decodeEntry } from "./kv-entry.ts";
 import type { ReadOptions, Transport } from "./transport.ts";
 import type { TxnError, TxnOperation, TxnOutcome, TxnResult } from "./types.ts";
 
@@ -18,7 +18,7 @@ export function txnCall(transport: Transport): Txn {
     const body = stringifyJson(operations.map(encodeOperation));
     const response = await transport.send({ method: "PUT", path: "txn", options, body, outcomes: [409] });
     const { Results, Errors } = parseJson(await response.text()) as WireOutcome;
-    const results = (Results ?? []).map(({ KV, ...rest }) => (KV === undefined ? rest : { KV: decodeEntry(KV) }));
+    const results = (Results ?? []).map(({ KV, ...rest }) => (KV ? { KV: decodeEntry(KV) } : rest));
     return { ok: response.ok, results, errors: Errors ?? [] };
   };
 }

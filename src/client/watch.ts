@@ -4,13 +4,8 @@ import type { Uint64 } from "../types/records.ts";
 import type { Sleep } from "./clock.ts";
 import { systemClock } from "./clock.ts";
 import { stringifyJson } from "./json.ts";
+import { HELD_MS, WATCH_RETRY_MAX_MS, WATCH_RETRY_MS } from "./limits.ts";
 import type { Read, ReadOptions } from "./transport.ts";
-
-/** Retries wait 5 s, 20 s, 45 s and so on, up to this limit. */
-const RETRY_MAX_MS = 180_000;
-const RETRY_MS = 5_000;
-/** A query that returns an unchanged index faster than this did not block. */
-const HELD_MS = 500;
 
 /** Timing and callbacks for a watch. */
 export interface WatchOptions {
@@ -40,10 +35,10 @@ export async function* watch<T>(
   options: WatchOptions = {},
 ): AsyncGenerator<Read<T>, void, undefined> {
   const { signal, wait = "2m", sleep = systemClock.sleep, now = systemClock.now, intervalMs = 0 } = options;
-  const retryAfterMs = options.retryMs ?? ((failures) => Math.min(RETRY_MS * failures ** 2, RETRY_MAX_MS));
+  const { retryMs = (failures) => Math.min(WATCH_RETRY_MS * failures ** 2, WATCH_RETRY_MAX_MS) } = options;
   let index: Uint64 | undefined;
   let hash: string | undefined;
-  let shown: string | null = null;
+  let shown: string | undefined;
   let failures = 0;
   for (;;) {
     if (signal?.aborted) return;
@@ -54,36 +49,27 @@ export async function* watch<T>(
       answer = await read({ signal, wait, index, hash });
     } catch (error) {
       if (signal?.aborted) return;
-      failures += 1;
-      index = undefined;
-      hash = undefined;
-      const retryMs = retryAfterMs(failures);
-      options.onError?.(error, retryMs);
-      await sleep(retryMs, signal);
+      index = hash = undefined;
+      const pauseMs = retryMs(++failures);
+      options.onError?.(error, pauseMs);
+      await sleep(pauseMs, signal);
       continue;
     }
     if (signal?.aborted) return;
     failures = 0;
     options.onAnswer?.(answer);
     hash = answer.contentHash ?? undefined;
-    index = hash === undefined ? nextIndex(index, answer.index) : undefined;
+    // Start over if the index went backwards.
+    index = hash || answer.index < (asked ?? 0) ? undefined : answer.index || 1;
     const text = stringifyJson(answer.value);
-    if (text !== shown) {
-      shown = text;
-      yield answer;
-    }
+    if (text !== shown) yield answer;
+    shown = text;
     const tookMs = now() - start;
     // If the endpoint does not block, poll it at intervals.
-    const isHeld = hash !== undefined || (answer.index !== 0 && (answer.index !== asked || tookMs >= HELD_MS));
-    const pauseMs = isHeld ? intervalMs - tookMs : RETRY_MS;
+    const isHeld = hash || (answer.index && (answer.index !== asked || tookMs >= HELD_MS));
+    const pauseMs = isHeld ? intervalMs - tookMs : WATCH_RETRY_MS;
     if (pauseMs > 0) await sleep(pauseMs, signal);
   }
-}
-
-/** Returns the index for the next query, or undefined to start over if the index went backwards. */
-function nextIndex(before: Uint64 | undefined, index: Uint64): Uint64 | undefined {
-  if (before !== undefined && index < before) return undefined;
-  return index > 0 ? index : 1;
 }
 
 /** The resource to watch, with the requests that a `WatchSource` can make for it. */

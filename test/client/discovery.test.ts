@@ -113,6 +113,7 @@ test("the faster of two gets more", async () => {
 
 test("requests under way count: many at once spread out", async () => {
   const it = world(named("a", "b", "c"));
+  await it.web.ready();
   it.answer = () => it.clock.sleep(1_000).then(() => new Response("ok"));
   const sent = Array.from({ length: 30 }, () => it.web.fetch("/"));
   await settle();
@@ -128,6 +129,7 @@ test("weights count", async () => {
     { id: "a", address: "a", weight: 3 },
     { id: "b", address: "b", weight: 1 },
   ]);
+  await it.web.ready();
   it.answer = () => it.clock.sleep(1_000).then(() => new Response("ok"));
   const sent = Array.from({ length: 40 }, () => it.web.fetch("/"));
   await settle();

@@ -4,6 +4,8 @@ export {};
 
 /** Language features and globals that are in Node 24 but not in Node 20. */
 const LATER: readonly [owner: object, names: readonly string[]][] = [
+  // Node 20 has this one, but the edge runtime of Next.js does not.
+  [AbortSignal, ["any"]],
   [Promise, ["withResolvers", "try"]],
   [Array, ["fromAsync"]],
   [Object, ["groupBy"]],

@@ -36,7 +36,10 @@ const statuses = ({ agent }: World): unknown[] =>
 
 test("a service registers with a TTL check, says thrice a TTL that it lives, and is gone after close", async () => {
   const it = world();
-  const registration = await it.client.register({ Name: "web", ID: "web-1", Port: 80, Tags: ["a"] }, { ttlMs: 9_000 });
+  const registration = await it.client.register(
+    { Name: "web", ID: "web-1", Port: 80, Tags: ["a"] },
+    { background: true, ttlMs: 9_000 },
+  );
   assert.equal(registration.id, "web-1");
   assert.deepEqual(JSON.parse(it.agent.asked[0]?.body ?? ""), {
     Name: "web",
@@ -60,7 +63,7 @@ test("a service registers with a TTL check, says thrice a TTL that it lives, and
 
 test("an agent that has forgotten it learns of it again", async () => {
   const it = world();
-  const registration = await it.client.register({ Name: "web" }, { ttlMs: 3_000 });
+  const registration = await it.client.register({ Name: "web" }, { background: true, ttlMs: 3_000 });
   let forgotten = true;
   it.override.answer = ({ line }) => {
     if (line.includes("/check/update/") && forgotten) {
@@ -84,7 +87,7 @@ test("beats that fail are repeated each second, told, and the error is there unt
   const errors: unknown[] = [];
   const registration = await it.client.register(
     { Name: "web" },
-    { ttlMs: 15_000, onError: (error) => errors.push(error) },
+    { background: true, ttlMs: 15_000, onError: (error) => errors.push(error) },
   );
   it.override.answer = () => ({ status: 403, body: "Permission denied" });
   for (let second = 0; second < 7; second += 1) {
@@ -102,7 +105,7 @@ test("beats that fail are repeated each second, told, and the error is there unt
 
 test("a beat without an answer is given up after the TTL", async () => {
   const it = world();
-  const registration = await it.client.register({ Name: "web" }, { ttlMs: 3_000 });
+  const registration = await it.client.register({ Name: "web" }, { background: true, ttlMs: 3_000 });
   it.override.answer = never;
   await it.clock.advance(1_000);
   await settle();
@@ -165,29 +168,29 @@ test("a service of a node of its own is written to the catalog, again with each 
 test("close of the client, its signal, and `using` end a registration too", async () => {
   const gone = (it: World): number => it.agent.lines.filter((line) => line.includes("/deregister/")).length;
   const byClient = world();
-  await byClient.client.register({ Name: "web" });
+  await byClient.client.register({ Name: "web" }, { background: true });
   await byClient.client.close();
   assert.equal(gone(byClient), 1);
   const bySignal = world();
   const controller = new AbortController();
-  await bySignal.client.register({ Name: "web" }, { signal: controller.signal });
+  await bySignal.client.register({ Name: "web" }, { background: true, signal: controller.signal });
   controller.abort();
   await settle();
   assert.deepEqual([gone(bySignal), bySignal.clock.sleeps.size], [1, 0]);
   const byScope = world();
   {
-    await using registration = await byScope.client.register({ Name: "web" });
+    await using registration = await byScope.client.register({ Name: "web" }, { background: true });
     assert.equal(registration.error, null);
   }
   assert.equal(gone(byScope), 1);
   // An unavailable agent must not block shutdown.
   const dead = world();
-  const registration = await dead.client.register({ Name: "web" });
+  const registration = await dead.client.register({ Name: "web" }, { background: true });
   dead.override.answer = () => ({ status: 500 });
   await registration.close();
   assert.equal(gone(dead), 1);
   const silent = world();
-  await silent.client.register({ Name: "web" }, { ttlMs: 9_000 });
+  await silent.client.register({ Name: "web" }, { background: true, ttlMs: 9_000 });
   silent.override.answer = never;
   const closing = silent.client.close();
   await settle();
@@ -198,6 +201,6 @@ test("close of the client, its signal, and `using` end a registration too", asyn
 test("a registration that is refused is an error at once, and nothing runs", async () => {
   const it = world();
   it.override.answer = () => ({ status: 403, body: "Permission denied" });
-  await assert.rejects(it.client.register({ Name: "web" }), ClientError);
+  await assert.rejects(it.client.register({ Name: "web" }, { background: true }), ClientError);
   assert.equal(it.clock.sleeps.size, 0);
 });

@@ -109,8 +109,8 @@ test("an age that is none, as two of a proxy's headers in one, is none at all: t
   consul.lastContactMs = "0, 0" as unknown as number;
   await web({ background: false }).ready();
   await clock.advance(6_000);
-  const { ageMs, stale } = web({ background: false }).lookup();
-  assert.deepEqual([ageMs, stale], [6_000, true]);
+  const { ageMs, stale } = web({ background: false }).lookup({ waitUntil() {} });
+  assert.deepEqual([ageMs, stale], [6_000, false]);
   await client.close();
 });
 
@@ -305,7 +305,7 @@ test("without a background: fresh is served, young is served and refreshed, old 
   await clock.advance(10_000);
   consul.instances = [{ id: "b" }];
   const young = await web(options).ready({ waitUntil });
-  assert.deepEqual([ids(young), young.stale, pending.length], [["a"], true, 1]);
+  assert.deepEqual([ids(young), young.stale, pending.length], [["a"], false, 1]);
   await Promise.all(pending);
   assert.deepEqual([ids(web(options).lookup()), consul.requests], [["b"], 2]);
   await clock.advance(61_000);
@@ -367,7 +367,7 @@ test("a new process starts from the storage while every server is gone", async (
     second.consul.gone = null;
     second.consul.instances = [{ id: "b" }];
     await second.clock.advance(60_000);
-    await until(() => second.web({ background }).lookup().source === "server" || !background);
+    await until(() => !background || second.web({ background }).lookup().source === "server");
     assert.deepEqual(ids(await second.web({ background }).ready()), ["b"]);
     await second.client.close();
   }

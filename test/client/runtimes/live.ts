@@ -66,7 +66,10 @@ export const live: [string, (base: string) => Promise<void>][] = [
       const Name = `web-${unique()}`;
       const web = consul.discover(Name, { background: true });
       assert.deepEqual((await web.ready()).value, []);
-      const registration = await consul.register({ Name, Address: hostname, Port: port }, { ttlMs: 5_000 });
+      const registration = await consul.register(
+        { Name, Address: hostname, Port: port },
+        { background: true, ttlMs: 5_000 },
+      );
       await eventually("the instance is there", () => web.lookup().value.length === 1);
       const response = await web.fetch("/up/hello", { method: "POST", body: "you" });
       assert.equal(await response.text(), "hello you");

@@ -1,0 +1,48 @@
+// The client's fixed times and limits. This file imports nothing, so bundlers replace each name with its number.
+
+/** How long a replica's blocking query waits, give or take 10%. */
+export const WAIT_MS = 60_000;
+/** A grace period for its reply, after the wait and the 1/16 jitter that Consul adds. */
+export const WAIT_GRACE_MS = 10_000;
+/** The longest that such a query can take. */
+export const WAIT_MAX_MS = 80_125;
+/** Minimum time between those queries, for values that change constantly. */
+export const INTERVAL_MS = 100;
+/** How often an unchanged answer is rewritten to storage, to keep its timestamp current. */
+export const KEEP_MS = 60_000;
+/** How often a request looks whether the refresh of another request has ended. */
+export const JOIN_MS = 5;
+/** Further feeds get no watch by default, because an agent allows 200 connections from one machine. */
+export const WATCHES_MAX = 150;
+/** Beyond this many feeds without a watch, the least recently used one is forgotten. Its replicas keep working. */
+export const FEEDS_MAX = 1_000;
+
+/** `watch` retries after 5 s, 20 s, 45 s and so on. It also polls this often if a query does not block. */
+export const WATCH_RETRY_MS = 5_000;
+/** The longest pause between those retries. */
+export const WATCH_RETRY_MAX_MS = 180_000;
+/** A query that returns an unchanged index faster than this did not block. */
+export const HELD_MS = 500;
+
+/** The server sends a message about every 25 s. A stream that is silent for this long is dropped. */
+export const SILENT_MS = 60_000;
+/** If the first message takes longer than this, assume that a proxy is buffering the stream. */
+export const FIRST_MS = 10_000;
+/** A stream gives way to long polling after this many consecutive 5xx or 429 replies. */
+export const REFUSALS_MAX = 3;
+
+/** Each call to a service earns this share of a retry. */
+export const BUDGET_SHARE = 0.2;
+/** At most this many retries accumulate. */
+export const BUDGET_MAX = 10;
+/** The pause before an instance is tried again. It doubles with each attempt. */
+export const PAUSE_MS = 50;
+
+/** The pause after a failed heartbeat or renewal of a session. */
+export const RENEW_RETRY_MS = 1_000;
+/** How long a blocking read waits for a lock. */
+export const LOCK_WAIT_MS = 15_000;
+/** The pause when a lock delay keeps us from taking a free key. */
+export const LOCK_DELAY_RETRY_MS = 5_000;
+/** How often `update` tries its check-and-set. */
+export const UPDATE_ATTEMPTS = 16;
