@@ -14,7 +14,7 @@ const MEMORY_MS = 10_000;
 
 /** The load and the health of one instance. */
 interface Load {
-  /** Estimates how long a request would wait. For an idle, unmeasured instance it is 0, so one request probes it soon. */
+  /** How long a request would wait. It is 0 for an idle, unmeasured instance, so one request probes it soon. */
   wait(): number;
   ejected(): boolean;
   /** True if it has `spillInFlight` requests in flight. */

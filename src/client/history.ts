@@ -49,7 +49,7 @@ export function historyArea(transport: Transport): HistoryArea {
   ): Promise<Read<History>> =>
     transport
       .read<History>(`history${path}`, options, { since, until, limit, recurse, kind: kinds })
-      .then(serializable);
+      .then((answer) => ({ ...answer, value: serializable(answer.value) }));
   return {
     all: (options) => read("", options),
     kv: (key, options) => read(`/kv/${segments(key)}`, options),
