@@ -1,4 +1,5 @@
 // `proconsul/node`: everything an agent needs on Node: the platform, durable stores, listeners and configuration.
+import { refuseOldNode } from "../start-failure.ts";
 import { type EmbeddedAgent, embed, type EmbedOptions } from "./embed.ts";
 import { runtime } from "./main.ts";
 
@@ -25,6 +26,8 @@ export { NodePlatform } from "./platform.ts";
 export type { NodePlatformOptions } from "./platform.ts";
 export { httpPeers, listenPeers } from "./peers.ts";
 export type { PeerHandle, PeerListener } from "./peers.ts";
+
+refuseOldNode();
 
 /** Starts an agent inside this program. @throws OperationalError that explains the problem and the fix */
 export const startAgent = (options: EmbedOptions): Promise<EmbeddedAgent> => embed(options, runtime);

@@ -6,6 +6,7 @@ import type { RunningAgent } from "../../src/index.ts";
 import type { StateStore } from "../../src/state/store.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import { whenShellEnds } from "../script-shell.ts";
+import { blameRuntime } from "../start-failure.ts";
 import { AgentInstance, type Runtime } from "./agent-instance.ts";
 import { banner } from "./banner.ts";
 import { interfaceAddresses, readConfig } from "./config-files.ts";
@@ -55,9 +56,8 @@ export async function runAgent(args: readonly string[], runtime: Runtime, backup
       );
     return await ended;
   } catch (error) {
-    console.error(
-      `==> Error starting agent: ${error instanceof OperationalError ? error.message : ((error as Error).stack ?? error)}`,
-    );
+    const why = error instanceof OperationalError ? error.message : (blameRuntime(error) ?? (error as Error).stack);
+    console.error(`==> Error starting agent: ${why ?? error}`);
     return 1;
   } finally {
     stopHandling?.();
@@ -68,19 +68,18 @@ export async function runAgent(args: readonly string[], runtime: Runtime, backup
 /** Handles signals as Consul does. Returns a function that removes the handlers. */
 function handleSignals(instance: AgentInstance, running: RunningAgent, end: (code: number) => void): () => void {
   const { log } = running.agent;
+  // Consul's code says that the node did not leave. Nobody waits for a development agent to return.
+  const didNotLeave = (): void => end(instance.config.dev ? 0 : 1);
   let ending = false;
   const stop = (signal: string, leave: boolean): void => {
     log.info("Caught", { signal });
     if (ending) {
-      end(1);
+      didNotLeave();
       return;
     }
     ending = true;
     if (!leave) {
-      running.handOver().then(
-        () => end(1),
-        () => end(1),
-      );
+      running.handOver().then(didNotLeave, didNotLeave);
       return;
     }
     log.info("Gracefully shutting down agent...");
