@@ -17,6 +17,8 @@ export interface BuiltPackage {
   /** Paths of the files in the package. */
   readonly files: readonly string[];
   readonly unpackedBytes: number;
+  /** What `npm install` wrote to standard error. */
+  readonly warnings: string;
   remove(): void;
 }
 
@@ -110,9 +112,14 @@ export async function installBuiltPackage(): Promise<BuiltPackage> {
     const own = await pack(".", packs);
     const archives = [own.archive, ...Object.values(await packDependencies(packs))];
     writeFileSync(join(dir, "package.json"), JSON.stringify({ private: true, type: "module" }));
-    await succeed(["npm", "install", "--offline", "--no-audit", "--no-fund", ...archives], dir);
+    const { code, err } = await runProgram(
+      ["npm", "install", "--offline", "--no-audit", "--no-fund", ...archives],
+      dir,
+    );
+    if (code !== 0) throw new Error(`npm install ended with ${code}\n${err}`);
     return {
       dir,
+      warnings: err,
       files: own.files.map(({ path }) => path),
       unpackedBytes: own.unpackedSize,
       remove: () => rmSync(temporary, { recursive: true, force: true }),

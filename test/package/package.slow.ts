@@ -1,6 +1,6 @@
 // Tests the installed package on each runtime: its contents, its `proconsul` command and its exports.
 import assert from "node:assert/strict";
-import { readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { fileURLToPath } from "node:url";
@@ -30,7 +30,7 @@ describe("package", () => {
 
   test("package: it has the built files and what a reader needs, and nothing else", () => {
     const expected =
-      /^(?:dist\/(?:[\w-]+\/)?[\w-]+\.(?:js|d\.ts)|(?:ARCHITECTURE|CHANGELOG|README|SECURITY)\.md|LICENSE|monitoring\/[\w/.-]+|src\/http\/openapi\.json|package\.json|systemd\/proconsul\.service)$/;
+      /^(?:dist\/(?:[\w-]+\/)?[\w-]+\.(?:js|d\.ts)|(?:ARCHITECTURE|CHANGELOG|CONTRIBUTING|README|SECURITY)\.md|[\w/]+\/DESIGN\.md|docs\/[\w/-]+\.(?:md|png)|examples\/(?!.*(?:node_modules|\/\.(?!gitignore))).+|LICENSE|monitoring\/[\w/.-]+|src\/http\/openapi\.json|package\.json|systemd\/proconsul\.service)$/;
     assert.deepEqual(
       built.files.filter((path) => !expected.test(path)),
       [],
@@ -46,6 +46,21 @@ describe("package", () => {
       assert.ok(built.files.includes(path), path);
     assert.ok(built.unpackedBytes < UNPACKED_BYTES_MAX, `${built.unpackedBytes} bytes`);
   });
+
+  test("package: the links of its README and manual lead to its own files", () => {
+    const pages = built.files.filter((path) => /^(?:docs\/.*|[A-Z]+)\.md$/.test(path));
+    const links = pages.flatMap((page) => {
+      const text = readFileSync(join(built.dir, "node_modules/proconsul", page), "utf8");
+      return [...text.matchAll(/(?:\]\(|src=")(?!https?:|#)([^)"#\s]+)/g)].map(([, link]) => join(page, "..", link));
+    });
+    assert.ok(links.length > 100);
+    assert.deepEqual(
+      links.filter((link) => !existsSync(join(built.dir, "node_modules/proconsul", link))),
+      [],
+    );
+  });
+
+  test("package: installing it prints no warning", () => assert.equal(built.warnings, ""));
 
   test("package: every lazily loaded file can be imported", async () => {
     const chunks = built.files.filter((path) => /-[A-Z\d]{8}\.js$/.test(path));
