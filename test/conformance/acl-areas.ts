@@ -10,7 +10,7 @@ export const ACL_AREAS: readonly string[] = areaNames().filter(isAclArea);
 /** The areas that neither wait nor start a process for each step. */
 export const QUICK_ACL_AREAS: readonly string[] = ["acl", "acl-login", "acl-off", "acl-policies", "acl-tokens"];
 
-/** Declares a test: exactly the steps that docs/differences.md lists differ from the recording. */
+/** Declares a test: exactly the steps that differences.md lists differ from the recording. */
 export function testAclArea(name: string, runtime: RuntimeName): void {
   test(`conformance: ${name} on ${runtime}`, async () => {
     const area = await loadArea(name);

@@ -1,5 +1,5 @@
 // Compares an agent process on each runtime with every recorded answer of a real Consul. Command lines run only on
-// Node. docs/differences.md lists and explains the deliberate differences, which may be at most 3% of the steps.
+// Node. differences.md lists and explains the deliberate differences, which may be at most 3% of the steps.
 //
 // CONFORMANCE_RUNTIMES=node,bun and CONFORMANCE_AREAS=kv,dns select a subset.
 import assert from "node:assert/strict";
@@ -64,5 +64,5 @@ test("conformance: every accepted difference is one", () => {
   const needless = listed.filter(
     (step) => !outcomes.some(({ area, id, differences }) => `${area}: ${id}` === step && differences.length > 0),
   );
-  assert.deepEqual(needless, [], "listed in docs/differences.md, but answered as recorded, or no step at all");
+  assert.deepEqual(needless, [], "listed in differences.md, but answered as recorded, or no step at all");
 });

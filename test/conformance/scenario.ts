@@ -1,5 +1,5 @@
 // Loads the conformance scenarios (the requests) and recordings (a real Consul's answers), with one file per area. The
-// recordings and docs/differences.md refer to a step by its id, such as "scenario / 3. GET /v1/kv/a".
+// recordings and differences.md refer to a step by its id, such as "scenario / 3. GET /v1/kv/a".
 import { readFileSync, readdirSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 

@@ -1,5 +1,5 @@
 // Compares a Worker with every recorded answer of a real Consul. Worker-specific differences are listed here and in
-// docs/differences.md.
+// test/conformance/differences.md.
 import assert from "node:assert/strict";
 import { before, describe, test } from "node:test";
 import { acceptedDifferences } from "../../conformance/accepted.ts";
