@@ -43,6 +43,7 @@ export function nodeCliIo(args: readonly string[], version: VersionInfo, runAgen
     spawn: spawnChild,
     serve: async (port, handle) => (await import("./cli-server.ts")).serveLocally(port, handle),
     browse,
+    ownPackage: async () => (await import("./own-package.ts")).ownPackage(),
     machine: () => ({ hostname: hostname(), interfaces: interfaceAddresses() }),
     random: (length) => crypto.getRandomValues(new Uint8Array(length)),
     now: () => performance.now(),

@@ -31,6 +31,7 @@ import { members } from "./commands/members.ts";
 import { migrateCommands } from "./commands/migrate.ts";
 import { migrateCheck } from "./commands/migrate-check.ts";
 import { monitor } from "./commands/monitor.ts";
+import { newCommands } from "./commands/new/index.ts";
 import { operatorAutopilot } from "./commands/operator-autopilot.ts";
 import { operatorPrimary } from "./commands/operator-primary.ts";
 import { operatorRaft } from "./commands/operator-raft.ts";
@@ -93,6 +94,7 @@ export const commandTable: readonly Command[] = [
   ...migrateCommands,
   migrateCheck,
   monitor,
+  ...newCommands,
   ...operatorAutopilot,
   ...operatorPrimary,
   ...operatorRaft,

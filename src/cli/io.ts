@@ -78,12 +78,18 @@ export interface CliIo {
   /** Returns the host name and interface addresses. Absent if the runtime does not expose them. */
   machine?(): MachineInfo;
 
+  /** Where this program's package can be installed from; null if there is no such package. Absent if unsupported. */
+  ownPackage?(): Promise<PackageSource | null>;
+
   /** Loads the certificates of a configuration as an agent would. @throws OperationalError if they are unusable. */
   checkCertificates?(config: AgentConfig): Promise<void>;
 
   /** Runs an agent until it stops, and returns the exit code. See `AgentOptions.backupStore`. */
   runAgent(args: readonly string[], backupStore?: StateStore): Promise<number>;
 }
+
+/** A package as npm can install it: by a git or HTTP URL, or from the bytes of a packed archive. */
+export type PackageSource = { url: string; warning?: string } | { archive: Uint8Array };
 
 /** A running HTTP server on loopback. */
 export interface LocalServer {

@@ -138,6 +138,7 @@ const OPERANDS: Record<string, readonly [min: number, max: number]> = {
   "kv put": [1, 2],
   lock: [2, Infinity],
   "migrate check": [0, 1],
+  "new worker": [1, 1],
   "operator primary move": [1, 1],
   rtt: [1, 2],
   "services deregister": [0, Infinity],

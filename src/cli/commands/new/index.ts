@@ -1,0 +1,95 @@
+// `new worker`: writes a Cloudflare Worker project that is a datacenter.
+import { utf8 } from "../../../util/bytes.ts";
+import { CliError, type Command, type Invocation, UsageError } from "../../command.ts";
+import type { PackageSource } from "../../io.ts";
+
+/** The names that Cloudflare allows for a Worker with a workers.dev address. */
+const WORKER_NAME = /^[a-z\d](?:[a-z\d-]{0,61}[a-z\d])?$/;
+const USE_PACKAGE = "Name a git URL or a packed archive of Proconsul with -package.";
+
+const newWorker: Command = {
+  name: "new worker",
+  synopsis: "Writes a Cloudflare Worker project that is a datacenter",
+  operands: "[options] DIR",
+  help: `Writes a project with a test into DIR, which must be new or empty. Run it with
+"wrangler dev", and deploy it with "wrangler deploy".
+
+The project depends on the package that runs this command: on the same commit
+if that came from git or is a clone, and otherwise on a copy in DIR/vendor.
+
+    proconsul new worker my-datacenter`,
+  flags: [
+    { name: "name", type: "string", placeholder: "name", usage: "The Worker's name. The default comes from DIR." },
+    {
+      name: "all-objects",
+      type: "bool",
+      usage: "Also bind checkers, replicas and witnesses. A Worker that was deployed from a clone needs them.",
+    },
+    {
+      name: "package",
+      type: "string",
+      placeholder: "source",
+      usage: "Depend on this git URL, archive URL or .tgz file instead.",
+    },
+  ],
+  flagsAnywhere: true,
+  async run(call) {
+    const { io, flags } = call;
+    const dir = call.operand("DIR");
+    const name = flags.string("name", nameFrom(dir));
+    if (!WORKER_NAME.test(name))
+      throw new UsageError("-name must be up to 63 lowercase letters, digits and dashes, with no dash at either end");
+    await checkEmpty(call, dir);
+    const source = await sourceOf(call);
+    const { workerProject } = await import("./worker-project.ts");
+    const files = workerProject({ name, source, hasAllObjects: flags.bool("all-objects") });
+    for (const [path, content] of files) {
+      await io.makeDir?.(`${dir}/${path}`.replace(/\/[^/]*$/, "")).catch((error: Error) => {
+        throw new CliError(`Failed to create ${dir}: ${error.message}`, { cause: error });
+      });
+      await call.writeFile(`${dir}/${path}`, typeof content === "string" ? utf8(content) : content, 0o644);
+    }
+    if ("warning" in source && source.warning !== undefined) call.warn(source.warning);
+    const place = /^[\w./][\w./-]*$/.test(dir) ? dir : `-- '${dir.replaceAll("'", "'\\''")}'`;
+    call.print(`Wrote the Worker "${name}". Next:\n\n  cd ${place}\n  npm install\n  npx wrangler dev`);
+    return 0;
+  },
+};
+
+/** The `new` commands. */
+export const newCommands: readonly Command[] = [{ name: "new", synopsis: "Writes a new project" }, newWorker];
+
+function nameFrom(dir: string): string {
+  const last = dir.split(/[/\\]/).findLast((part) => part !== "") ?? "";
+  const words = last.toLowerCase().match(/[a-z\d]+/g) ?? ["datacenter"];
+  return words.join("-").slice(0, 63).replace(/-$/, "");
+}
+
+/** A fresh repository counts as empty. */
+async function checkEmpty({ io }: Invocation, dir: string): Promise<void> {
+  let names: string[];
+  try {
+    const found = await io.stat(dir);
+    if (found?.isDirectory === false) throw new Error("it is a file");
+    names = found === null ? [] : await io.listDir(dir);
+  } catch (error) {
+    throw new CliError(`Cannot use ${dir}: ${(error as Error).message}. Name a new or empty folder.`, { cause: error });
+  }
+  const other = names.find((name) => name !== ".git");
+  if (other !== undefined) throw new CliError(`${dir} is not empty: it has ${other}. Name a new or empty folder.`);
+}
+
+/** Never a bare version: Proconsul is not on the npm registry, so that would install somebody else's package. */
+async function sourceOf(call: Invocation): Promise<PackageSource> {
+  if (call.flags.has("package")) {
+    const given = call.flags.string("package");
+    if (/^(?:git\+\w+:\/\/|git:\/\/|https?:\/\/|github:|gitlab:|bitbucket:)\S/.test(given)) return { url: given };
+    if (!/\.(?:tgz|tar\.gz)$/.test(given)) throw new UsageError(`Proconsul is not on the npm registry. ${USE_PACKAGE}`);
+    return { archive: await call.readFile(given.replace(/^file:/, ""), "the archive") };
+  }
+  const source = await call.io.ownPackage?.().catch((error: Error) => {
+    throw new CliError(`Cannot tell where this package came from: ${error.message}. ${USE_PACKAGE}`, { cause: error });
+  });
+  if (!source) throw new CliError(`This program is neither an installed package nor a clone. ${USE_PACKAGE}`);
+  return source;
+}

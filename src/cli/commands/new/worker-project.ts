@@ -1,0 +1,124 @@
+// The files that `new worker` writes.
+import type { PackageSource } from "../../io.ts";
+
+/** What differs between projects. */
+export interface WorkerProject {
+  readonly name: string;
+  readonly source: PackageSource;
+  readonly hasAllObjects: boolean;
+}
+
+/**
+ * The Durable Object classes. Cloudflare finds a Worker's data by these names and tags, so they must stay the same as
+ * in the repository's wrangler.toml.
+ */
+const OBJECTS = [
+  { binding: "DATACENTER", name: "DatacenterObject", tag: "v1" },
+  { binding: "CHECKER", name: "CheckerObject", tag: "v-checker" },
+  { binding: "REPLICA", name: "ReplicaObject", tag: "v-replica" },
+  { binding: "WITNESS", name: "WitnessObject", tag: "v-witness" },
+];
+const ARCHIVE = "vendor/proconsul.tgz";
+
+/** Returns the content of each file by its path. */
+export function workerProject({ name, source, hasAllObjects }: WorkerProject): Map<string, string | Uint8Array> {
+  const objects = hasAllObjects ? OBJECTS : OBJECTS.slice(0, 1);
+  const classes = objects.map((object) => object.name).join(", ");
+  const files = new Map<string, string | Uint8Array>([
+    ["package.json", packageJson("url" in source ? source.url : `file:${ARCHIVE}`)],
+    ["wrangler.jsonc", wranglerJson(name, objects)],
+    ["src/index.ts", `export { default, ${classes} } from "proconsul/cloudflare";\n`],
+    ["test/datacenter.test.js", TEST],
+    ["README.md", readme(name)],
+    [".gitignore", "node_modules/\n.wrangler/\n.dev.vars*\n.env*\n"],
+  ]);
+  if ("archive" in source) files.set(ARCHIVE, source.archive);
+  return files;
+}
+
+function packageJson(proconsul: string): string {
+  const described = {
+    private: true,
+    type: "module",
+    scripts: { dev: "wrangler dev", deploy: "wrangler deploy", test: "node --test" },
+    dependencies: { proconsul },
+    devDependencies: { wrangler: "^4.164.0" },
+    // npm and Bun each have a list of the install scripts that may run. Bun needs ours for a package from git.
+    allowScripts: { esbuild: true, workerd: true },
+    trustedDependencies: ["esbuild", "proconsul", "workerd"],
+  };
+  return `${JSON.stringify(described, null, 2)}\n`;
+}
+
+const wranglerJson = (name: string, objects: typeof OBJECTS): string => `{
+  "$schema": "node_modules/wrangler/config-schema.json",
+  // The data belongs to this name. Under another one, the Worker starts empty.
+  "name": "${name}",
+  "main": "src/index.ts",
+  "minify": true,
+  "compatibility_date": "2026-04-01",
+  "compatibility_flags": [
+    "global_fetch_strictly_public", // Health checks may call other Workers of the same account.
+    "enable_request_signal" // A watch ends when its client disconnects.
+  ],
+  // Keeps the log. Cloudflare's own line for each request is left out, because a URL may hold a token.
+  "observability": { "enabled": true, "logs": { "invocation_logs": false } },
+  "vars": {
+    // "CONFIG": "acl { enabled = true }",
+    "DATACENTERS": "dc1"
+  },
+  "durable_objects": {
+    "bindings": [
+${objects.map((object) => `      { "name": "${object.binding}", "class_name": "${object.name}" }`).join(",\n")}
+    ]
+  },
+  "migrations": [
+${objects.map((object) => `    { "tag": "${object.tag}", "new_sqlite_classes": ["${object.name}"] }`).join(",\n")}
+  ]
+}
+`;
+
+const TEST = `import assert from "node:assert/strict";
+import { test } from "node:test";
+import { createClient } from "proconsul/client";
+import { createTestHarness } from "wrangler";
+
+test("the datacenter keeps a key, and refuses a client without the secret", async (t) => {
+  const token = crypto.randomUUID();
+  const server = createTestHarness({
+    workers: [{ configPath: "wrangler.jsonc", secrets: { PROCONSUL_TOKEN: token } }],
+  });
+  t.after(() => server.close());
+  const address = (await server.listen()).url.href;
+
+  const { kv } = createClient({ address, token });
+  await kv.put("app/color", "blue");
+  assert.equal(new TextDecoder().decode((await kv.get("app/color")).value.Value), "blue");
+  await assert.rejects(createClient({ address }).kv.put("app/color", "red"), { status: 403 });
+});
+`;
+
+const readme = (name: string): string => `# ${name}
+
+A Proconsul datacenter on Cloudflare Workers. Wrangler needs Node 22 or later.
+
+\`\`\`sh
+npm install
+npm test
+npx wrangler dev      # the API and the web page, at http://localhost:8787
+\`\`\`
+
+## Deploy
+
+\`\`\`sh
+npx wrangler deploy
+npx wrangler secret put PROCONSUL_TOKEN      # a long random text: openssl rand -hex 32
+\`\`\`
+
+The API answers 403 until the secret is set. Clients send it as their Consul token.
+
+## Upgrade
+
+Run \`npm install\` with the git URL or the archive of the newer version, then deploy. The data stays. Do not install
+\`proconsul\` by its name alone: it is not on the npm registry.
+`;

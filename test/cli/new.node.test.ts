@@ -1,0 +1,128 @@
+// Tests `new worker` on real folders, and how it finds its own package. test/package runs the projects that it writes.
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { after, test } from "node:test";
+import { unstable_readConfig as readConfig } from "wrangler";
+import { nodeCliIo } from "../../runtimes/node/cli-io.ts";
+import { ownPackage } from "../../runtimes/node/own-package.ts";
+import type { PackageSource } from "../../src/cli/io.ts";
+import { runCli } from "../../src/cli/run.ts";
+import "../support/environment.ts";
+import { temporaryDir } from "../support/eventually.ts";
+
+const folder = temporaryDir();
+after(() => folder.remove());
+const at = (...path: string[]): string => join(folder.path, ...path);
+const read = (...path: string[]): string => readFileSync(at(...path), "utf8");
+const dependencyOf = (dir: string): string => JSON.parse(read(dir, "package.json")).dependencies.proconsul;
+const URL_OF_GIT = "git+https://git.example/proconsul.git#0123abc";
+const DESCRIBED = '{ "name": "proconsul" }';
+const io = nodeCliIo([], { version: "1.0.0", revision: "", buildDate: "" }, () => Promise.resolve(1));
+
+function write(files: Record<string, string>): void {
+  for (const [path, text] of Object.entries(files)) {
+    mkdirSync(dirname(at(path)), { recursive: true });
+    writeFileSync(at(path), text);
+  }
+}
+
+async function newWorker(args: string[], source: PackageSource | null = { url: URL_OF_GIT }) {
+  let said = "";
+  const say = (text: unknown): void => void (said += String(text));
+  const code = await runCli({
+    ...io,
+    args: ["new", "worker", ...args],
+    stdout: say,
+    stderr: say,
+    ownPackage: () => Promise.resolve(source),
+  });
+  return { code, said };
+}
+
+test("new worker: the name comes from the folder, which may be a fresh repository", async () => {
+  write({ "My Edge_DC!/.git/HEAD": "" });
+  const { code, said } = await newWorker([at("My Edge_DC!/")]);
+  assert.equal(code, 0, said);
+  assert.match(said, /cd -- '.*My Edge_DC!\/'\n/);
+  assert.match(read("My Edge_DC!/wrangler.jsonc"), /"name": "my-edge-dc"/);
+  assert.equal(dependencyOf("My Edge_DC!"), URL_OF_GIT);
+});
+
+test("new worker: -package takes a URL or an archive, which is copied", async () => {
+  write({ "given.tgz": "bytes" });
+  await newWorker([at("by-url"), "-package", "github:acme/proconsul#v1"], null);
+  assert.equal(dependencyOf("by-url"), "github:acme/proconsul#v1");
+  await newWorker(["-package", at("given.tgz"), at("deep/by-archive")], null);
+  assert.equal(read("deep/by-archive", dependencyOf("deep/by-archive").replace("file:", "")), "bytes");
+});
+
+test("new worker: -all-objects has the classes and migrations under which a clone's Worker keeps its data", async () => {
+  await newWorker([at("all"), "-all-objects"]);
+  const configOf = (config: string): unknown[] => {
+    const { durable_objects: objects, migrations, observability } = readConfig({ config });
+    assert.deepEqual([observability?.enabled, observability?.logs?.invocation_logs], [true, false]);
+    return structuredClone([objects, migrations]);
+  };
+  assert.deepEqual(configOf(at("all/wrangler.jsonc")), configOf(join(import.meta.dirname, "../../wrangler.toml")));
+});
+
+test("new worker: wrong input is refused before anything is written", async () => {
+  write({ "used/notes.txt": "mine" });
+  const rows: [string[], RegExp][] = [
+    [[at("used")], /used is not empty: it has notes.txt. Name a new or empty folder/],
+    [[at("used/notes.txt")], /it is a file. Name a new or empty folder/],
+    [[at("used/notes.txt/below")], /not a directory/i],
+    [[at("none"), "-name", 'a"b'], /-name must be/],
+    [[at("none"), "-package", "^0.2.0"], /not on the npm registry/],
+    [[at("none"), "-package", at("missing.tgz")], /Failed to read the archive/],
+    [[at("none")], /neither an installed package nor a clone. Name a git URL/],
+    [[""], /Missing DIR/],
+  ];
+  for (const [args, message] of rows) {
+    const { code, said } = await newWorker(args, args[0]?.includes("below") ? { url: URL_OF_GIT } : null);
+    assert.match(said, message);
+    assert.equal(code, 1);
+  }
+  assert.deepEqual([readdirSync(at("used")), existsSync(at("none"))], [["notes.txt"], false]);
+});
+
+test("own package: an install by npm or Bun gives its URL, without a password", async () => {
+  const resolved = URL_OF_GIT.replace("//", "//user:password@");
+  write({
+    "npm/node_modules/proconsul/package.json": DESCRIBED,
+    "npm/node_modules/.package-lock.json": JSON.stringify({ packages: { "node_modules/proconsul": { resolved } } }),
+    "bun/node_modules/proconsul/package.json": DESCRIBED,
+    "bun/bun.lock": `{ "packages": { "proconsul": ["proconsul@${resolved}", {}], } }`,
+  });
+  for (const manager of ["npm", "bun"])
+    assert.deepEqual(await ownPackage(at(manager, "node_modules/proconsul/dist/cli.js")), { url: URL_OF_GIT });
+});
+
+test("own package: a clone gives its commit, at the origin if that has it", async () => {
+  write({ "clone/package.json": DESCRIBED });
+  const git = (...words: string[]): string =>
+    execFileSync("git", ["-c", "user.name=test", "-c", "user.email=test@localhost", ...words], {
+      cwd: at("clone"),
+      encoding: "utf8",
+    }).trim();
+  git("init", "-q");
+  git("add", ".");
+  git("commit", "-qm", "all");
+  git("remote", "add", "origin", "git@git.example:acme/proconsul.git");
+  const commit = git("rev-parse", "HEAD");
+  const source = async () => (await ownPackage(at("clone/runtimes/cli.ts"))) as { url: string; warning?: string };
+  const local = await source();
+  assert.equal(local.url, `git+file://${at("clone")}#${commit}`);
+  assert.match(local.warning ?? "", /only this machine has\.$/);
+  git("update-ref", "refs/remotes/origin/main", commit);
+  assert.deepEqual(await source(), { url: `git+ssh://git@git.example:acme/proconsul.git#${commit}` });
+  write({ "clone/package.json": `${DESCRIBED}\n` });
+  assert.match((await source()).warning ?? "", /changes that are not committed/);
+});
+
+test("own package: a program inside another project has none", async () => {
+  write({ "other/package.json": '{ "name": "other" }', "other/dist/cloudflare.js": "" });
+  assert.equal(await ownPackage(at("other/dist/cli.js")), null);
+});
