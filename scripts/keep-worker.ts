@@ -1,6 +1,6 @@
 // Builds a released version's Worker from git into one compressed file, for tests on Cloudflare's local runtime:
 //
-//   node scripts/keep-worker.ts 6d2ec94 test/release/0.1.0.worker.json.br
+//   node scripts/keep-worker.ts 95ee2ee1 test/release/0.2.0.worker.json.br
 //
 // The file holds the modules by name, as wrangler would deploy them. It must never change after the release.
 import { mkdirSync, readdirSync, readFileSync } from "node:fs";
@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { keep } from "./released-sources.ts";
 
-await keep(["src", "runtimes", "scripts", "package.json", "tsconfig.json"], async (dir) => {
+await keep(["page", "src", "runtimes", "scripts", "package.json", "tsconfig.json"], async (dir) => {
   const out = join(dir, "out");
   mkdirSync(out);
   // Use that version's own build script.

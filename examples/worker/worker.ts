@@ -1,41 +1,37 @@
-// A Cloudflare Worker that forwards each request to a healthy instance of "web". Nothing runs between requests, so
-// requests refresh the instance list in the background.
-//
-// A deployed Worker cannot fetch from IP addresses, so instances need DNS names. Register the name as the service's
-// address or, if other clients need an IP address there, as a tagged address:
-// "TaggedAddresses": { "wan": { "Address": "web.example.com", "Port": 443 } }
-import { type Client, createClient, NoInstanceError } from "proconsul/client";
+// An app on Workers. It reaches its datacenter over the service binding CONSUL.
+import { env, waitUntil } from "cloudflare:workers";
+import { createClient, json, NoInstanceError } from "proconsul/client";
 
-interface Env {
-  /** The datacenter's URL, such as "https://consul.example.com". */
-  CONSUL_HTTP_ADDR: string;
-  /** A secret: `wrangler secret put CONSUL_HTTP_TOKEN`. */
-  CONSUL_HTTP_TOKEN?: string;
-  /** The service to call. Default: "web". */
-  SERVICE?: string;
-}
-interface Context {
-  waitUntil(promise: Promise<unknown>): void;
-}
-
-// All requests in this isolate share one client, and therefore its cache.
-let consul: Client | undefined;
+// All requests share this client and its cache. `waitUntil` lets it refresh the cache after a reply.
+const consul = createClient({ fetch: env.CONSUL, token: env.CONSUL_TOKEN, waitUntil });
 
 export default {
-  async fetch(request: Request, env: Env, context: Context): Promise<Response> {
-    consul ??= createClient({ address: env.CONSUL_HTTP_ADDR, token: env.CONSUL_HTTP_TOKEN });
-    const service = consul.discover(env.SERVICE ?? "web", { addressTag: "wan" });
+  async fetch(request: Request): Promise<Response> {
     const { pathname, search } = new URL(request.url);
+
+    if (pathname === "/register") {
+      // The datacenter checks the URL from now on. Once is enough.
+      await consul.registerUrl("api", env.API_URL, { checkPath: "/health" });
+      return new Response("registered\n");
+    }
+
+    if (pathname === "/checkout") {
+      const { value } = await consul.kv.follow("flags/new-checkout", json()).ready();
+      return new Response(value === true ? "new checkout\n" : "old checkout\n");
+    }
+
+    if (pathname === "/report") {
+      await using lock = await consul.lock("locks/report", { tryForMs: 1000 });
+      if (lock === null) return new Response("somebody else is making the report\n", { status: 409 });
+      const count = await consul.kv.entry("reports", json<number>()).update((before) => (before ?? 0) + 1);
+      return new Response(`made report ${count}\n`);
+    }
+
     try {
-      return await service.fetch(pathname + search, {
-        method: request.method,
-        headers: request.headers,
-        body: request.body,
-        waitUntil: (promise) => context.waitUntil(promise),
-      });
+      const { method, headers, body } = request;
+      return await consul.discover("api").fetch(pathname + search, { method, headers, body });
     } catch (error) {
-      const status = error instanceof NoInstanceError ? 503 : 502;
-      return new Response(`${String(error)}\n`, { status });
+      return new Response(`${String(error)}\n`, { status: error instanceof NoInstanceError ? 503 : 502 });
     }
   },
 };

@@ -22,7 +22,9 @@ async function bundle(path: string): Promise<string> {
     bundle: true,
     format: "esm",
     platform: "neutral",
-    external: ["node:*"],
+    external: ["node:*", "cloudflare:*"],
+    // Like Wrangler, leave no `using` for workerd.
+    target: "es2024",
     alias: { "proconsul/client": join(root, "src/client/index.ts") },
     write: false,
   });
@@ -69,36 +71,44 @@ describe("examples", () => {
     for (const [path = ""] of page.matchAll(/examples\/[\w./-]+/g)) assert.ok(existsSync(join(root, path)), path);
   });
 
-  test("examples: the Worker finds the service and calls it, and says when there is none", async () => {
-    const registration = await register("web");
-    const worker = new Miniflare({
-      modules: true,
-      script: await bundle("worker/worker.ts"),
-      compatibilityDate: "2026-04-01",
-      compatibilityFlags: ["global_fetch_strictly_public"],
-      cf: false,
-      bindings: { CONSUL_HTTP_ADDR: agent.base },
-    });
-    const down = new Miniflare({
-      modules: true,
-      script: await bundle("worker/worker.ts"),
-      compatibilityDate: "2026-04-01",
-      compatibilityFlags: ["global_fetch_strictly_public"],
-      cf: false,
-      bindings: { CONSUL_HTTP_ADDR: agent.base, SERVICE: "none" },
-    });
-    try {
-      const get = await worker.dispatchFetch("http://worker/a?b=1");
-      assert.deepEqual([get.status, await get.text()], [200, "GET /a?b=1 "]);
-      const post = await worker.dispatchFetch("http://worker/a", { method: "POST", body: "text" });
-      assert.deepEqual([post.status, await post.text()], [200, "POST /a text"]);
-      const none = await down.dispatchFetch("http://worker/");
-      assert.deepEqual([none.status, await none.text()], [503, "NoInstanceError: no instance of none is known\n"]);
-      await registration.close();
-    } finally {
-      await worker.dispose();
-      await down.dispose();
-    }
+  test("examples: the Worker is the manual's", () => {
+    const page = readFileSync(join(root, "docs/workers-app.md"), "utf8");
+    for (const name of ["worker.ts", "wrangler.jsonc"])
+      assert.ok(page.includes(`\n${readFileSync(join(root, "examples/worker", name), "utf8")}\`\`\``), name);
+  });
+
+  test("examples: the Worker finds the service and calls it, and says when there is none", async (t) => {
+    const script = await bundle("worker/worker.ts");
+    const url = `http://127.0.0.1:${(service.address() as AddressInfo).port}/v2`;
+    const start = (): Miniflare => {
+      const started = new Miniflare({
+        modules: true,
+        script,
+        compatibilityDate: "2026-04-01",
+        compatibilityFlags: ["global_fetch_strictly_public"],
+        cf: false,
+        bindings: { API_URL: url },
+        serviceBindings: { CONSUL: { external: { address: new URL(agent.base).host, http: {} } } },
+      });
+      t.after(() => started.dispose());
+      return started;
+    };
+    const first = start();
+    const none = await first.dispatchFetch("http://worker/");
+    assert.deepEqual([none.status, await none.text()], [503, "NoInstanceError: no instance of api is known\n"]);
+    assert.equal(await (await first.dispatchFetch("http://worker/register")).text(), "registered\n");
+    const consul = createClient({ address: agent.base });
+    const [entry] = (await consul.health.service("api")).value;
+    // Its first check may be ten seconds away, so register it again with a quicker one.
+    await consul.registerUrl("api", url, { ID: entry?.Service.ID ?? assert.fail(), Check: { Interval: "1s" } });
+    const isPassing = async () => (await consul.health.service("api", { passing: true })).value.length > 0;
+    await eventually("its check passes", isPassing);
+    // The first one still knows of no instance.
+    const worker = start();
+    const get = await worker.dispatchFetch("http://worker/a?b=1");
+    assert.deepEqual([get.status, await get.text()], [200, "GET /v2/a?b=1 "]);
+    const post = await worker.dispatchFetch("http://worker/a", { method: "POST", body: "text" });
+    assert.deepEqual([post.status, await post.text()], [200, "POST /v2/a text"]);
   });
 
   test("examples: the feature flag follows its key, and keeps what it knows", async () => {

@@ -3,7 +3,6 @@
 import assert from "node:assert/strict";
 import { spawn, spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
-import { connect } from "node:net";
 import { tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
 import { test } from "node:test";
@@ -33,15 +32,15 @@ test(
 );
 
 test(
-  "manual: a datacenter on Cloudflare and an app at the edge, run here and used as the page says",
+  "manual: a datacenter on Cloudflare, run from a clone and used as the page says",
   { skip: missing.length > 0 && `not on this machine: ${missing.join(", ")}`, timeout: 180_000 },
   async () => {
     const page = section("docs/operating/cloudflare.md", "Run it locally");
     const programs = (/^```sh\n([\s\S]*?)^```$/m.exec(page)?.[1] ?? "").trim().split("\n");
-    assert.equal(programs.length, 3);
+    assert.equal(programs.length, 1);
     assert.match(programs[0] as string, /^npm ci && npm run dev:worker /);
     const lines = tour(page);
-    assert.equal(lines.length, 6);
+    assert.equal(lines.length, 5);
     const written = [...new Set(page.match(/\b8\d{3}\b/g))];
     const free = await freePorts(written.length);
     const ports = new Map(written.map((port, at) => [port, free[at] as number]));
@@ -83,9 +82,6 @@ test(
         );
       const leads = (status: number, text: string): boolean => status === 200 && text !== '""';
       await eventually("the datacenter answers", () => answers(portOf("8787"), "/v1/status/leader", leads), 60_000);
-      await eventually("the service answers", () => answers(portOf("8790"), "/", (status) => status === 200), 60_000);
-      // Do not query before the service exists, or the empty result would be cached for a few seconds.
-      await eventually("the app listens", () => listens(portOf("8788")), 60_000);
       const printed = await type(
         lines.map(({ command }) => withOther(command, ports)),
         `http://127.0.0.1:${portOf("8787")}`,
@@ -103,12 +99,6 @@ test(
     }
   },
 );
-
-const listens = (port: number): Promise<boolean> =>
-  new Promise((resolve) => {
-    const socket = connect(port, "127.0.0.1", () => resolve(true)).once("error", () => resolve(false));
-    socket.once("connect", () => socket.destroy());
-  });
 
 /** What differs from one run to the next: ids, who leads, how far the log is, and the order of the rows. */
 const anyRun = (text: string): string =>

@@ -1,10 +1,10 @@
-// The Worker of version 0.1.0 as it was released (commit 6d2ec94): scripts/keep-worker.ts made the file.
+// The Workers of 0.1.0 (commit 6d2ec94) and 0.2.0 (95ee2ee1) as they were released. scripts/keep-worker.ts made the files.
 import { readFileSync } from "node:fs";
 import { brotliDecompressSync } from "node:zlib";
 import type { WorkerCode } from "../runtimes/cloudflare/local-worker.ts";
 
-/** Its modules by their names. */
-export function releasedWorker(): WorkerCode {
-  const file = readFileSync(new URL("0.1.0.worker.json.br", import.meta.url));
+/** A version's modules by their names. */
+export function releasedWorker(version: string = "0.1.0"): WorkerCode {
+  const file = readFileSync(new URL(`${version}.worker.json.br`, import.meta.url));
   return JSON.parse(brotliDecompressSync(file).toString()) as WorkerCode;
 }

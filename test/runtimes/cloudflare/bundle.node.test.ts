@@ -50,10 +50,10 @@ test("the Worker's modules: none makes an error while it is loaded, for whose pl
 });
 
 test("what is deployed reaches other Workers of its account, and may ask past Cloudflare's cache", () => {
-  for (const path of ["wrangler.toml", "examples/worker/wrangler.toml"]) {
+  for (const path of ["wrangler.toml", "examples/worker/wrangler.jsonc"]) {
     const written = readFileSync(join(root, path), "utf8");
-    assert.match(written, /^compatibility_flags = \[[^\]]*"global_fetch_strictly_public"/m, path);
-    const date = /^compatibility_date = "(.*)"$/m.exec(written)?.[1] ?? "";
+    assert.match(written, /^ *"?compatibility_flags(?: =|":) \[[^\]]*"global_fetch_strictly_public"/m, path);
+    const date = /^ *"?compatibility_date(?: =|":) "(.*)",?$/m.exec(written)?.[1] ?? "";
     assert.ok(date >= "2024-11-11", `${path}: ${date} has no way past the cache`);
   }
 });
