@@ -8,6 +8,8 @@ const CACHED_MAX = 4096;
 const CACHED_BYTES_MAX = 4096;
 /** A scan reads this many rows at a time, so that its caller can await between entries. */
 const PAGE_ROWS = 32;
+/** A page of large rows ends early, once it has this size. */
+const PAGE_BYTES = 1024 * 1024;
 
 /** An ordered map whose rows are in a stored table. */
 export class StoredMap<V> implements OrderedMap<V> {
@@ -53,18 +55,23 @@ export class StoredMap<V> implements OrderedMap<V> {
     let at = from;
     let isAfter = false;
     for (;;) {
-      const page = this.page(at, to, isAfter);
+      const { page, isLast } = this.page(at, to, isAfter);
       yield* page;
-      const last = page.at(-1);
-      if (last === undefined || page.length < PAGE_ROWS) return;
-      [at] = last;
+      if (isLast) return;
+      [at] = page.at(-1) as [string, V];
       isAfter = true;
     }
   }
 
-  /** One page of entries, starting at or after `from`. */
-  page(from: string | null, to: string | null, isAfter: boolean): [string, V][] {
-    return Array.from(this.#table.rows(from, to, isAfter, PAGE_ROWS), ([key, bytes]) => [key, this.#read(key, bytes)]);
+  /** One page of entries, starting at or after `from`. A scan would churn the cache, so they are not cached. */
+  page(from: string | null, to: string | null, isAfter: boolean): { page: [string, V][]; isLast: boolean } {
+    const page: [string, V][] = [];
+    let size = 0;
+    for (const [key, bytes] of this.#table.rows(from, to, isAfter, PAGE_ROWS)) {
+      page.push([key, this.#cache.get(key)?.value ?? (this.#storage.decode(bytes) as V)]);
+      if ((size += bytes.length) >= PAGE_BYTES) return { page, isLast: false };
+    }
+    return { page, isLast: page.length < PAGE_ROWS };
   }
 
   visit(from: string | null, to: string | null, visit: (value: V, key: string) => boolean | void): void {
@@ -84,11 +91,12 @@ export class StoredMap<V> implements OrderedMap<V> {
   }
 
   set(key: string, value: V): V | undefined {
-    const before = this.get(key);
+    const { isLoading = false } = this.#storage;
+    const before = isLoading ? undefined : this.get(key);
     this.#saveInViews(key, before);
     const bytes = this.#storage.encode(value);
     this.#table.set(key, bytes, this.#weigh === undefined ? 0 : this.#weigh(value));
-    this.#keep(key, value, bytes.length);
+    if (!isLoading) this.#keep(key, value, bytes.length);
     return before;
   }
 
@@ -168,8 +176,7 @@ class StoredView<V> implements OrderedMapSnapshot<V> {
     let at = from;
     let isAfter = false;
     for (;;) {
-      const page = this.#map.page(at, to, isAfter);
-      const isLast = page.length < PAGE_ROWS;
+      const { page, isLast } = this.#map.page(at, to, isAfter);
       const end = isLast ? to : (page.at(-1) as [string, V])[0];
       const entries = page.filter(([key]) => !this.#before.has(key));
       for (const [key, value] of this.#before) {

@@ -35,6 +35,16 @@ export interface TableStorage {
   table(name: string): StoredTable;
   /** Runs `run` atomically. If it throws, nothing is written. */
   transaction<T>(run: () => T): T;
+  /** Starts a second, empty set of tables. There is one at a time, and a restart discards it. */
+  stage(): StagedTables;
+}
+
+/** Tables that are filled while those in use stay as they are. */
+export interface StagedTables extends Pick<TableStorage, "table"> {
+  /** Replaces the tables of these names with the staged ones, atomically. */
+  commit(names: readonly string[]): void;
+  /** Deletes the staged rows. It does nothing after `commit`. */
+  discard(): void;
 }
 
 /** The names of all stored tables that a store uses. */
@@ -46,7 +56,9 @@ export const STATE_TABLES: readonly string[] = [
 
 /** The storage of a store, with the encoding of its rows. */
 export interface StateStorage {
-  readonly tables: TableStorage;
+  readonly tables: Pick<TableStorage, "table">;
+  /** True while empty tables are filled from a snapshot. Nothing is then looked up or cached. */
+  readonly isLoading?: boolean;
   encode(value: unknown): Uint8Array;
   decode(bytes: Uint8Array): unknown;
 }

@@ -16,14 +16,36 @@ const FORMAT = "format";
 
 const META = "CREATE TABLE IF NOT EXISTS meta (k TEXT PRIMARY KEY, v) WITHOUT ROWID";
 
+/** The two SQL tables that hold a set of stored tables. */
+export interface Shelf {
+  /** One row per record, keyed by table. The weight precedes the value, so it can be read on its own. */
+  readonly rows: string;
+  /** The values above `INLINE_BYTES_MAX`. Their row in `rows` has the length in place of the value. */
+  readonly large: string;
+}
+
+/** The tables in use. */
+export const LIVE: Shelf = { rows: "state", large: "state_large" };
+
+/**
+ * To compare a key in a WITHOUT ROWID table, SQLite reads the whole row, so one large value slows the lookups of its
+ * neighbours (https://sqlite.org/withoutrowid.html). Other tables need an index, whose rows are billed too.
+ */
+export const INLINE_BYTES_MAX: number = 8 * 1024;
+
+/** Creates the SQL tables of a shelf, if they are missing. */
+export function createShelf(sql: SqlStorage, { rows, large }: Shelf): void {
+  sql.exec(`CREATE TABLE IF NOT EXISTS ${rows} (t TEXT, k BLOB, w INTEGER, v BLOB, PRIMARY KEY (t, k)) WITHOUT ROWID`);
+  sql.exec(`CREATE TABLE IF NOT EXISTS ${large} (t TEXT, k BLOB, v BLOB, PRIMARY KEY (t, k))`);
+}
+
 const TABLES: readonly string[] = [
   // Only the first part of an entry has a term and a kind.
   "CREATE TABLE IF NOT EXISTS raft_log " +
     "(at INTEGER, part INTEGER, term INTEGER, kind TEXT, data BLOB, PRIMARY KEY (at, part)) WITHOUT ROWID",
-  // The store: one row per record, keyed by table. The weight precedes the value, so it can be read on its own.
-  "CREATE TABLE IF NOT EXISTS state (t TEXT, k BLOB, w INTEGER, v BLOB, PRIMARY KEY (t, k)) WITHOUT ROWID",
-  "CREATE TABLE IF NOT EXISTS blob (name TEXT PRIMARY KEY, data BLOB, parts INTEGER) WITHOUT ROWID",
-  "CREATE TABLE IF NOT EXISTS blob_part (id INTEGER, part INTEGER, data BLOB, PRIMARY KEY (id, part)) WITHOUT ROWID",
+  // Versions 0.1.0 and 0.2.0 created these two WITHOUT ROWID. The same statements work on both kinds.
+  "CREATE TABLE IF NOT EXISTS blob (name TEXT PRIMARY KEY, data BLOB, parts INTEGER)",
+  "CREATE TABLE IF NOT EXISTS blob_part (id INTEGER, part INTEGER, data BLOB, PRIMARY KEY (id, part))",
 ];
 
 /** @throws OperationalError, without changing anything, if a newer version wrote the tables. */
@@ -43,6 +65,7 @@ function createMeta(sql: SqlStorage): void {
 export function createTables(sql: SqlStorage): void {
   createMeta(sql);
   for (const table of TABLES) sql.exec(table);
+  createShelf(sql, LIVE);
 }
 
 /** Creates a checker's tables: its tasks, each check's saved state, and whether that has been reported. */
@@ -57,7 +80,8 @@ export function createCheckerTables(sql: SqlStorage): void {
 /** Empties the tables created by `createTables`. */
 export function forgetAll(storage: Pick<ObjectStorage, "sql" | "transactionSync">): void {
   storage.transactionSync(() => {
-    for (const table of ["meta", "raft_log", "state", "blob", "blob_part"]) storage.sql.exec(`DELETE FROM ${table}`);
+    for (const table of ["meta", "raft_log", LIVE.rows, LIVE.large, "blob", "blob_part"])
+      storage.sql.exec(`DELETE FROM ${table}`);
   });
 }
 

@@ -1,55 +1,126 @@
 // The store's tables in an object's SQLite. They share one SQL table, to keep wake-ups cheap. Keys are bytes that sort
 // like UTF-16 code units. An oversized record continues in another row. It cannot be refused, because other datacenters
 // may accept such values, and a log entry that cannot be applied would make every start fail.
-import type { StoredTable, TableStorage } from "../../../src/state/stored-tables.ts";
+import type { StagedTables, StoredTable, TableStorage } from "../../../src/state/stored-tables.ts";
 import { concat, utf8 } from "../../../src/util/bytes.ts";
 import type { ObjectStorage, SqlStorage, SqlValue } from "../object-state.ts";
-import { bytesOf, first, PART_BYTES } from "./schema.ts";
+import { prepareDowngrade } from "./downgrade.ts";
+import { bytesOf, first, INLINE_BYTES_MAX, LIVE, PART_BYTES, type Shelf } from "./schema.ts";
+import { beginStaging, commitStaged, discardStaged, STAGED } from "./staging.ts";
 
 /** All tables of one object. */
 export class SqlTables implements TableStorage {
   readonly #storage: Pick<ObjectStorage, "sql" | "transactionSync">;
-  readonly #tables = new Map<string, SqlTable>();
+  readonly #live: OpenShelf;
 
+  /** Deletes the staged rows that an earlier instance left. */
   constructor(storage: Pick<ObjectStorage, "sql" | "transactionSync">) {
     this.#storage = storage;
+    this.#live = new OpenShelf(storage.sql, LIVE);
+    discardStaged(storage.sql);
   }
 
   table(name: string): StoredTable {
-    let table = this.#tables.get(name);
-    if (table === undefined) this.#tables.set(name, (table = new SqlTable(this.#storage.sql, name)));
-    return table;
+    return this.#live.table(name);
   }
 
   transaction<T>(run: () => T): T {
     return this.#storage.transactionSync(run);
   }
+
+  stage(): StagedTables {
+    const { sql } = this.#storage;
+    beginStaging(sql);
+    const staged = new OpenShelf(sql, STAGED);
+    return {
+      table: (name) => staged.table(name),
+      commit: (names) => {
+        this.transaction(() => commitStaged(sql, names));
+        this.#live.forget();
+      },
+      discard: () => discardStaged(sql),
+    };
+  }
+}
+
+/** The tables on one shelf, and what is known about them without a query. */
+class OpenShelf {
+  readonly sql: SqlStorage;
+  readonly names: Shelf;
+  /** False if there is no large value, which saves each write a statement. Null until first needed. */
+  #mayHaveLarge: boolean | null = null;
+  readonly #tables = new Map<string, SqlTable>();
+
+  constructor(sql: SqlStorage, names: Shelf) {
+    this.sql = sql;
+    this.names = names;
+  }
+
+  table(name: string): SqlTable {
+    let table = this.#tables.get(name);
+    if (table === undefined) this.#tables.set(name, (table = new SqlTable(this, name)));
+    return table;
+  }
+
+  /** The rows have been replaced. */
+  forget(): void {
+    this.#mayHaveLarge = null;
+    for (const table of this.#tables.values()) table.forget();
+  }
+
+  getLarge(table: string, key: Uint8Array): SqlValue | undefined {
+    return first(this.sql, `SELECT v FROM ${this.names.large} WHERE t = ? AND k = ?`, table, key)?.[0];
+  }
+
+  setLarge(table: string, key: Uint8Array, value: Uint8Array): void {
+    this.#mayHaveLarge = true;
+    if (this.names === LIVE) prepareDowngrade(this.sql);
+    this.sql.exec(
+      `INSERT INTO ${this.names.large} (t, k, v) VALUES (?, ?, ?) ON CONFLICT (t, k) DO UPDATE SET v = excluded.v`,
+      table,
+      key,
+      value,
+    );
+  }
+
+  deleteLarge(where: string, ...bindings: SqlValue[]): void {
+    this.#mayHaveLarge ??= first(this.sql, `SELECT 1 FROM ${this.names.large} LIMIT 1`) !== undefined;
+    if (this.#mayHaveLarge) this.sql.exec(`DELETE FROM ${this.names.large} WHERE ${where}`, ...bindings);
+  }
 }
 
 class SqlTable implements StoredTable {
+  readonly #shelf: OpenShelf;
   readonly #sql: SqlStorage;
+  /** The SQL table. */
+  readonly #rows: string;
   readonly #name: string;
   /** The row count; null until first needed. */
   #size: number | null = null;
-  #more: SqlTable | null = null;
 
-  constructor(sql: SqlStorage, name: string) {
-    this.#sql = sql;
+  constructor(shelf: OpenShelf, name: string) {
+    this.#shelf = shelf;
+    this.#sql = shelf.sql;
+    this.#rows = shelf.names.rows;
     this.#name = name;
   }
 
+  forget(): void {
+    this.#size = null;
+  }
+
   get size(): number {
-    this.#size ??= first(this.#sql, "SELECT count(*) FROM state WHERE t = ?", this.#name)?.[0] as number;
+    this.#size ??= first(this.#sql, `SELECT count(*) FROM ${this.#rows} WHERE t = ?`, this.#name)?.[0] as number;
     return this.#size;
   }
 
   /** The overflow table. It holds the bytes beyond PART_BYTES of each record, under the same key. */
   get #rest(): SqlTable {
-    return (this.#more ??= new SqlTable(this.#sql, `${this.#name}+`));
+    return this.#shelf.table(`${this.#name}+`);
   }
 
   #whole(key: string, value: SqlValue | undefined): Uint8Array {
-    const bytes = bytesOf(value);
+    const bytes = bytesOf(typeof value === "number" ? this.#shelf.getLarge(this.#name, encodeKey(key)) : value);
     const rest = bytes.length < PART_BYTES ? undefined : this.#rest.get(key);
     return rest === undefined ? bytes : concat([bytes, rest]);
   }
@@ -61,53 +132,62 @@ class SqlTable implements StoredTable {
 
   clear(): void {
     if (this.#rest.size > 0) this.#rest.clear();
-    this.#sql.exec("DELETE FROM state WHERE t = ?", this.#name);
+    this.#shelf.deleteLarge("t = ?", this.#name);
+    this.#sql.exec(`DELETE FROM ${this.#rows} WHERE t = ?`, this.#name);
     this.#size = 0;
   }
 
   get(key: string): Uint8Array | undefined {
-    const row = first(this.#sql, "SELECT v FROM state WHERE t = ? AND k = ?", this.#name, encodeKey(key));
+    const row = first(this.#sql, `SELECT v FROM ${this.#rows} WHERE t = ? AND k = ?`, this.#name, encodeKey(key));
     return row === undefined ? undefined : this.#whole(key, row[0]);
   }
 
   has(key: string): boolean {
-    return first(this.#sql, "SELECT 1 FROM state WHERE t = ? AND k = ?", this.#name, encodeKey(key)) !== undefined;
+    return (
+      first(this.#sql, `SELECT 1 FROM ${this.#rows} WHERE t = ? AND k = ?`, this.#name, encodeKey(key)) !== undefined
+    );
   }
 
   set(key: string, value: Uint8Array, weight: number): void {
     if (this.#size !== null && !this.has(key)) this.#size += 1;
     if (value.length > PART_BYTES) this.#rest.set(key, value.subarray(PART_BYTES), 0);
     else if (this.#rest.size > 0) this.#rest.delete(key);
+    const column = encodeKey(key);
+    const isLarge = value.length > INLINE_BYTES_MAX;
+    if (isLarge) this.#shelf.setLarge(this.#name, column, value.subarray(0, PART_BYTES));
+    else this.#shelf.deleteLarge("t = ? AND k = ?", this.#name, column);
     this.#sql.exec(
-      "INSERT INTO state (t, k, w, v) VALUES (?, ?, ?, ?) " +
+      `INSERT INTO ${this.#rows} (t, k, w, v) VALUES (?, ?, ?, ?) ` +
         "ON CONFLICT (t, k) DO UPDATE SET w = excluded.w, v = excluded.v",
       this.#name,
-      encodeKey(key),
+      column,
       weight,
-      value.length > PART_BYTES ? value.subarray(0, PART_BYTES) : value,
+      isLarge ? value.length : value,
     );
   }
 
   delete(key: string): void {
     if (this.#size !== null && this.has(key)) this.#size -= 1;
     if (this.#rest.size > 0) this.#rest.delete(key);
-    this.#sql.exec("DELETE FROM state WHERE t = ? AND k = ?", this.#name, encodeKey(key));
+    const column = encodeKey(key);
+    this.#shelf.deleteLarge("t = ? AND k = ?", this.#name, column);
+    this.#sql.exec(`DELETE FROM ${this.#rows} WHERE t = ? AND k = ?`, this.#name, column);
   }
 
   *rows(from: string | null, to: string | null, afterFrom = false, limit = -1): Generator<[string, Uint8Array]> {
     const { where, bindings } = range(this.#name, from, to, afterFrom);
-    const query = `SELECT k, v FROM state WHERE ${where} ORDER BY k LIMIT ?`;
+    const query = `SELECT k, v FROM ${this.#rows} WHERE ${where} ORDER BY k LIMIT ?`;
     for (const row of this.#sql.exec(query, ...bindings, limit).raw()) yield this.#record(row);
   }
 
   *keys(from: string | null, to: string | null): Generator<string> {
     const { where, bindings } = range(this.#name, from, to, false);
-    for (const [key] of this.#sql.exec(`SELECT k FROM state WHERE ${where} ORDER BY k`, ...bindings).raw())
+    for (const [key] of this.#sql.exec(`SELECT k FROM ${this.#rows} WHERE ${where} ORDER BY k`, ...bindings).raw())
       yield decodeKey(key);
   }
 
   last(): [string, Uint8Array] | undefined {
-    const row = first(this.#sql, "SELECT k, v FROM state WHERE t = ? ORDER BY k DESC LIMIT 1", this.#name);
+    const row = first(this.#sql, `SELECT k, v FROM ${this.#rows} WHERE t = ? ORDER BY k DESC LIMIT 1`, this.#name);
     return row && this.#record(row);
   }
 
@@ -126,13 +206,15 @@ class SqlTable implements StoredTable {
     weight: number,
   ): Generator<[string, Uint8Array]> {
     const { where, bindings } = range(this.#name, from, to, false);
-    const query = `SELECT k, v FROM state WHERE ${where} AND ${condition} ORDER BY k`;
+    const query = `SELECT k, v FROM ${this.#rows} WHERE ${where} AND ${condition} ORDER BY k`;
     for (const row of this.#sql.exec(query, ...bindings, weight).raw()) yield this.#record(row);
   }
 
   maxWeight(from: string | null, to: string | null): number {
     const { where, bindings } = range(this.#name, from, to, false);
-    return (first(this.#sql, `SELECT max(w) FROM state WHERE ${where}`, ...bindings)?.[0] as number | null) ?? 0;
+    return (
+      (first(this.#sql, `SELECT max(w) FROM ${this.#rows} WHERE ${where}`, ...bindings)?.[0] as number | null) ?? 0
+    );
   }
 }
 

@@ -2,7 +2,8 @@
 // hold after any reads, and after reopening.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { createTables, PART_BYTES } from "../../../runtimes/cloudflare/storage/schema.ts";
+import { SqlBlobs } from "../../../runtimes/cloudflare/storage/blobs.ts";
+import { createTables, INLINE_BYTES_MAX, PART_BYTES } from "../../../runtimes/cloudflare/storage/schema.ts";
 import { SqlTables } from "../../../runtimes/cloudflare/storage/tables.ts";
 import { decode, encode } from "../../../src/codec/value.ts";
 import type { Command } from "../../../src/state/command.ts";
@@ -10,6 +11,7 @@ import { createOrderedMap, type OrderedMapView } from "../../../src/state/ordere
 import { StateRestorer, StateStore } from "../../../src/state/store.ts";
 import { StoredMap } from "../../../src/state/stored-map.ts";
 import type { StateStorage } from "../../../src/state/stored-tables.ts";
+import { utf8 } from "../../../src/util/bytes.ts";
 import { canonical, kv, random } from "../../state/fixtures.ts";
 import { CHECKS, Generator, NODES, PREFIXES, SERVICES, SESSIONS } from "../../state/generator.ts";
 import { FakeStorage } from "./fake-storage.ts";
@@ -197,7 +199,59 @@ test("a record larger than a row may be is whole by every way to it, and leaves 
   next.delete("a");
   next.set("b", large, 1);
   next.clear();
-  assert.equal(storage.sql.exec("SELECT * FROM state").toArray().length, 0);
+  assert.equal(storage.sql.exec("SELECT t FROM state UNION SELECT t FROM state_large").toArray().length, 0);
+});
+
+/** The size of the value that a row holds itself. */
+const INLINE = "CASE typeof(v) WHEN 'blob' THEN length(v) ELSE 0 END";
+
+test("a large value is kept out of the table that lookups search, and goes when it is replaced or deleted", () => {
+  const storage = fake();
+  const sizes = (): unknown[] => [
+    ...storage.sql.exec(`SELECT (SELECT max(${INLINE}) FROM state), (SELECT count(*) FROM state_large)`).raw(),
+  ];
+  const large = new Uint8Array(INLINE_BYTES_MAX + 1).fill(7);
+  // Released versions kept it in its row.
+  storage.sql.exec("INSERT INTO state VALUES ('kv', ?, 1, ?)", utf8("a"), large);
+  const table = new SqlTables(storage).table("kv");
+  assert.deepEqual(table.get("a"), large);
+  for (const key of ["a", "b"]) table.set(key, large, 1);
+  assert.deepEqual(sizes(), [[0, 2]]);
+  const next = new SqlTables(storage).table("kv");
+  next.set("a", new Uint8Array(10), 2);
+  assert.deepEqual([next.get("a"), next.get("b")], [new Uint8Array(10), large]);
+  next.delete("b");
+  assert.deepEqual(sizes(), [[10, 0]]);
+});
+
+test("a released version finds every large value in its row again, also after restores", () => {
+  const storage = fake();
+  const large = new Uint8Array(INLINE_BYTES_MAX + 1).fill(7);
+  for (const restores of [0, 1, 2]) {
+    const tables = new SqlTables(storage);
+    for (const name of ["kv", "journal"]) tables.table(name).set("a", large, 1);
+    for (let count = 0; count < restores; count++) {
+      const staged = tables.stage();
+      staged.table("kv").set("a", large, 1);
+      staged.commit(["kv"]);
+    }
+    const values = (): unknown[] => Array.from(storage.sql.exec(`SELECT ${INLINE} FROM state`).raw(), ([size]) => size);
+    assert.ok(new SqlBlobs(storage));
+    assert.deepEqual(values(), [0, 0], "this version leaves them where they are");
+    // 0.1.0 and 0.2.0 run this when they start.
+    storage.sql.exec("DELETE FROM blob_part WHERE id NOT IN (SELECT parts FROM blob WHERE parts IS NOT NULL)");
+    assert.deepEqual(values(), [large.length, large.length]);
+    assert.deepEqual(new SqlTables(storage).table("kv").get("a"), large);
+  }
+});
+
+test("a scan of large values holds few of them at a time", () => {
+  let decoded = 0;
+  const stored = new StoredMap({ ...over(fake()), decode: (bytes) => (decoded++, decode(bytes)) }, "map");
+  for (let at = 0; at < 9; at++) stored.set(`k${at}`, new Uint8Array(600_000));
+  let seen = 0;
+  for (const [key] of stored.snapshot().scan()) assert.ok(key === `k${seen++}` && decoded <= seen + 1);
+  assert.equal(seen, 9);
 });
 
 test("a wake-up finds a token and the next expiry without reading all tokens", (t) => {
