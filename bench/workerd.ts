@@ -1,5 +1,6 @@
 // Starts a Worker and finds its workerd process. On a busy machine, CPU time is more reliable than wall time.
 import { readFileSync } from "node:fs";
+import { setTimeout as sleep } from "node:timers/promises";
 import { LocalWorker, type LocalWorkerOptions } from "../test/runtimes/cloudflare/local-worker.ts";
 
 /** A Worker and its process. */
@@ -18,3 +19,60 @@ export async function start(options: LocalWorkerOptions): Promise<Measured> {
 
 const children = (): number[] =>
   readFileSync(`/proc/${process.pid}/task/${process.pid}/children`, "utf8").trim().split(" ").map(Number);
+
+const SAMPLE_MS = 10;
+
+interface HeapUsage {
+  usedSize: number;
+  embedderHeapUsedSize: number;
+  /** Array buffers and external strings. */
+  backingStorageSize: number;
+}
+
+/** Reads the heap of a Worker's isolate through the inspector. It gets no answer while the isolate runs code. */
+export class HeapProbe {
+  readonly #socket: WebSocket;
+  #id = 0;
+
+  private constructor(socket: WebSocket) {
+    this.#socket = socket;
+  }
+
+  static async open(worker: LocalWorker): Promise<HeapProbe> {
+    const socket = new WebSocket(await worker.inspectorUrl());
+    await new Promise((resolve, reject) => Object.assign(socket, { onopen: resolve, onerror: reject }));
+    return new HeapProbe(socket);
+  }
+
+  /** Samples the heap until `run` has ended. `gapMs` is the longest time without a sample. */
+  async peakDuring(run: () => Promise<unknown>): Promise<{ bytes: number; samples: number; gapMs: number }> {
+    const peak = { bytes: 0, samples: 0, gapMs: 0 };
+    const ended = run().then(() => true);
+    for (let isLast = false; !isLast; peak.samples++) {
+      const beforeMs = performance.now();
+      isLast = await Promise.race([ended, sleep(SAMPLE_MS, false)]);
+      const { usedSize, embedderHeapUsedSize, backingStorageSize } = await this.#usage();
+      peak.bytes = Math.max(peak.bytes, usedSize + embedderHeapUsedSize + backingStorageSize);
+      peak.gapMs = Math.max(peak.gapMs, performance.now() - beforeMs);
+    }
+    return peak;
+  }
+
+  close(): void {
+    this.#socket.close();
+  }
+
+  #usage(): Promise<HeapUsage> {
+    const id = ++this.#id;
+    this.#socket.send(JSON.stringify({ id, method: "Runtime.getHeapUsage" }));
+    return new Promise((resolve) => {
+      const heard = ({ data }: MessageEvent): void => {
+        const message = JSON.parse(data as string) as { id?: number; result: HeapUsage };
+        if (message.id !== id) return;
+        this.#socket.removeEventListener("message", heard);
+        resolve(message.result);
+      };
+      this.#socket.addEventListener("message", heard);
+    });
+  }
+}

@@ -38,7 +38,7 @@ const BODY_BYTES_MAX = 512 * 1024;
 
 /** What a handler may use of the agent. It holds no data, so a route cannot bypass the endpoints' permissions. */
 export type HandlerAgent = Pick<Agent, "config" | "datacenter" | "defaultQuery" | "log" | "random" | "route"> & {
-  readonly platform: Pick<Platform, "anchor" | "random">;
+  readonly platform: Pick<Platform, "anchor" | "random"> & { readonly tables?: unknown };
 };
 
 /** The header of a reply from which ACLs have removed something. */

@@ -17,6 +17,8 @@ export interface HttpRequest {
    * @throws OperationalError `payload-too-large` as soon as it exceeds `limitBytes`, regardless of Content-Length.
    */
   body(limitBytes: number): Promise<Uint8Array>;
+  /** Streams the body instead, with the same errors. Absent or undefined if the runtime cannot do that. */
+  chunks?(limitBytes: number): AsyncIterator<Uint8Array> | undefined;
   /** Calls `gone` once if the client disconnects before the reply. Returns a function that unsubscribes. */
   onGone(gone: () => void): () => void;
 }

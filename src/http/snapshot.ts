@@ -1,8 +1,11 @@
 // /v1/snapshot: https://developer.hashicorp.com/consul/api-docs/snapshot. The body is a gzipped archive, in the format
 // of util/snapshot-archive.ts.
 import { snapshotMayRestore, snapshotRestore, snapshotSave } from "../agent/actions/snapshots.ts";
-import { gzip, unpackArchive } from "../server/snapshots/archive-file.ts";
+import { openArchive, unpackArchive } from "../server/snapshots/archive-file.ts";
+import { gzipChunks } from "../server/snapshots/gzip-chunks.ts";
+import { checkConsulSize } from "../server/snapshots/restore-into-tables.ts";
 import { OperationalError } from "../types/error.ts";
+import type { Chunks } from "../util/chunks.ts";
 import type { Context } from "./context.ts";
 import { emptyReply, reply, type Reply } from "./reply.ts";
 import type { RouteRow } from "./route-table.ts";
@@ -26,6 +29,8 @@ export const snapshotRoutes: readonly RouteRow[] = [
 
 /** The size limit for a compressed archive. */
 const ARCHIVE_BYTES_MAX = 1024 * 1024 * 1024;
+/** The size limit for a state that a server on table storage holds in memory, to send it to another datacenter. */
+const FORWARDED_MIB_MAX = 32;
 
 async function save(c: Context): Promise<Reply> {
   const backup = await c.act(snapshotSave, { stale: c.query.has("stale") });
@@ -39,20 +44,20 @@ async function save(c: Context): Promise<Reply> {
     "X-Consul-Lastcontact",
     String(Math.round(backup.lastContactMs)),
   ];
-  const archive = readable(backup.archive(), () => {
+  const archive = readable(gzipChunks(backup.archive()), () => {
     backup.discard().catch((error: unknown) => c.agent.log.error("failed to delete a staged backup", { error }));
   });
-  return reply(200, headers, archive.pipeThrough(gzip()));
+  return reply(200, headers, archive);
 }
 
 /** Wraps the chunks in a stream. Calls `done` when it ends, fails or is cancelled. */
-function readable(chunks: AsyncGenerator<Uint8Array>, done: () => void): ReadableStream<Uint8Array> {
-  return new ReadableStream<Uint8Array>({
+function readable(chunks: AsyncGenerator<Uint8Array>, done: () => void): ReadableStream<Uint8Array<ArrayBuffer>> {
+  return new ReadableStream<Uint8Array<ArrayBuffer>>({
     async pull(controller) {
       try {
         const next = await chunks.next();
         if (!next.done) {
-          controller.enqueue(next.value);
+          controller.enqueue(next.value as Uint8Array<ArrayBuffer>);
           return;
         }
         controller.close();
@@ -71,7 +76,40 @@ function readable(chunks: AsyncGenerator<Uint8Array>, done: () => void): Readabl
 async function restore(c: Context): Promise<Reply> {
   if (c.query.has("stale")) throw new OperationalError("refused", "stale not allowed for restore");
   await checkMayRestore(c);
-  const { state } = await unpackArchive(await c.body(ARCHIVE_BYTES_MAX));
+  if (c.agent.platform.tables === undefined)
+    return restoreState(c, (await unpackArchive(await c.body(ARCHIVE_BYTES_MAX))).state);
+  const upload = c.request.chunks?.(ARCHIVE_BYTES_MAX);
+  if (upload === undefined) return restoreState(c, await stateForTables(c, await c.body(ARCHIVE_BYTES_MAX)));
+  try {
+    // Hides `return`, so that the upload stays open after an error.
+    const file = { [Symbol.asyncIterator]: () => ({ next: () => upload.next() }) };
+    return await restoreState(c, await stateForTables(c, file));
+  } catch (error) {
+    // A client that is still sending would see a broken connection instead of the reason.
+    if ((error as OperationalError).code !== "timeout") await drain(upload).catch(() => {});
+    throw error;
+  }
+}
+
+async function drain(upload: AsyncIterator<Uint8Array>): Promise<void> {
+  while ((await upload.next()).done !== true);
+}
+
+/** A server on table storage has little memory. It streams the state if it can, and else limits its size. */
+async function stateForTables(c: Context, file: Chunks): Promise<Chunks> {
+  const { size, isConsul, state, whole } = await openArchive(file);
+  const isHere = c.datacenter === "" || c.datacenter === c.agent.datacenter;
+  if (isHere && !isConsul) return state;
+  if (isHere) checkConsulSize(size);
+  else if (size > FORWARDED_MIB_MAX * 1024 * 1024)
+    throw new OperationalError(
+      "payload-too-large",
+      `A Worker forwards snapshots of up to ${FORWARDED_MIB_MAX} MiB uncompressed. Send this one to an agent of ${c.datacenter}.`,
+    );
+  return (await whole()).state;
+}
+
+async function restoreState(c: Context, state: Chunks): Promise<Reply> {
   try {
     const report = await c.act(snapshotRestore, state);
     return report ? c.reply(report) : emptyReply();

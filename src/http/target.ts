@@ -111,6 +111,10 @@ export class Retargeted implements HttpRequest {
     return this.#request.body(limitBytes);
   }
 
+  chunks(limitBytes: number): AsyncIterator<Uint8Array> | undefined {
+    return this.#request.chunks?.(limitBytes);
+  }
+
   onGone(gone: () => void): () => void {
     return this.#request.onGone(gone);
   }

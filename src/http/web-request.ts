@@ -1,5 +1,6 @@
 // Adapts a web `Request` to `HttpRequest`. Used by Bun, Deno, Workers, browsers and any caller of `agent.fetch`.
 import { OperationalError } from "../types/error.ts";
+import { gathered } from "../util/chunks.ts";
 import type { HttpRequest } from "./request.ts";
 
 export class WebRequest implements HttpRequest {
@@ -28,31 +29,34 @@ export class WebRequest implements HttpRequest {
   }
 
   async body(limitBytes: number): Promise<Uint8Array> {
-    const stream = this.#request.body;
-    if (stream === null) return new Uint8Array(0);
-    const declared = Number(this.#request.headers.get("content-length") ?? Number.NaN);
-    if (declared > limitBytes) throw tooLarge(declared, limitBytes);
+    if (this.#request.body === null) return new Uint8Array(0);
+    // The runtime enforces the declared length, and reading a whole body is much faster than streaming it.
+    if (!(this.#declaredBytes(limitBytes) >= 0)) return gathered(this.chunks(limitBytes));
     try {
-      // The runtime enforces the declared length, and reading a whole body is much faster than streaming it.
-      return declared >= 0 ? new Uint8Array(await this.#request.arrayBuffer()) : await this.#read(stream, limitBytes);
+      return new Uint8Array(await this.#request.arrayBuffer());
     } catch (error) {
-      if (error instanceof OperationalError) throw error;
-      // Each runtime throws a different error for a disconnected client or malformed chunks.
-      throw new OperationalError("invalid-request", `The request ended early: ${(error as Error).message}`, {
-        cause: error,
-      });
+      throw endedEarly(error);
     }
   }
 
-  async #read(stream: AsyncIterable<Uint8Array>, limitBytes: number): Promise<Uint8Array> {
-    const chunks: Uint8Array[] = [];
+  async *chunks(limitBytes: number): AsyncGenerator<Uint8Array> {
+    this.#declaredBytes(limitBytes);
     let total = 0;
-    for await (const chunk of stream) {
-      total += chunk.length;
-      if (total > limitBytes) throw tooLarge(total, limitBytes);
-      chunks.push(chunk);
+    try {
+      for await (const chunk of this.#request.body ?? []) {
+        if ((total += chunk.length) > limitBytes) throw tooLarge(total, limitBytes);
+        yield chunk;
+      }
+    } catch (error) {
+      throw error instanceof OperationalError ? error : endedEarly(error);
     }
-    return joined(chunks, total);
+  }
+
+  /** NaN without a Content-Length. */
+  #declaredBytes(limitBytes: number): number {
+    const declared = Number(this.#request.headers.get("content-length") ?? Number.NaN);
+    if (declared > limitBytes) throw tooLarge(declared, limitBytes);
+    return declared;
   }
 
   onGone(gone: () => void): () => void {
@@ -61,6 +65,10 @@ export class WebRequest implements HttpRequest {
     return () => signal.removeEventListener("abort", gone);
   }
 }
+
+/** Each runtime throws a different error for a disconnected client or malformed chunks. */
+const endedEarly = (cause: unknown): OperationalError =>
+  new OperationalError("invalid-request", `The request ended early: ${(cause as Error).message}`, { cause });
 
 /** Path and query of a URL. */
 function targetOf(url: string): string {

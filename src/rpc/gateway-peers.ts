@@ -29,6 +29,7 @@ const BAD_REQUEST = 400;
 const UNAUTHORIZED = 401;
 const FORBIDDEN = 403;
 const NOT_FOUND = 404;
+const TOO_LARGE = 413;
 const REDIRECTS = 300;
 const BAD_GATEWAY = 502;
 const GATEWAY_TIMEOUT = 504;
@@ -129,6 +130,11 @@ function refusal(address: string, status: number): OperationalError {
     return new OperationalError(
       "unreachable",
       `${address}: it answered ${status}: this address is not a datacenter's gateway`,
+    );
+  if (status === TOO_LARGE)
+    return new OperationalError(
+      "payload-too-large",
+      `${address}: it answered ${status}: the request is too large to be forwarded; send it to that datacenter directly`,
     );
   const why =
     status >= BAD_GATEWAY && status <= GATEWAY_TIMEOUT

@@ -10,7 +10,12 @@ import type { PendingWrite } from "./consensus/pending-write.ts";
 import { refused } from "./consensus/proposal-errors.ts";
 import type { Journal } from "./journal/journal.ts";
 import type { ServerInstruments } from "./server-metrics.ts";
-import { type LoggedCommand, type RestorePart, RestoreReader } from "./snapshots/restore-through-log.ts";
+import {
+  isStagedRestore,
+  type LoggedCommand,
+  type RestorePart,
+  RestoreReader,
+} from "./snapshots/restore-through-log.ts";
 import { startingState, StoredState } from "./stored-state.ts";
 
 /**
@@ -76,6 +81,11 @@ export class AppliedStore {
   /** True if the platform keeps the store's tables on storage. */
   get isStored(): boolean {
     return this.#stored !== null;
+  }
+
+  /** Null if the store lives in memory only. */
+  get stored(): StoredState | null {
+    return this.#stored;
   }
 
   get isRestoring(): boolean {
@@ -171,7 +181,7 @@ export class AppliedStore {
   /** Applies a part of a restore, or one of Raft's own entries. */
   #applyOther(part: RestorePart | null, entry: Entry, pending: OwnWrite | null): void {
     const index = entry.index + this.#indexOffset;
-    const taken = part === null || this.#restoring.take(entry, part);
+    const taken = part === null || this.#take(entry, part);
     if (typeof taken === "boolean") {
       this.#state.skip(index);
       this.#host.applied(entry.index);
@@ -180,14 +190,22 @@ export class AppliedStore {
     this.#host.otherDone();
   }
 
-  #restore(taken: StateStore, logIndex: number, { atMs, by }: RestorePart): void {
+  /** Like `RestoreReader.take`, but returns a function that puts the new store in place. */
+  #take(entry: Entry, part: RestorePart): (() => StateStore) | boolean {
+    const taken = this.#restoring.take(entry, part);
+    // A restart has discarded the staged tables. The entry then changes nothing.
+    if (isStagedRestore(part)) return this.#stored?.takeStaged() ?? false;
+    return typeof taken === "boolean" ? taken : () => this.#stored?.fill(taken) ?? taken;
+  }
+
+  #restore(install: () => StateStore, logIndex: number, { atMs, by }: RestorePart): void {
     const { journal, platform } = this.#host;
     const lasting = this.#state.lasting();
     journal.cut();
     let replaced = journal.isOn && (atMs !== undefined || logIndex > this.#lateUntil) ? this.#state : null;
     // Table storage is about to be overwritten.
     if (replaced !== null && this.#stored !== null) replaced = this.#stored.copy(replaced, COPIED_BYTES_MAX);
-    const store = this.#stored?.fill(taken) ?? taken;
+    const store = install();
     // The index never goes back. The restored store gets this entry's index, or keeps its own if that is higher.
     store.restored(logIndex + this.#indexOffset, lasting);
     this.#replace(store, logIndex);

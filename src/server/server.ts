@@ -61,7 +61,7 @@ export class Server implements Authority, BlockingHost {
   readonly journal: Journal;
   readonly reads: Reads;
   readonly writes: Writes;
-  readonly restores: RestoreWriter = new RestoreWriter(this);
+  readonly restores: RestoreWriter = new RestoreWriter(this, () => this.#store.stored);
   /** Told of each applied entry, and when another store replaces the current one. */
   logObserver: { applied(logIndex: number): void; replaced(): void } | null = null;
   readonly #options: ServerOptions;

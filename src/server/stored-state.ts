@@ -1,12 +1,21 @@
 // Keeps the state in table storage, on platforms that have it. Each applied change is durable together with its log
 // position. So startup needs no snapshot or log replay, and compaction needs no snapshot either.
 import { decode, encode } from "../codec/value.ts";
+import type { Timers } from "../host/timers.ts";
 import type { Blobs, Platform } from "../platform.ts";
 import type { SnapshotPoint } from "../raft/types.ts";
 import type { StateMark } from "../state/store-metadata.ts";
 import { StateRestorer, StateStore } from "../state/store.ts";
-import { STATE_TABLES, type StateStorage, type StoredTable, type TableStorage } from "../state/stored-tables.ts";
+import {
+  type StagedTables,
+  STATE_TABLES,
+  type StateStorage,
+  type StoredTable,
+  type TableStorage,
+} from "../state/stored-tables.ts";
+import type { Chunks } from "../util/chunks.ts";
 import type { TailMark } from "./journal/tail.ts";
+import { streamIntoTables } from "./snapshots/restore-into-tables.ts";
 import { loadSnapshot, sizeOf } from "./snapshots/snapshot-store.ts";
 
 /** The key of the single row that records the state's log position. */
@@ -29,6 +38,8 @@ export class StoredState {
   readonly #tables: TableStorage;
   readonly #storage: StateStorage;
   readonly #marks: StoredTable;
+  /** A whole, validated store that waits for its log entry. */
+  #staged: { readonly tables: StagedTables; readonly mark: StateMark } | null = null;
 
   /** Null where the platform has no tables. */
   static of({ tables }: Pick<Platform, "tables">): StoredState | null {
@@ -72,6 +83,33 @@ export class StoredState {
       restorer.add(record);
     }
     return restorer.finish();
+  }
+
+  /**
+   * Streams a snapshot into staged tables, and calls `restore` with its level. Whatever has not been taken by then is
+   * deleted. @throws OperationalError if the snapshot cannot be restored.
+   */
+  async stage(timers: Timers, snapshot: Chunks, restore: (level: number) => Promise<void>): Promise<void> {
+    const tables = this.#tables.stage();
+    try {
+      const mark = await streamIntoTables(timers, snapshot, { tables, isLoading: true, encode, decode });
+      this.#staged = { tables, mark };
+      await restore(mark.level ?? 1);
+    } finally {
+      this.#staged = null;
+      tables.discard();
+    }
+  }
+
+  /** Returns a function that replaces all stored records with the staged ones. Null if there are none. */
+  takeStaged(): (() => StateStore) | null {
+    const staged = this.#staged;
+    if (staged === null) return null;
+    this.#staged = null;
+    return () => {
+      staged.tables.commit(STATE_TABLES);
+      return new StateStore(this.#storage, staged.mark);
+    };
   }
 
   /** Replaces all stored records with those of another store. */

@@ -98,7 +98,7 @@ export class Writes {
     if (this.isReadOnly) throw new OperationalError("permission-denied", READ_ONLY);
     // Parts of the command may have come from another agent or datacenter.
     if (command.type !== "server.restore") checkCommand(command, state.level);
-    else if (isFrozen(state.migration) && command.data.length > 0) throw refused(MIGRATING);
+    else if (isFrozen(state.migration) && (command.data.length > 0 || command.isLast)) throw refused(MIGRATING);
     const logged = this.#stamped(command, by);
     const pending: OwnWrite = new PendingWrite(encode(logged), logged, startedMs, sample);
     instruments.proposals.add(1);

@@ -101,7 +101,9 @@ export class SnapshotLoader {
         this.#topics.load(record.topic, record.index);
         break;
       case "tombstones":
-        this.#tombstones.push([record.key, record.index]);
+        // The queue in memory needs them in the order of their indexes. The one on storage sorts itself.
+        if (tables.isStored) tables.kv.bury(record.key, record.index);
+        else this.#tombstones.push([record.key, record.index]);
         break;
       case "end":
         this.#end(record.records, record.hash);

@@ -46,6 +46,11 @@ export class Tables {
     this.#storage = storage;
   }
 
+  /** True if the rows are on storage. */
+  get isStored(): boolean {
+    return this.#storage !== null;
+  }
+
   /** Returns a table. The first use creates it and loads its rows from storage. */
   open(table: ListedTable): Table<object> {
     return this.#open[table.position] ?? this.#load(table);

@@ -74,11 +74,11 @@ export class SnapshotArchiveReader {
   #name = "";
   #hash = sha256.create();
   #pieces: Uint8Array[] = [];
-  #stateBytes = 0;
+  #stateSize = 0;
 
-  /** Bytes of `state.bin` so far. */
-  get stateBytes(): number {
-    return this.#stateBytes;
+  /** The size of `state.bin` according to its header, or 0 before that header. */
+  get stateSize(): number {
+    return this.#stateSize;
   }
 
   /**
@@ -92,10 +92,8 @@ export class SnapshotArchiveReader {
       else if (event.type === "entry-end") this.#end();
       else {
         this.#hash.update(event.bytes);
-        if (this.#name === STATE) {
-          this.#stateBytes += event.bytes.length;
-          state.push(event.bytes);
-        } else this.#pieces.push(event.bytes.slice());
+        if (this.#name === STATE) state.push(event.bytes);
+        else this.#pieces.push(event.bytes.slice());
       }
     }
     return state;
@@ -126,6 +124,7 @@ export class SnapshotArchiveReader {
     if (name !== META && name !== STATE && name !== SUMS) throw refused(`unexpected file ${JSON.stringify(name)}`);
     if (this.#sums.has(name)) throw refused(`${name} appears twice`);
     if (name !== STATE && size > SIDE_FILE_MAX) throw refused(`${name} is too large`);
+    if (name === STATE) this.#stateSize = size;
     this.#name = name;
     this.#hash = sha256.create();
     this.#pieces = [];

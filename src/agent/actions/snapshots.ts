@@ -2,7 +2,9 @@
 // Both need `acl:write`, because a snapshot holds the secrets of tokens.
 import { toWrite } from "../../acl/rights.ts";
 import { malformedCall } from "../../rpc/legacy-calls.ts";
+import { checkConsulSize } from "../../server/snapshots/restore-into-tables.ts";
 import type { LeftOut } from "../../types/left-out.ts";
+import type { Chunks } from "../../util/chunks.ts";
 import { isConsulState } from "../../util/snapshot-archive.ts";
 import { BACKUP_TIMEOUT_MS, type BackupOffer, type OpenBackup, pulledBackup } from "../serving/backups.ts";
 import type { AgentAction } from "./action.ts";
@@ -25,17 +27,22 @@ export const snapshotSave: AgentAction<{ stale: boolean }, OpenBackup> = {
   run: ({ serverRole }, { stale }) => serverRole.backups.open(stale === true),
 };
 
-/** Replaces the store with the state of a snapshot. For a snapshot of Consul, it reports what was left out. */
-export const snapshotRestore: AgentAction<Uint8Array, { LeftOut: LeftOut[] } | void> = {
+/**
+ * Replaces the store with the state of a snapshot. For a snapshot of Consul, it reports what was left out. A stream
+ * must be in our format, and cannot be forwarded.
+ */
+export const snapshotRestore: AgentAction<Chunks, { LeftOut: LeftOut[] } | void> = {
   kind: "action",
   at: "leader",
   isWrite: true,
   name: "snapshot.restore",
   needs: () => [toWrite("acl")],
   timeoutMs: RESTORE_TIMEOUT_MS,
-  async run({ serverRole, log }, snapshot, origin) {
-    if (!(snapshot instanceof Uint8Array)) throw malformedCall();
-    if (!isConsulState(snapshot)) return serverRole.restore(snapshot, origin);
+  async run({ serverRole, log, platform }, snapshot, origin) {
+    const isWhole = snapshot instanceof Uint8Array;
+    if (!isWhole && snapshot?.[Symbol.asyncIterator] === undefined) throw malformedCall();
+    if (!isWhole || !isConsulState(snapshot)) return serverRole.restore(snapshot, origin);
+    if (platform.tables !== undefined) checkConsulSize(snapshot.length);
     const { convertConsulState } = await import("../../server/snapshots/consul-archive.ts");
     const converted = await convertConsulState(serverRole.server.timers, snapshot);
     await serverRole.restore(converted.snapshot, origin);

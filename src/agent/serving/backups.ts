@@ -68,6 +68,7 @@ export class Backups {
     if (!stale && !(await server.reads.untilCurrent(holdMs))) throw noLeader();
     // In front of Consul the store is an old copy, which must not pass for a backup.
     checkFence(server.state, { name: "snapshot.save" }, false);
+    const { state } = server;
     const { point, chunks } = server.backup();
     const staged: Backup = await stageBackup({
       blobs: platform.tables === undefined ? null : platform.blobs,
@@ -76,6 +77,11 @@ export class Backups {
       point,
       chunks,
     });
+    // A view of stored tables does not survive a restore.
+    if (platform.tables !== undefined && server.state !== state) {
+      await staged.discard();
+      throw new OperationalError("refused", "a restore replaced the state while it was being saved: try again");
+    }
     return {
       index: point.index,
       knownLeader: server.leader !== null,

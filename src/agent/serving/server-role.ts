@@ -22,6 +22,7 @@ import { Server } from "../../server/server.ts";
 import type { ConfigEntryInput } from "../../state/command.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { UserMap } from "../../types/records.ts";
+import type { Chunks } from "../../util/chunks.ts";
 import { uuid } from "../../util/bytes.ts";
 import { joinHostPort } from "../../util/ip-address.ts";
 import { userMap } from "../../util/user-map.ts";
@@ -334,7 +335,7 @@ export class ServerRole {
   }
 
   /** Replaces the store with a snapshot, on the leader. @throws OperationalError if the snapshot is damaged. */
-  async restore(snapshot: Uint8Array, { asker, source }: Origin): Promise<void> {
+  async restore(snapshot: Chunks, { asker, source }: Origin): Promise<void> {
     const { gate, config } = this.#options;
     const by = [
       gate.peek(asker)?.accessorId ?? "",

@@ -5,7 +5,6 @@ import { type RowSource, writeConsulState, type WriteReport } from "../../consul
 import type { Timers } from "../../host/timers.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { LeftOut } from "../../types/left-out.ts";
-import { concat } from "../../util/bytes.ts";
 import { isConsulState } from "../../util/snapshot-archive.ts";
 import { packArchive, unpackArchive } from "./archive-file.ts";
 import { encodeSnapshot } from "./snapshot-store.ts";
@@ -31,12 +30,10 @@ export async function writeConsulArchive(
 export async function convertConsulState(
   timers: Timers,
   state: Uint8Array,
-): Promise<{ snapshot: Uint8Array; leftOut: LeftOut[] }> {
+): Promise<{ snapshot: AsyncIterable<Uint8Array>; leftOut: LeftOut[] }> {
   const pause: Pause = () => new Promise((resolve) => void timers.after(0, resolve));
   const { index, rows, leftOut } = await readConsulState(state, pause);
   // A restore ignores the log position.
   const point = { index, term: 1, configuration: { servers: [] }, configurationIndex: 0 };
-  const chunks: Uint8Array[] = [];
-  for await (const chunk of encodeSnapshot(timers, point, { records: () => rows.records(index) })) chunks.push(chunk);
-  return { snapshot: concat(chunks), leftOut };
+  return { snapshot: encodeSnapshot(timers, point, { records: () => rows.records(index) }), leftOut };
 }

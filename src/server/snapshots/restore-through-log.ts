@@ -1,11 +1,14 @@
 // Restores a snapshot through the log, so that every server replaces its store at the same entry. A snapshot can be
 // gigabytes, so it is split into parts, one per entry, which each server decodes as it applies them. A server blocks
 // for only one part at a time, and heartbeats pass in between. The last part replaces the store.
+// A server on table storage is alone in its group, and logs no parts: see restore-into-tables.ts.
 import type { Timers } from "../../host/timers.ts";
 import type { Entry } from "../../raft/types.ts";
 import type { Author, Command } from "../../state/command.ts";
 import type { StateStore } from "../../state/store.ts";
 import { OperationalError } from "../../types/error.ts";
+import { type Chunks, gathered } from "../../util/chunks.ts";
+import type { StoredState } from "../stored-state.ts";
 import { decodeInSlices, SnapshotDecoder } from "./snapshot-store.ts";
 
 /** One entry of a restore: the snapshot's bytes from `offset` on. An empty part cancels the restore. */
@@ -15,6 +18,9 @@ export interface RestorePart extends Pick<Command, "atMs" | "by"> {
   isLast: boolean;
   data: Uint8Array;
 }
+
+/** True for the entry at which staged tables replace the store. Versions 0.1.0 and 0.2.0 read it as a cancellation. */
+export const isStagedRestore = ({ isLast, data }: RestorePart): boolean => isLast && data.length === 0;
 
 /** The payload of a log entry. */
 export type LoggedCommand = Command | RestorePart;
@@ -79,11 +85,14 @@ export interface RestoreHost {
 /** Writes restores to the leader's log, one at a time. */
 export class RestoreWriter {
   readonly #host: RestoreHost;
+  readonly #stored: () => StoredState | null;
   #isBusy = false;
   /** Identifies the restore whose last part is not yet in the log. */
   #open: symbol | null = null;
 
-  constructor(host: RestoreHost) {
+  /** @param stored returns the table storage of the store, if it has one. */
+  constructor(host: RestoreHost, stored: () => StoredState | null = () => null) {
+    this.#stored = stored;
     this.#host = host;
   }
 
@@ -92,22 +101,40 @@ export class RestoreWriter {
    * @param reachLevel raises the group's level if the snapshot needs that.
    * @throws OperationalError if the file is damaged (nothing is written then) or the restore does not complete.
    */
-  async write(snapshot: Uint8Array, reachLevel?: (level: number) => Promise<void>, by?: Author): Promise<void> {
+  async write(snapshot: Chunks, reachLevel?: (level: number) => Promise<void>, by?: Author): Promise<void> {
     if (this.#isBusy) throw new OperationalError("refused", "another snapshot is being restored: wait for it");
     this.#isBusy = true;
     try {
-      const { store } = await decodeInSlices(this.#host.timers, snapshot);
-      if (store.level > this.#host.state.level) await reachLevel?.(store.level);
-      if (store.level > this.#host.state.level)
-        throw new OperationalError(
-          "refused",
-          `the snapshot is at level ${store.level} and this datacenter's servers are at level ${this.#host.state.level}: ` +
-            "upgrade all of them first",
-        );
-      await this.#writeParts(snapshot, by);
+      const { timers } = this.#host;
+      const stored = this.#stored();
+      if (stored === null) {
+        const bytes = snapshot instanceof Uint8Array ? snapshot : await gathered(snapshot);
+        // Only the level is kept, so that this copy of the store is freed before the next is built.
+        await this.#needLevel((await decodeInSlices(timers, bytes)).store.level, reachLevel);
+        await this.#writeParts(bytes, by);
+      } else
+        await stored.stage(timers, snapshot, async (level) => {
+          await this.#needLevel(level, reachLevel);
+          await this.#writePart(0, true, new Uint8Array(0), by);
+        });
     } finally {
       this.#isBusy = false;
     }
+  }
+
+  async #needLevel(level: number, reachLevel?: (level: number) => Promise<void>): Promise<void> {
+    if (level > this.#host.state.level) await reachLevel?.(level);
+    if (level > this.#host.state.level)
+      throw new OperationalError(
+        "refused",
+        `the snapshot is at level ${level} and this datacenter's servers are at level ${this.#host.state.level}: ` +
+          "upgrade all of them first",
+      );
+  }
+
+  async #writePart(offset: number, isLast: boolean, data: Uint8Array, by: Author | undefined): Promise<void> {
+    const isTaken = await this.#host.write({ type: "server.restore", offset, isLast, data, ...(by && { by }) });
+    if (isTaken !== true) throw new OperationalError("refused", "the restore was interrupted: try again");
   }
 
   async #writeParts(snapshot: Uint8Array, by: Author | undefined): Promise<void> {
@@ -117,8 +144,7 @@ export class RestoreWriter {
       for (let offset = 0; offset < snapshot.length; offset += PART_BYTES) {
         const data = snapshot.subarray(offset, offset + PART_BYTES);
         const isLast = offset + data.length === snapshot.length;
-        const isTaken = await this.#host.write({ type: "server.restore", offset, isLast, data, ...(by && { by }) });
-        if (isTaken !== true) throw new OperationalError("refused", "the restore was interrupted: try again");
+        await this.#writePart(offset, isLast, data, by);
       }
       this.#open = null;
     } catch (error) {

@@ -9,6 +9,7 @@ import type { SnapshotPoint } from "../../raft/types.ts";
 import { checkSnapshotRecord } from "../../state/record-form.ts";
 import type { SnapshotRecord, StateSnapshot } from "../../state/snapshot.ts";
 import { StateRestorer, type StateStore } from "../../state/store.ts";
+import type { StateStorage } from "../../state/stored-tables.ts";
 import { OperationalError } from "../../types/error.ts";
 
 const PREFIX = "snapshots/";
@@ -17,6 +18,8 @@ const KEPT = 2;
 const FRAME_BYTES = 256 * 1024;
 /** Records to encode before yielding to the event loop: about 2 ms of work. */
 const SLICE_RECORDS = 2000;
+/** Large values end a slice earlier. */
+const SLICE_BYTES = 4 * 1024 * 1024;
 
 /** A snapshot that was read back. */
 export interface LoadedSnapshot {
@@ -107,16 +110,19 @@ export async function* encodeSnapshot(
   let batch: unknown[] = [point];
   let bytes = 0;
   let sinceTurn = 0;
+  let bytesSinceTurn = 0;
   for (const record of view.records()) {
     batch.push(record);
     bytes += sizeOf(record);
     if (bytes >= FRAME_BYTES) {
       yield writer.push(encode(batch));
       batch = [];
+      bytesSinceTurn += bytes;
       bytes = 0;
     }
-    if (++sinceTurn >= SLICE_RECORDS) {
+    if (++sinceTurn >= SLICE_RECORDS || bytesSinceTurn >= SLICE_BYTES) {
       sinceTurn = 0;
+      bytesSinceTurn = 0;
       await new Promise<void>((resolve) => timers.after(0, resolve));
     }
   }
@@ -147,12 +153,16 @@ export async function decodeInSlices(timers: Timers, snapshot: Uint8Array): Prom
 /** Decodes a snapshot incrementally. Its methods throw OperationalError if it is damaged or incomplete. */
 export class SnapshotDecoder {
   readonly #reader = new FrameReader();
-  readonly #restorer = new StateRestorer();
+  readonly #restorer: StateRestorer;
   readonly #check: ((record: SnapshotRecord) => void) | undefined;
   #point: SnapshotPoint | null = null;
 
-  /** @param check validates each record, and throws to reject it. */
-  constructor(check?: (record: SnapshotRecord) => void) {
+  /**
+   * @param check validates each record, and throws to reject it.
+   * @param storage receives the rows. Without it, the store is built in memory.
+   */
+  constructor(check?: (record: SnapshotRecord) => void, storage: StateStorage | null = null) {
+    this.#restorer = new StateRestorer(storage);
     this.#check = check;
   }
 

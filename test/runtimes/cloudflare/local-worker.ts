@@ -52,6 +52,8 @@ export interface LocalWorkerOptions {
   dir?: string;
   /** The default is a free port. */
   port?: number;
+  /** Opens the inspector, on loopback. */
+  isInspected?: boolean;
   /** Objects of these classes (`ReplicaObject`) run another version, as they may for minutes after a deployment. */
   others?: { code: WorkerCode; classes: readonly string[]; bindings?: Record<string, string> };
 }
@@ -105,7 +107,14 @@ export class LocalWorker {
     this.#ownDir = ownDir;
   }
 
-  static async start({ code, bindings = {}, dir, port = 0, others }: LocalWorkerOptions): Promise<LocalWorker> {
+  static async start({
+    code,
+    bindings = {},
+    dir,
+    port = 0,
+    others,
+    isInspected,
+  }: LocalWorkerOptions): Promise<LocalWorker> {
     const ownDir = dir === undefined ? mkdtempSync(join(tmpdir(), "proconsul-objects-")) : null;
     process.env.MINIFLARE_WORKERD_PATH ??= workerd();
     const variables = { DATACENTERS: "dc1", ...bindings };
@@ -118,6 +127,7 @@ export class LocalWorker {
       cf: false,
       host: "127.0.0.1",
       port,
+      ...(isInspected === true && { inspectorPort: 0 }),
       durableObjectsPersist: dir ?? (ownDir as string),
     });
     const url = await miniflare.ready;
@@ -149,6 +159,11 @@ export class LocalWorker {
   /** The bucket for backups, which exists if CONFIG names one. */
   async bucket(): Promise<BoundBucket> {
     return (await this.#miniflare.getR2Bucket("BACKUP")) as unknown as BoundBucket;
+  }
+
+  /** The inspector's WebSocket for the isolate that holds the Worker and its objects. It needs `isInspected`. */
+  async inspectorUrl(): Promise<string> {
+    return new URL("/core:user:worker", await this.#miniflare.getInspectorURL()).href;
   }
 
   /** Aborts the object, like an eviction. The next request creates a new instance. */
