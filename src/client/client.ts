@@ -15,7 +15,7 @@ import { queryAdminArea, type QueryAdminArea } from "./query-admin.ts";
 import type { QueryArea } from "./query.ts";
 import { snapshotArea, type SnapshotArea } from "./snapshot.ts";
 
-/** One member per area of the API. */
+/** The `Client` of `proconsul/client`, with one more member for each operator API. */
 export interface Client extends EdgeClient {
   readonly agent: AgentArea & AgentAdminArea;
   readonly query: QueryArea & QueryAdminArea;

@@ -38,7 +38,7 @@ import { discover } from "./discovery.ts";
 export interface ClientOptions extends TransportOptions {
   /** A second-level cache for the data that `discover` and `kv.follow` hold in memory. */
   storage?: ClientStorage;
-  /** Keeps work alive after a response, on runtimes that need it. It can also be passed to each lookup. */
+  /** Keeps work alive after a response. It must serve all requests, as the one from "cloudflare:workers" does. */
   waitUntil?(promise: Promise<unknown>): void;
   /** How to receive changes. Defaults to a stream if the server supports it, and long polling otherwise. */
   watchSource?: WatchSource;
@@ -60,7 +60,10 @@ export interface Client extends AsyncDisposable {
    * @throws LockConflict, ClientError
    */
   lock(key: string, options?: LockOptions): Promise<Lock | null>;
-  /** Registers this program as an instance of a service, and keeps it passing. @throws ClientError */
+  /**
+   * Registers this program as an instance of a service, and keeps it passing with heartbeats.
+   * @throws ClientError, or an Error in an edge runtime unless `background` or `node` is set
+   */
   register(service: RegisteredService, options?: RegisterOptions): Promise<Registration>;
   /**
    * Registers a URL as an instance of a service, with an HTTP check that the agent runs. It stays until
@@ -69,13 +72,21 @@ export interface Client extends AsyncDisposable {
   registerUrl(name: string, url: string, options?: UrlServiceOptions): Promise<string>;
   /** Stops background watches and registrations. Locks must be released separately. */
   close(): Promise<void>;
+  /** Keys and values. */
   readonly kv: KvArea;
+  /** Registered nodes and services. */
   readonly catalog: CatalogArea;
+  /** Instances with their checks. */
   readonly health: HealthArea;
+  /** The services and checks of the agent that answers. */
   readonly agent: AgentArea;
+  /** Sessions, which own locks. */
   readonly session: SessionArea;
+  /** Runs several operations atomically. */
   readonly txn: Txn;
+  /** Executes prepared queries. */
   readonly query: QueryArea;
+  /** The Raft leader and its peers. */
   readonly status: StatusArea;
   /** Gives access to endpoints that have no method of their own. */
   readonly transport: Transport;

@@ -50,7 +50,7 @@ export function openFeed<W>(
   onClose: () => void,
 ): Feed<W> {
   const { now, wall, sleep, random } = clock;
-  const stop = background && new AbortController();
+  const stop = background ? new AbortController() : null;
   /** Called at the next change. */
   const waiting = new Set<() => void>();
   const values = new WeakMap<object, unknown>();
@@ -64,8 +64,9 @@ export function openFeed<W>(
   let index: Uint64 = 0;
   let source: Lookup<unknown>["source"] = "none";
   let filtered: boolean | Promise<boolean> = false;
-  /** When the value was last known to be current, and how far the server was behind its leader then. */
+  /** When the value was last known to be current. */
   let confirmedAt = -Infinity;
+  /** How old the value was after the last attempt to refresh it. */
   let lagMs = 0;
   let error: unknown = null;
   let failures = 0;
@@ -80,7 +81,7 @@ export function openFeed<W>(
     if (!values.has(key)) values.set(key, make());
     return values.get(key) as T;
   };
-  const age = (): number => Math.max(0, now() - confirmedAt);
+  const age = (): number => now() - confirmedAt;
   /** A refresh older than the timeout counts as cancelled. */
   const isAsking = (): boolean => now() - askedAt <= timeoutMs;
   const isDue = (): boolean => !background && (!wire || age() > freshMs) && now() >= retryAt && !isAsking();
@@ -146,6 +147,8 @@ export function openFeed<W>(
   };
 
   const refresh = async (signal?: AbortSignal): Promise<void> => {
+    // The last refresh never ended, so the runtime has cancelled it.
+    if (askedAt > -Infinity) lagMs = age();
     const start = (askedAt = now());
     try {
       const answer = await inTime(read, signal);
@@ -183,7 +186,7 @@ export function openFeed<W>(
   const close = async (): Promise<void> => {
     if (isClosed) return;
     isClosed = true;
-    if (stop) stop.abort();
+    stop?.abort();
     onClose();
     changed();
     await keeping;

@@ -38,8 +38,7 @@ export async function holdSession(
       if (over.signal.aborted || sentAt >= endsAt) return;
       try {
         // Time out when the TTL expires. After that, another client may hold our locks.
-        const renew = (signal: AbortSignal): Promise<unknown> => sessions.renew(id, { signal });
-        if (!(await within(sleep, endsAt - sentAt, over.signal, renew))) return;
+        if (!(await within(sleep, endsAt - sentAt, over.signal, (signal) => sessions.renew(id, { signal })))) return;
         endsAt = sentAt + ttlMs;
         waitMs = ttlMs / 2;
       } catch (error) {

@@ -52,7 +52,6 @@ export function instanceOf(entry: ServiceEntry, options: InstanceOptions): Insta
   const scheme = options.scheme ?? (urlScheme || meta.scheme || (port === 443 ? "https" : "http"));
   const host = /^(?!\[).*:/.test(address) ? `[${address}]` : address;
   const { Passing = 1, Warning = 1 } = Service.Weights ?? {};
-  const { Locality } = Service as { Locality?: { Zone?: string } | null };
   return {
     key: `${Node.Node}/${Service.ID}`,
     id: Service.ID,
@@ -62,8 +61,8 @@ export function instanceOf(entry: ServiceEntry, options: InstanceOptions): Insta
     url: `${scheme}://${host}${port ? `:${port}` : ""}${rooted(path).replace(/\/$/, "")}`,
     tags: Service.Tags ?? [],
     meta,
-    zone: Locality?.Zone || meta[zoneMeta] || Node.Meta?.[zoneMeta] || "",
-    weight: Math.max(0.01, Checks.every(({ Status }) => Status === "passing") ? Passing : Warning),
+    zone: Service.Locality?.Zone || meta[zoneMeta] || Node.Meta?.[zoneMeta] || "",
+    weight: Math.max(0.01, Checks.every((check) => check.Status === "passing") ? Passing : Warning),
     entry,
   };
 }

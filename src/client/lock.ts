@@ -119,8 +119,15 @@ export async function acquire<E>(
   recipe: Recipe<E>,
 ): Promise<Lock | null> {
   const options = { ...systemClock, ...given };
-  const { sessionName = name, sessionTtlMs = 15_000, monitorRetries = 0, monitorRetryMs = 2_000 } = options;
-  const { tryForMs = Infinity, now, sleep } = options;
+  const {
+    sessionName = name,
+    sessionTtlMs = 15_000,
+    monitorRetries = 0,
+    monitorRetryMs = 2_000,
+    tryForMs = Infinity,
+    now,
+    sleep,
+  } = options;
   const session = await holdSession(client.session, { Name: sessionName }, sessionTtlMs, options);
   const { id, end } = session;
   const over = new AbortController();

@@ -26,8 +26,13 @@ export function sharedFeeds(
     const id = JSON.stringify([path, query, options]);
     let feed = feeds.get(id);
     if (!feed) {
-      const { consistency = "stale", filter, near, nodeMeta } = options;
-      const { background = watches < WATCHES_MAX && !isEdgeRuntime() } = options;
+      const {
+        consistency = "stale",
+        filter,
+        near,
+        nodeMeta,
+        background = watches < WATCHES_MAX && !isEdgeRuntime(),
+      } = options;
       const { token = "", ...place } = transport.identity(options);
       const settled = { ...options, consistency, background };
       const slot = storage && kept(storage, JSON.stringify([place, path, query, filter, near, nodeMeta]), token);

@@ -183,8 +183,11 @@ export async function callFetch(
   return typeof fetch === "function" ? fetch(url, init) : fetch.fetch(url, init);
 }
 
-function queryString(query: Query = {}, options: ReadOptions, dc?: string): string {
-  const { consistency = "default", maxStale, cached, index, wait, at, filter, near, nodeMeta = {} } = options;
+function queryString(
+  query: Query = {},
+  { consistency = "default", maxStale, cached, index, wait, at, filter, near, nodeMeta = {} }: ReadOptions,
+  dc?: string,
+): string {
   const common: Query = {
     dc,
     [consistency]: consistency !== "default",

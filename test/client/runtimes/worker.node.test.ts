@@ -1,0 +1,95 @@
+// One client across many requests in workerd, which ties timers, promises and I/O to the request that made them.
+import assert from "node:assert/strict";
+import { after, before, test } from "node:test";
+import { Miniflare, type Request as WorkerRequest } from "miniflare";
+import { startTestAgent, type TestAgent } from "../../../runtimes/testing/index.ts";
+import { eventually } from "../../support/eventually.ts";
+import { bundle } from "./harness.ts";
+
+let agent: TestAgent;
+let worker: Miniflare;
+const reads: string[] = [];
+/** The agent answers when this resolves. */
+let gate: Promise<void> = Promise.resolve();
+
+before(async () => {
+  agent = await startTestAgent({ fetch: () => new Response() });
+  const CONSUL = async (request: WorkerRequest): Promise<Response> => {
+    const { url, method } = request;
+    if (method === "GET") reads.push(new URL(url).pathname);
+    await gate;
+    return agent.fetch(url, { method, body: method === "GET" ? null : await request.text() });
+  };
+  const api = "export default { fetch: async (request) => new Response(`${request.url} ${await request.text()}`) }";
+  const script = await bundle('export { worker as default } from "./handler-worker.ts"');
+  const common = { modules: true, compatibilityDate: "2026-05-01" };
+  worker = new Miniflare({
+    cf: false,
+    workers: [
+      { ...common, name: "app", script, serviceBindings: { CONSUL: CONSUL as never, API: "api" } },
+      { ...common, name: "api", script: api },
+    ],
+  });
+});
+after(async () => {
+  await worker.dispose();
+  await agent.close();
+});
+
+const ask = async (path: string, body?: string): Promise<unknown> =>
+  (await worker.dispatchFetch(`http://app${path}`, { method: "POST", body })).json();
+const readsOf = (key: string): number => reads.filter((path) => path === `/v1/kv/${key}`).length;
+const good = (value: unknown): unknown => ({ value, stale: false, error: null });
+/** Holds the agent's answers until the returned function is called. */
+function closeGate(): () => void {
+  const { promise, resolve } = Promise.withResolvers<void>();
+  gate = promise;
+  return resolve;
+}
+
+test("in workerd, requests that follow one key share one read", async () => {
+  await agent.client.kv.put("shared", "1");
+  const open = closeGate();
+  const answers = Promise.all(Array.from({ length: 20 }, () => ask("/ready?key=shared")));
+  await eventually("the agent is asked", () => readsOf("shared") > 0);
+  await ask("/warnings");
+  open();
+  assert.deepEqual(await answers, Array(20).fill(good(1)));
+  assert.deepEqual([await ask("/ready?key=shared"), readsOf("shared")], [good(1), 1]);
+});
+
+test("in workerd, a read that ends with its request holds up nobody for good", async () => {
+  await agent.client.kv.put("cut", "1");
+  const open = closeGate();
+  await ask("/abandon?key=cut");
+  const waiting = ask("/ready?key=cut");
+  await ask("/warnings");
+  open();
+  await ask("/warnings?skip=6000");
+  assert.deepEqual(await waiting, good(1));
+});
+
+test("in workerd, a lookup refreshes with waitUntil, and says at once that it needs it", async () => {
+  await agent.client.kv.put("flag", "1");
+  const error = "Error: lookup() needs waitUntil to refresh here: pass it, or await ready()";
+  assert.deepEqual(await ask("/lookup?key=flag"), { value: null, stale: true, error });
+  assert.deepEqual(await ask("/ready?key=flag"), good(1));
+  await agent.client.kv.put("flag", "2");
+  assert.deepEqual(await ask("/lookup?key=flag&skip=3600000"), { value: 1, stale: true, error });
+  assert.deepEqual(await ask("/warnings"), [error]);
+
+  // The isolate has been idle for an hour, which is no trouble.
+  const open = closeGate();
+  assert.deepEqual(await ask("/lookup?key=flag&later"), good(1));
+  open();
+  await eventually("it refreshes", async () => ((await ask("/lookup?key=flag&later")) as { value: 2 }).value === 2);
+  assert.equal(readsOf("flag"), 2);
+});
+
+test("in workerd, a TTL is refused, and a URL is registered and called through a service binding", async () => {
+  assert.match(String(await ask("/register")), /use registerUrl\(\)/);
+  const id = await ask("/register-url");
+  assert.deepEqual(Object.keys((await agent.client.agent.services()).value), [id]);
+  for (const path of ["/call", "/call", "/call?later&skip=6000"])
+    assert.equal(await ask(path, "body"), "https://api.example.com/v2/orders body");
+});
