@@ -1,6 +1,7 @@
 // The generated pages of the manual.
 import { compatibilityPage } from "../compatibility/page.ts";
 import { openApiText } from "../openapi/document.ts";
+import { clientPage } from "./client.ts";
 import { commandsPage } from "./commands.ts";
 import { configurationPage } from "./configuration.ts";
 import { httpPage } from "./http.ts";
@@ -8,6 +9,7 @@ import { metricsPage } from "./metrics.ts";
 
 /** The function that renders each page, by the page's path in the repository. */
 export const referencePages: Record<string, () => string | Promise<string>> = {
+  "docs/reference/client.md": clientPage,
   "docs/reference/commands.md": commandsPage,
   "docs/reference/configuration.md": configurationPage,
   "docs/reference/http.md": httpPage,
