@@ -1,5 +1,5 @@
 // The entry point that wrangler deploys (wrangler.toml): the Worker and its lazily loaded Durable Object classes.
-import { loadedObject, type ObjectClass } from "./worker/lazy-object.ts";
+import { type ExportedObject, loadedObject, type ObjectClass } from "./worker/lazy-object.ts";
 import type { Bindings } from "./settings.ts";
 import { answer } from "./worker/worker.ts";
 
@@ -19,6 +19,16 @@ export const ReplicaObject: ObjectClass = loadedObject(
 export const WitnessObject: ObjectClass = loadedObject(
   async () => (await import("./witness/witness-object.ts")).WitnessObject,
 );
+
+// `wrangler types` also uses each class's name as a type.
+/** An instance of the class. */
+export type DatacenterObject = ExportedObject;
+/** An instance of the class. */
+export type CheckerObject = ExportedObject;
+/** An instance of the class. */
+export type ReplicaObject = ExportedObject;
+/** An instance of the class. */
+export type WitnessObject = ExportedObject;
 
 /** The Worker. */
 const worker: { fetch(request: Request, env: Bindings): Promise<Response> } = {

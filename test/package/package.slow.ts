@@ -8,6 +8,7 @@ import { RUNTIMES, runtimeCommand, startAgentProcess } from "../conformance/agen
 import { AGENT_FROM_PARTS } from "./agent-from-parts.ts";
 import { appEntryTests } from "./app-entries.ts";
 import { type BuiltPackage, installBuiltPackage, runProgram } from "./built-package.ts";
+import { workerProjectTests } from "./worker-project.ts";
 
 const root = fileURLToPath(new URL("../../", import.meta.url));
 const { version } = JSON.parse(readFileSync(join(root, "package.json"), "utf8")) as { version: string };
@@ -27,6 +28,7 @@ describe("package", () => {
   });
   after(() => built?.remove());
   appEntryTests(() => built);
+  workerProjectTests(() => built);
 
   test("package: it has the built files and what a reader needs, and nothing else", () => {
     const expected =

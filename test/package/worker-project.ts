@@ -14,6 +14,8 @@ import { plain, root, section, tour, type } from "./console-examples.ts";
 import { type Terminal, terminal, wranglerVariables } from "./wrangler.ts";
 
 const PAGE = "docs/workers-app.md";
+/** Wrangler's bundle, gzipped. The limit is just above the current size, so that growth is noticed. */
+const KIB_MAX = 630;
 const blockOf = (text: string, language: string): string =>
   new RegExp(`^\`\`\`${language}\n([^]*?)^\`\`\`$`, "m").exec(text)?.[1] ?? "";
 const textOf = async (server: Terminal, path: string): Promise<string> => (await server.fetch(path)).text();
@@ -50,7 +52,7 @@ export function workerProjectTests(built: () => BuiltPackage): void {
       assert.match(said, /env\.DATACENTER \(DatacenterObject\)/);
       const kib = Number(/gzip: ([\d.]+) KiB/.exec(said)?.[1]);
       t.diagnostic(`${kib} KiB gzip`);
-      assert.ok(kib < 700, said);
+      assert.ok(kib < KIB_MAX, said);
     });
 
     test("an app uses it as the manual says, and the data outlives a restart", async (t) => {

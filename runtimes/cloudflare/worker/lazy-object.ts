@@ -12,12 +12,18 @@ interface Handlers {
   webSocketError?(socket: ObjectSocket, error: unknown): Promise<void>;
 }
 
+/** An exported Durable Object. The types from `wrangler types` need the brand, which does not exist at run time. */
+export interface ExportedObject extends Handlers {
+  __DURABLE_OBJECT_BRAND: never;
+}
+
 /** A Durable Object class. */
-export type ObjectClass = new (state: ObjectState, environment: Environment) => Handlers;
+export type ObjectClass<T = ExportedObject> = new (state: ObjectState, environment: Environment) => T;
 
 /** Returns a proxy class that can be exported before `load` has run. Events wait for the real class, in order. */
-export function loadedObject(load: () => Promise<ObjectClass>): ObjectClass {
+export function loadedObject(load: () => Promise<ObjectClass<Handlers>>): ObjectClass {
   return class implements Required<Handlers> {
+    declare __DURABLE_OBJECT_BRAND: never;
     readonly #object: Promise<Handlers>;
 
     constructor(state: ObjectState, bindings: Bindings) {
