@@ -25,6 +25,7 @@ export const libraryEntries: Record<string, string> = {
   browser: "runtimes/browser/index.ts",
   cloudflare: "runtimes/cloudflare/library.ts",
   testing: "runtimes/testing/index.ts",
+  hono: "runtimes/hono/index.ts",
 };
 
 /** The `proconsul` command, bundled with its dependencies. */

@@ -1,0 +1,13 @@
+// `proconsul/hono`: the client as Hono middleware, and a proxy to a service. It loads neither the agent nor Hono.
+import type { Client } from "../../src/client/edge.ts";
+
+export { consul } from "./middleware.ts";
+export { proxy } from "./proxy.ts";
+export type { ProxyOptions } from "./proxy.ts";
+
+declare module "hono" {
+  interface ContextVariableMap {
+    /** Set by the `consul` middleware. */
+    consul: Client;
+  }
+}
