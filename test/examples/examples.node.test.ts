@@ -1,4 +1,4 @@
-// Each example does what its page says, against a real agent.
+// Each example does what its page says, against a real agent. next-child.ts runs the one for Next.js.
 import assert from "node:assert/strict";
 import { type ChildProcess, spawn } from "node:child_process";
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -10,7 +10,7 @@ import { after, before, describe, test } from "node:test";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { build } from "esbuild";
 import { Miniflare } from "miniflare";
-import { createClient, type Registration } from "../../src/client/index.ts";
+import { createClient } from "../../src/client/index.ts";
 import { type AgentProcess, eventually, startAgent } from "../support/process.ts";
 
 const root = fileURLToPath(new URL("../../", import.meta.url));
@@ -35,18 +35,12 @@ describe("examples", () => {
   let agent: AgentProcess;
   let dir: string;
   const children: ChildProcess[] = [];
-  /** Answers "GET /price/x by POST body" and the like. */
+  /** Answers with the method, the path and the body. */
   const service = createServer(async (request, response) => {
-    if (request.url?.startsWith("/price/")) return response.end("42");
     const chunks: Buffer[] = [];
     for await (const chunk of request) chunks.push(chunk as Buffer);
     return response.end(`${request.method} ${request.url} ${Buffer.concat(chunks).toString()}`);
   });
-  const register = async (name: string): Promise<Registration> => {
-    const { port } = service.address() as AddressInfo;
-    const consul = createClient({ address: agent.base });
-    return consul.register({ Name: name, Address: "127.0.0.1", Port: port }, { ttlMs: 60_000 });
-  };
   before(async () => {
     dir = mkdtempSync(join(tmpdir(), "proconsul-examples-"));
     agent = await startAgent();
@@ -175,24 +169,5 @@ describe("examples", () => {
     await eventually("the other leads", () => other?.fence() !== null, 30_000);
     assert.ok((other?.fence() ?? 0) > (leader.fence() ?? Infinity));
     other?.child.kill("SIGKILL");
-  });
-
-  test("examples: the edge handler answers from a setting and a service", async () => {
-    const registration = await register("prices");
-    await agent.send("PUT", "/v1/kv/shop/settings", '{"currency": "CHF"}');
-    const file = join(dir, "route.mjs");
-    writeFileSync(file, await bundle("edge-handler/route.ts"));
-    const { GET, runtime } = (await import(pathToFileURL(file).href)) as {
-      GET(request: Request, context: { waitUntil(promise: Promise<unknown>): void }): Promise<Response>;
-      runtime: string;
-    };
-    assert.equal(runtime, "edge");
-    const pending: Promise<unknown>[] = [];
-    const response = await GET(new Request("http://edge/api/price?article=tea"), {
-      waitUntil: (promise) => void pending.push(promise),
-    });
-    assert.deepEqual(await response.json(), { article: "tea", price: 42, currency: "CHF", stale: false });
-    await Promise.all(pending);
-    await registration.close();
   });
 });

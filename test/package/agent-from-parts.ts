@@ -9,7 +9,7 @@ import { acquireDataDir, listenHttp, NodePlatform, openBlobs, openLogStore, pars
 const flags = parseAgentFlags(["-server", "-bootstrap-expect=1", "-data-dir=./data", "-bind=127.0.0.1", "-node=embedded"]);
 if ("error" in flags) throw new Error(flags.error);
 const read = readConfig(flags);
-if ("errors" in read) throw new Error(read.errors.join("\n"));
+if ("errors" in read) throw new Error(read.errors.join("\\n"));
 
 mkdirSync(read.config.dataDir, { recursive: true });
 const lock = await acquireDataDir(read.config.dataDir);
