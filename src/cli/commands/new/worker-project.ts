@@ -78,10 +78,13 @@ ${objects.map((object) => `    { "tag": "${object.tag}", "new_sqlite_classes": [
 }
 `;
 
-const TEST = `import assert from "node:assert/strict";
-import { test } from "node:test";
-import { createClient } from "proconsul/client";
-import { createTestHarness } from "wrangler";
+/** The test uses plain HTTP, because Node cannot import a package that Bun has installed from git. */
+const TEST_IMPORTS = [
+  'import assert from "node:assert/strict";',
+  'import { test } from "node:test";',
+  'import { createTestHarness } from "wrangler";',
+];
+const TEST = `${TEST_IMPORTS.join("\n")}
 
 test("the datacenter keeps a key, and refuses a client without the secret", async (t) => {
   const token = crypto.randomUUID();
@@ -89,12 +92,12 @@ test("the datacenter keeps a key, and refuses a client without the secret", asyn
     workers: [{ configPath: "wrangler.jsonc", secrets: { PROCONSUL_TOKEN: token } }],
   });
   t.after(() => server.close());
-  const address = (await server.listen()).url.href;
+  await server.listen();
 
-  const { kv } = createClient({ address, token });
-  await kv.put("app/color", "blue");
-  assert.equal(new TextDecoder().decode((await kv.get("app/color")).value.Value), "blue");
-  await assert.rejects(createClient({ address }).kv.put("app/color", "red"), { status: 403 });
+  const headers = { "X-Consul-Token": token };
+  await server.fetch("/v1/kv/app/color", { method: "PUT", body: "blue", headers });
+  assert.equal(await (await server.fetch("/v1/kv/app/color?raw", { headers })).text(), "blue");
+  assert.equal((await server.fetch("/v1/kv/app/color")).status, 403);
 });
 `;
 
