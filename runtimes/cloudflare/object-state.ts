@@ -90,4 +90,10 @@ export interface BoundBucket {
   /** Returns null if the condition fails. */
   put(key: string, value: Uint8Array, options?: { onlyIf: Headers }): Promise<object | null>;
   delete(keys: string[]): Promise<void>;
+  list?(options: { prefix: string; delimiter: string; cursor?: string }): Promise<{
+    objects: { key: string }[];
+    delimitedPrefixes: string[];
+    truncated: boolean;
+    cursor?: string;
+  }>;
 }

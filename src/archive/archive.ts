@@ -16,6 +16,20 @@ export interface ObjectStorage {
   create(name: string, bytes: Uint8Array): Promise<boolean>;
   /** Deletes in the given order, or all at once. Missing objects are no error. */
   delete(names: readonly string[]): Promise<void>;
+  /**
+   * Names what lies directly in a folder such as "dc1/runs/", in any order and without the folder's own name. The names
+   * of folders end in a slash. The answer may be out of date. Null, or no such method, if the storage cannot list.
+   */
+  list?(folder: string): Promise<string[] | null>;
+}
+
+/** What `ObjectStorage.list` returns, for a storage that has only whole names. */
+export function childrenOf(folder: string, names: Iterable<string>): string[] {
+  const children = new Set<string>();
+  for (const name of names)
+    if (name.startsWith(folder))
+      children.add(name.slice(folder.length, name.indexOf("/", folder.length) + 1 || undefined));
+  return [...children];
 }
 
 /** What a runtime supplies to reach an archive. */

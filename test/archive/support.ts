@@ -1,6 +1,6 @@
 // An archive in memory, and servers and commands that use it.
 import { cipher } from "../../runtimes/node/cipher.ts";
-import { Archive, type ArchiveAccess, type ObjectStorage } from "../../src/archive/archive.ts";
+import { Archive, type ArchiveAccess, childrenOf, type ObjectStorage } from "../../src/archive/archive.ts";
 import { parseKeys } from "../../src/archive/keys.ts";
 import { proveNew } from "../../src/archive/proof.ts";
 import { runsOf, survey } from "../../src/archive/survey.ts";
@@ -29,6 +29,7 @@ export class MemoryObjects implements ObjectStorage {
   readonly objects: Map<string, Uint8Array>;
   /** The text of the key file. */
   keys = "";
+  canList = true;
   /** Runs before each request, and may delay or fail it. */
   before: (verb: string, name: string) => unknown = () => {};
   readonly #random = new Random(7);
@@ -63,6 +64,11 @@ export class MemoryObjects implements ObjectStorage {
       await this.before("delete", name);
       this.objects.delete(name);
     }
+  }
+
+  async list(folder: string): Promise<string[] | null> {
+    await this.before("list", folder);
+    return this.canList ? childrenOf(folder, this.objects.keys()) : null;
   }
 
   names(pattern: RegExp): string[] {

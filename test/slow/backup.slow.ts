@@ -30,6 +30,12 @@ async function checkObjects(url: string): Promise<void> {
     null,
     true,
   ]);
+  // More than one page of S3.
+  const many = Array.from({ length: url.startsWith("r2:") ? 1001 : 3 }, (_, at) => `n ${at}&`).sort();
+  for (let at = 0; at < many.length; at += 50)
+    await Promise.all(many.slice(at, at + 50).map((name) => storage.set(`a/[m]/${name}`, new Uint8Array(1))));
+  const lists = ["a/", "a/[m]/", "none/"].map(async (folder) => (await storage.list!(folder))?.sort() ?? null);
+  assert.deepEqual(await Promise.all(lists), url.startsWith("http") ? [null, null, null] : [["[m]/", "b"], many, []]);
   await storage.delete(["a/c", "a/b"]);
   assert.equal(await storage.has("a/b"), false);
   if (url.startsWith("file:")) return;

@@ -33,6 +33,16 @@ export function bucketArchive(
       create: async (name, bytes) =>
         (await bucket.put(prefix + name, bytes, { onlyIf: new Headers({ "if-none-match": "*" }) })) !== null,
       delete: (names) => bucket.delete(names.map((name) => prefix + name)),
+      async list(folder) {
+        const names: string[] = [];
+        for (let from = {}; ;) {
+          const page = await bucket.list?.({ prefix: prefix + folder, delimiter: "/", ...from });
+          if (page === undefined) return null;
+          names.push(...page.objects.map(({ key }) => key), ...page.delimitedPrefixes);
+          if (!page.truncated) return names.map((name) => name.slice(prefix.length + folder.length));
+          from = { cursor: page.cursor };
+        }
+      },
     },
   };
 }

@@ -1,5 +1,5 @@
 // An archive in a directory. Each object is a file that appears whole and synced, or not at all.
-import { link, mkdir, open, readFile, rename, rm, rmdir, stat } from "node:fs/promises";
+import { link, mkdir, open, readdir, readFile, rename, rm, rmdir, stat } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import type { ObjectStorage } from "../../../src/archive/archive.ts";
 
@@ -26,6 +26,10 @@ export function fileObjects(root: string): ObjectStorage {
     has: (name) => inTurn(() => exists(join(root, name))),
     set: (name, bytes) => inTurn(() => write(join(root, name), bytes, rename)),
     create: (name, bytes) => inTurn(() => write(join(root, name), bytes, placeIfFree)),
+    async list(folder) {
+      const entries = await inTurn(() => readdir(join(root, folder), { withFileTypes: true }).catch(nullIfMissing));
+      return (entries ?? []).map((entry) => entry.name + (entry.isDirectory() ? "/" : ""));
+    },
     async delete(names) {
       for (const name of names) await inTurn(() => rm(join(root, name), { force: true }));
       // This fails unless the directory is empty.

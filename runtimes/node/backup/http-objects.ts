@@ -1,8 +1,9 @@
-// An archive on a web server or in an S3 bucket. Both need only GET, HEAD, PUT and DELETE.
+// An archive on a web server or in an S3 bucket. Both need only GET, HEAD, PUT and DELETE. Only a bucket lists.
 import { Buffer } from "node:buffer";
 import { createHash } from "node:crypto";
 import type { ObjectStorage } from "../../../src/archive/archive.ts";
 import { escapePath, signedHeaders, type SigningKeys } from "../../cloud/signature-v4.ts";
+import { elementsAt, parseXml, textAt } from "../../cloud/xml.ts";
 import { refusalOf } from "../../storage/web-store.ts";
 import { verifiedFetch } from "../tls/deno-fetch.ts";
 
@@ -34,24 +35,53 @@ export function webObjects({ origin, pathname, search, username, password }: URL
 
 /** The objects in a bucket of S3, R2 or a compatible service. */
 export function bucketObjects({ endpoint, region, path, keys }: BucketFolder): ObjectStorage {
-  return httpObjects(async (method, name, body) => {
-    const url = new URL(`${endpoint.replace(/\/+$/, "")}/${escapePath(`${path}/${name}`)}`);
+  const base = endpoint.replace(/\/+$/, "");
+  const sign = async (method: string, url: URL, body?: Uint8Array): ReturnType<Address> => {
     const bodyHash = createHash("sha256")
       .update(body ?? "")
       .digest("hex");
     return { url, headers: signedHeaders(await keys(), { method, url, bodyHash, region, atMs: Date.now() }) };
-  });
+  };
+  const [bucket = "", ...inside] = path.split("/");
+  return {
+    ...httpObjects((method, name, body) => sign(method, new URL(`${base}/${escapePath(`${path}/${name}`)}`), body)),
+    // https://docs.aws.amazon.com/AmazonS3/latest/API/API_ListObjectsV2.html
+    async list(folder) {
+      const prefix = [...inside, folder].join("/");
+      const names: string[] = [];
+      for (let token = ""; ;) {
+        const query = Object.entries({ "list-type": "2", delimiter: "/", prefix, "continuation-token": token })
+          .filter(([, value]) => value !== "")
+          .map(([name, value]) => `${name}=${escapePath(value).replaceAll("/", "%2F")}`);
+        const pages = sender((method) => sign(method, new URL(`${base}/${escapePath(bucket)}?${query.join("&")}`)));
+        // Credentials that may only read and write objects still work.
+        const { status, bytes } = await pages("GET", folder, [403, 501]);
+        if (status >= 400) return null;
+        const page = parseXml(new TextDecoder().decode(bytes), `the listing of ${folder}`);
+        if (page.name !== "ListBucketResult") return null;
+        for (const object of elementsAt(page, "Contents")) names.push(textAt(object, "Key"));
+        for (const inner of elementsAt(page, "CommonPrefixes")) names.push(textAt(inner, "Prefix"));
+        if (textAt(page, "IsTruncated") !== "true") return names.map((name) => name.slice(prefix.length));
+        const next = textAt(page, "NextContinuationToken");
+        // Half a listing must not pass for a whole one.
+        if (next === "" || next === token) return null;
+        token = next;
+      }
+    },
+  };
 }
 
-function httpObjects(address: Address): ObjectStorage {
-  /** @param outcomes the statuses besides 2xx that are no error */
-  async function send(
-    method: string,
-    name: string,
-    outcomes: number[],
-    body?: Uint8Array,
-    more: object = {},
-  ): Promise<{ status: number; bytes: Uint8Array }> {
+/** @param outcomes the statuses besides 2xx that are no error */
+type Send = (
+  method: string,
+  name: string,
+  outcomes: number[],
+  body?: Uint8Array,
+  more?: object,
+) => Promise<{ status: number; bytes: Uint8Array }>;
+
+function sender(address: Address): Send {
+  return async (method, name, outcomes, body, more = {}) => {
     const { url, headers } = await address(method, name, body);
     const request = new Request(url, {
       method,
@@ -69,7 +99,11 @@ function httpObjects(address: Address): ObjectStorage {
     const said = ok ? "" : new TextDecoder().decode(bytes);
     if (ok || (outcomes.includes(status) && !said.includes("NoSuchBucket"))) return { status, bytes };
     throw new Error(`${method} ${name}: ${status} ${refusalOf(response, said)}`);
-  }
+  };
+}
+
+function httpObjects(address: Address): ObjectStorage {
+  const send = sender(address);
   const has = async (name: string): Promise<boolean> => (await send("HEAD", name, [404])).status !== 404;
   const set = async (name: string, bytes: Uint8Array): Promise<void> => void (await send("PUT", name, [], bytes));
   let isConditional = true;

@@ -82,6 +82,7 @@ async function openObjects(url: string, env: Env): Promise<ObjectStorage> {
     set: (name, bytes) => objects.set(name, bytes).catch(failed),
     create: (name, bytes) => objects.create(name, bytes).catch(failed),
     delete: (names) => objects.delete(names).catch(failed),
+    list: async (folder) => (await objects.list?.(folder).catch(failed)) ?? null,
   };
 }
 

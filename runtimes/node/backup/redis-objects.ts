@@ -1,13 +1,14 @@
-// An archive in Redis or Valkey, with one key for each object. It needs only the scalar replies of RESP2:
+// An archive in Redis or Valkey, with one key for each object. It speaks RESP2:
 // https://redis.io/docs/latest/develop/reference/protocol-spec/
 import { Buffer } from "node:buffer";
 import { connect, isIP, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
-import type { ObjectStorage } from "../../../src/archive/archive.ts";
+import { childrenOf, type ObjectStorage } from "../../../src/archive/archive.ts";
+import { text } from "../../../src/util/bytes.ts";
 import { reasonOf } from "../../../src/util/reason-of.ts";
 import { withChainCheck } from "../tls/deno-chain.ts";
 
-type Reply = Uint8Array | string | null;
+type Reply = Uint8Array | string | null | Reply[];
 type Word = Uint8Array | string;
 
 /** A connection that is silent for this long is closed, whether or not commands are waiting. */
@@ -36,13 +37,34 @@ export function redisObjects(url: URL): ObjectStorage {
     set: async (name, bytes) => void (await send("SET", prefix + name, bytes)),
     create: async (name, bytes) => (await send("SET", prefix + name, bytes, "NX")) !== null,
     delete: async (names) => void (await send("DEL", ...names.map((name) => prefix + name))),
+    async list(folder) {
+      const pattern = `${(prefix + folder).replaceAll(/[*?[\]\\]/g, "\\$&")}*`;
+      const names = new Set<string>();
+      let cursor = "0";
+      do {
+        const page = await send("SCAN", cursor, "MATCH", pattern, "COUNT", "5000").catch(nullIfForbidden);
+        if (page === null) return null;
+        const [next, keys] = page as [Uint8Array, Uint8Array[]];
+        for (const name of childrenOf(prefix + folder, keys.map(text))) names.add(name);
+        cursor = text(next);
+      } while (cursor !== "0");
+      return [...names];
+    },
   };
+}
+
+/** A user who may not scan, or a proxy that cannot, still works. */
+function nullIfForbidden(error: unknown): null {
+  if (!/^(?:NOPERM|ERR (?:unknown|unsupported) command)/i.test(reasonOf(error))) throw error;
+  return null;
 }
 
 class RedisConnection {
   readonly #socket: Socket;
   readonly #connected: Promise<void>;
   readonly #waiting: { resolve(reply: Reply): void; reject(error: Error): void }[] = [];
+  /** The lists that are being received, the innermost last. */
+  readonly #lists: { items: Reply[]; length: number }[] = [];
   #received: Buffer[] = [];
   /** The bytes that the current reply still lacks. A large value is joined only once. */
   #lacking = 0;
@@ -94,16 +116,27 @@ class RedisConnection {
       const line = rest.toString("utf8", 0, lineEnd);
       // After an error, a new connection can log in again or reach a new primary.
       if (line.startsWith("-")) return this.#close(line.slice(1));
-      if (!/^(?:[+:]|\$(?:-1|\d+)$)/.test(line)) return this.#close("the server does not speak the Redis protocol");
+      if (!/^(?:[+:]|\$(?:-1|\d+)$|\*\d+$)/.test(line))
+        return this.#close("the server does not speak the Redis protocol");
       const length = line.startsWith("$") ? Number(line.slice(1)) : -1;
       const end = lineEnd + 2 + (length < 0 ? 0 : length + 2);
       if ((this.#lacking = end - rest.length) > 0) break;
       const scalar = line === "$-1" ? null : line.slice(1);
-      this.#waiting.shift()?.resolve(length < 0 ? scalar : new Uint8Array(rest.subarray(lineEnd + 2, end - 2)));
+      if (line === "*0") this.#deliver([]);
+      else if (line.startsWith("*")) this.#lists.push({ items: [], length: Number(scalar) });
+      else this.#deliver(length < 0 ? scalar : new Uint8Array(rest.subarray(lineEnd + 2, end - 2)));
       rest = rest.subarray(end);
     }
     this.#received = [rest];
     if (this.#waiting.length === 0) this.#socket.unref();
+  }
+
+  #deliver(reply: Reply): void {
+    const list = this.#lists.at(-1);
+    if (list === undefined) return this.#waiting.shift()?.resolve(reply);
+    if (list.items.push(reply) < list.length) return;
+    this.#lists.pop();
+    this.#deliver(list.items);
   }
 
   #close(reason: string): void {

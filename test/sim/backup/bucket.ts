@@ -1,5 +1,5 @@
 // The object storage of a run with --backup, and its faults.
-import type { ObjectStorage } from "../../../src/archive/archive.ts";
+import { childrenOf, type ObjectStorage } from "../../../src/archive/archive.ts";
 import type { BackupConfig } from "../../../src/config/backup.ts";
 import type { ArchivePlace } from "../../../src/platform.ts";
 import type { Random } from "../../../src/util/random.ts";
@@ -80,6 +80,7 @@ export class SimBucket {
       set: (name, bytes) => request(true, () => void this.#write(name, bytes)),
       create: (name, bytes) => request(true, () => !this.contents.objects.has(name) && this.#write(name, bytes)),
       delete: (names) => request(false, () => names.forEach((name) => this.#write(name, null))),
+      list: (folder) => request(false, () => childrenOf(folder, this.contents.objects.keys())),
     };
     return Object.assign(new MemoryObjects(), storage).place(() => agent.clock.wall());
   }
