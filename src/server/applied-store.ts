@@ -16,7 +16,7 @@ import {
   type RestorePart,
   RestoreReader,
 } from "./snapshots/restore-through-log.ts";
-import { startingState, StoredState } from "./stored-state.ts";
+import { type NextStore, startingState, StoredState } from "./stored-state.ts";
 
 /**
  * A server counts as away after this long without contact with a leader. It is longer than an ordinary election, so
@@ -190,19 +190,22 @@ export class AppliedStore {
     this.#host.otherDone();
   }
 
-  /** Like `RestoreReader.take`, but returns a function that puts the new store in place. */
-  #take(entry: Entry, part: RestorePart): (() => StateStore) | boolean {
+  /** Like `RestoreReader.take`, but it also knows staged tables. */
+  #take(entry: Entry, part: RestorePart): NextStore | boolean {
     const taken = this.#restoring.take(entry, part);
     // A restart has discarded the staged tables. The entry then changes nothing.
     if (isStagedRestore(part)) return this.#stored?.takeStaged() ?? false;
-    return typeof taken === "boolean" ? taken : () => this.#stored?.fill(taken) ?? taken;
+    return typeof taken === "boolean"
+      ? taken
+      : { fitsJournal: true, install: () => this.#stored?.fill(taken) ?? taken };
   }
 
-  #restore(install: () => StateStore, logIndex: number, { atMs, by }: RestorePart): void {
+  #restore({ fitsJournal, install }: NextStore, logIndex: number, { atMs, by }: RestorePart): void {
     const { journal, platform } = this.#host;
     const lasting = this.#state.lasting();
     journal.cut();
-    let replaced = journal.isOn && (atMs !== undefined || logIndex > this.#lateUntil) ? this.#state : null;
+    let replaced =
+      journal.isOn && fitsJournal && (atMs !== undefined || logIndex > this.#lateUntil) ? this.#state : null;
     // Table storage is about to be overwritten.
     if (replaced !== null && this.#stored !== null) replaced = this.#stored.copy(replaced, COPIED_BYTES_MAX);
     const store = install();

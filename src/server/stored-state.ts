@@ -15,7 +15,7 @@ import {
 } from "../state/stored-tables.ts";
 import type { Chunks } from "../util/chunks.ts";
 import type { TailMark } from "./journal/tail.ts";
-import { streamIntoTables } from "./snapshots/restore-into-tables.ts";
+import { type StreamedStore, streamIntoTables } from "./snapshots/restore-into-tables.ts";
 import { loadSnapshot, sizeOf } from "./snapshots/snapshot-store.ts";
 
 /** The key of the single row that records the state's log position. */
@@ -33,13 +33,21 @@ interface StartingState extends Pick<Mark, "journal"> {
   store: StateStore;
 }
 
+/** A store that a restore has brought, and that is not in use yet. */
+export interface NextStore {
+  /** False if the journal has no memory for its difference from the present store. */
+  readonly fitsJournal: boolean;
+  /** Returns the store. On table storage, this overwrites the present one. */
+  install(): StateStore;
+}
+
 /** The store of a server whose platform has tables. */
 export class StoredState {
   readonly #tables: TableStorage;
   readonly #storage: StateStorage;
   readonly #marks: StoredTable;
   /** A whole, validated store that waits for its log entry. */
-  #staged: { readonly tables: StagedTables; readonly mark: StateMark } | null = null;
+  #staged: (StreamedStore & { readonly tables: StagedTables }) | null = null;
 
   /** Null where the platform has no tables. */
   static of({ tables }: Pick<Platform, "tables">): StoredState | null {
@@ -92,24 +100,25 @@ export class StoredState {
   async stage(timers: Timers, snapshot: Chunks, restore: (level: number) => Promise<void>): Promise<void> {
     const tables = this.#tables.stage();
     try {
-      const mark = await streamIntoTables(timers, snapshot, { tables, isLoading: true, encode, decode });
-      this.#staged = { tables, mark };
-      await restore(mark.level ?? 1);
+      const streamed = await streamIntoTables(timers, snapshot, { tables, isLoading: true, encode, decode });
+      this.#staged = { ...streamed, tables };
+      await restore(streamed.mark.level ?? 1);
     } finally {
       this.#staged = null;
       tables.discard();
     }
   }
 
-  /** Returns a function that replaces all stored records with the staged ones. Null if there are none. */
-  takeStaged(): (() => StateStore) | null {
+  /** The staged store, or null if there is none. */
+  takeStaged(): NextStore | null {
     const staged = this.#staged;
     if (staged === null) return null;
     this.#staged = null;
-    return () => {
+    const install = (): StateStore => {
       staged.tables.commit(STATE_TABLES);
       return new StateStore(this.#storage, staged.mark);
     };
+    return { fitsJournal: staged.fitsJournal, install };
   }
 
   /** Replaces all stored records with those of another store. */

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { FrameWriter } from "../../src/codec/frame.ts";
 import { releasedWorker } from "../release/released-worker.ts";
-import { until } from "../runtimes/cloudflare/leaf-process.ts";
+import { Leaf, until } from "../runtimes/cloudflare/leaf-process.ts";
 import { bundle, HARNESS, LocalWorker } from "../runtimes/cloudflare/local-worker.ts";
 import { check, Log, register } from "../state/fixtures.ts";
 import { fileOf, noise, stateOf, storeOfKeys } from "../support/snapshot-files.ts";
@@ -16,7 +16,7 @@ const random = noise();
 const store = storeOfKeys(40, () => random(200_000));
 const file = fileOf(stateOf(store));
 
-async function restore(worker: LocalWorker, body: Uint8Array<ArrayBuffer>): Promise<string> {
+async function restore(worker: Pick<LocalWorker, "fetch">, body: Uint8Array<ArrayBuffer>): Promise<string> {
   const reply = await worker.fetch("/v1/snapshot", { method: "PUT", body });
   return `${reply.status} ${await reply.text()}`.trim();
 }
@@ -76,4 +76,18 @@ test("a Worker survives restores that fail, and 0.1.0 reads what the one that su
     worker = await LocalWorker.start({ code: next, dir });
     await assertRestored(worker);
   }
+});
+
+test("a client agent forwards a restore to its Worker, and says where to send one that is too large", async (t) => {
+  const worker = await LocalWorker.start({ code: await bundle(HARNESS) });
+  t.after(() => worker.stop());
+  const leaf = await Leaf.make({ anchor: worker.base, node: "m1", dc: "dc1" });
+  t.after(() => leaf.dispose());
+  await leaf.start();
+  await until("it has joined", async () => (await leaf.put("/v1/kv/old", "value")).ok);
+  const agent = { fetch: (path: string, init?: RequestInit) => fetch(leaf.base + path, init) };
+  const large = fileOf(stateOf(storeOfKeys(70, () => new Uint8Array(500_000))));
+  assert.match(await restore(agent, large), /^413 .*send it to that datacenter directly/);
+  assert.equal(await restore(agent, file), "200");
+  await assertRestored(worker);
 });

@@ -18,12 +18,21 @@ const TURN_BYTES = 256 * 1024;
 const SILENCE_MS = 60_000;
 /** The memory for the tables that a store loads as a whole. A Durable Object has 128 MB in all. */
 const LOADED_BYTES_MAX = 64 * MIB;
-/** What a loaded row and its indexes take, beyond the row's encoded size. `bench/worker-restore.ts` measures it. */
+/** What a loaded row and its indexes take, beyond the row's encoded size. It errs on the high side. */
 const ROW_OVERHEAD_BYTES = 500;
+/** The journal records a restore in memory, with every row of those tables. Above this size it starts anew instead. */
+const JOURNALED_BYTES_MAX = 16 * MIB;
 /** A frame is decoded as a whole. Only rows of the loaded tables can make one this large. */
 const FRAME_BYTES_MAX = 24 * MIB;
 /** Consul's state is converted in memory, where it takes several times its size. */
-const CONSUL_BYTES_MAX = 16 * MIB;
+const CONSUL_BYTES_MAX = 12 * MIB;
+
+/** A store whose rows have been written. */
+export interface StreamedStore {
+  /** Opens a store on those rows. */
+  readonly mark: StateMark;
+  readonly fitsJournal: boolean;
+}
 
 const tooLarge = (why: string): OperationalError =>
   new OperationalError("payload-too-large", `The snapshot was not restored, and nothing has changed: ${why}`);
@@ -39,10 +48,14 @@ export function checkConsulSize(bytes: number): void {
 }
 
 /**
- * Validates a snapshot and writes its rows to empty tables. Returns what is needed to open a store on them.
+ * Validates a snapshot and writes its rows to empty tables.
  * @throws OperationalError if it is damaged or incomplete, or its store would not fit in memory.
  */
-export async function streamIntoTables(timers: Timers, snapshot: Chunks, storage: StateStorage): Promise<StateMark> {
+export async function streamIntoTables(
+  timers: Timers,
+  snapshot: Chunks,
+  storage: StateStorage,
+): Promise<StreamedStore> {
   let loadedBytes = 0;
   let frameBytes = 0;
   let turnBytes = 0;
@@ -66,7 +79,7 @@ export async function streamIntoTables(timers: Timers, snapshot: Chunks, storage
     turnBytes = 0;
     await new Promise<void>((resolve) => timers.after(0, resolve));
   }
-  return decoder.finish().store.mark();
+  return { mark: decoder.finish().store.mark(), fitsJournal: loadedBytes <= JOURNALED_BYTES_MAX };
 }
 
 /** An estimate of the memory that a record takes once its table is in use. */

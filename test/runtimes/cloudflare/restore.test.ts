@@ -8,6 +8,7 @@ import { createTables, first } from "../../../runtimes/cloudflare/storage/schema
 import { SqlTables } from "../../../runtimes/cloudflare/storage/tables.ts";
 import { writeConsulArchive } from "../../../src/server/snapshots/consul-archive.ts";
 import { concat, utf8 } from "../../../src/util/bytes.ts";
+import { check, Log, register } from "../../state/fixtures.ts";
 import { startTestAgent, type TestAgent } from "../../support/agent.ts";
 import { fileOf, noise, stateOf, storeOfKeys } from "../../support/snapshot-files.ts";
 import { FakeStorage } from "./fake-storage.ts";
@@ -93,6 +94,17 @@ test("a restore keeps the history, and can be undone", async () => {
   assert.deepEqual([undone.text.trim(), keysOf(agent)], ["true", ["old"]]);
 });
 
+test("a restore of a large catalog starts the history anew, instead of holding every row for it", async () => {
+  const { agent } = await withOldKey();
+  const before = (await agent.fetch("GET", "/v1/kv/old")).header("x-consul-index");
+  const log = new Log();
+  const Output = "x".repeat(30_000);
+  log.value(register("n", { checks: Array.from({ length: 600 }, (_, at) => check(`c${at}`, { Output })) }));
+  assert.equal(await upload(agent, fileOf(stateOf(log.store))), "200");
+  assert.equal(agent.agent.server.state.nodeChecks("n").value.length, 600);
+  assert.equal((await agent.fetch("GET", `/v1/kv/old?raw&at=${before}`)).status, 410);
+});
+
 test("a snapshot of Consul is restored too", async () => {
   const { agent } = await withOldKey();
   const small = storeOfKeys(2, () => utf8("x"));
@@ -103,7 +115,7 @@ test("a snapshot of Consul is restored too", async () => {
 
 const flipped = (bytes: Uint8Array, at: number): Uint8Array => bytes.with(at, bytes.at(at)! ^ 1);
 const hangUp = (at: number): void => assert.ok(at < file.length / 2, "the client is gone");
-const consulState = (): Uint8Array => concat([Uint8Array.of(0x81, 0xa9), utf8("LastIndex"), new Uint8Array(17 << 20)]);
+const consulState = (): Uint8Array => concat([Uint8Array.of(0x81, 0xa9), utf8("LastIndex"), new Uint8Array(13 << 20)]);
 
 const REFUSED: [string, (agent: TestAgent) => Promise<string>, RegExp][] = [
   ["a truncated file", (agent) => upload(agent, file.subarray(0, -5000)), /^500 .*truncated/],
@@ -113,7 +125,7 @@ const REFUSED: [string, (agent: TestAgent) => Promise<string>, RegExp][] = [
   [
     "a snapshot of Consul that is too large to convert",
     (agent) => upload(agent, fileOf(consulState())),
-    /^413 .*nothing has changed.*16 MiB.*proconsul agent -dev/,
+    /^413 .*nothing has changed.*12 MiB.*proconsul agent -dev/,
   ],
 ];
 for (const [name, send, reason] of REFUSED)
