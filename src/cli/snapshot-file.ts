@@ -1,6 +1,7 @@
 // Reads the files that `snapshot save` writes. Each is a gzipped archive (util/snapshot-archive.ts) of the store's
 // records, framed as in server/snapshots/snapshot-store.ts.
 import type { Client } from "../client/client.ts";
+import { ClientError } from "../client/transport.ts";
 import { FrameReader, startsAsFrames } from "../codec/frame.ts";
 import { decode } from "../codec/value.ts";
 import { type LeftOut, leftOutLines } from "../consul/left-out.ts";
@@ -8,6 +9,7 @@ import type { SnapshotRecord } from "../state/snapshot.ts";
 import type { SnapshotMeta } from "../util/snapshot-archive.ts";
 import { SnapshotArchiveReader } from "../util/snapshot-archive.ts";
 import { CliError, type Invocation } from "./command.ts";
+import { errorText } from "./error-text.ts";
 import { isPlace, localPath, readPlace } from "./snapshot-place.ts";
 
 /** Passes bytes through unchanged. The stream fails at the end unless they form a complete snapshot. */
@@ -55,6 +57,15 @@ export function* recordsOf(state: Uint8Array): Generator<SnapshotRecord, void, u
   for (const [at, payload] of frames.push(state).entries())
     yield* (decode(payload) as SnapshotRecord[]).slice(at === 0 ? 1 : 0);
   frames.finish();
+}
+
+/** Why a restore failed. A proxy refuses a large file with a page of HTML, where an agent would give advice. */
+export function restoreErrorText(error: unknown): string {
+  if (!(error instanceof ClientError) || error.status !== 413 || !/<html/i.test(error.message)) return errorText(error);
+  return (
+    "the file is too large for a proxy in front of the agent (413), and nothing has changed. Cloudflare accepts " +
+    "100 MB below its Business plan. Raise that limit, or restore to servers on machines."
+  );
 }
 
 /** Warns about what a conversion left out. */

@@ -83,6 +83,15 @@ test("facts are added to the file's name", async () => {
   assert.match((await run("snapshot save -append-filename=size s.snap")).err, /Unknown part "size"/);
 });
 
+test("a proxy that refuses a large file is explained, and an agent's own reason is shown", async () => {
+  const refusal = async (body: string): Promise<string> => {
+    const put = { "PUT /v1/snapshot": { status: 413, body } };
+    return (await run("snapshot restore s.snap", put, (fake) => void fake.files.set("s.snap", good))).err;
+  };
+  assert.match(await refusal("<html><title>413 Request Entity Too Large</title></html>"), /too large for a proxy/);
+  assert.match(await refusal("its catalog is too large"), /its catalog is too large/);
+});
+
 test("a file is restored as it is", async () => {
   const put = { "PUT /v1/snapshot": {} };
   const { code, out, io } = await run("snapshot restore s.snap", put, (fake) => void fake.files.set("s.snap", good));

@@ -6,7 +6,7 @@ import type { Client } from "../../client/client.ts";
 import type { Command, Invocation } from "../command.ts";
 import { CliError, UsageError } from "../command.ts";
 import { errorText } from "../error-text.ts";
-import { fetchSnapshot, openSnapshot, recordsOf, verifying, warnLeftOut } from "../snapshot-file.ts";
+import { fetchSnapshot, openSnapshot, recordsOf, restoreErrorText, verifying, warnLeftOut } from "../snapshot-file.ts";
 import { isPlace, localPath, writePlace } from "../snapshot-place.ts";
 import { snapshotInspect } from "./snapshot-inspect.ts";
 
@@ -119,7 +119,7 @@ command then lists anything that it could not restore.
     try {
       warnLeftOut(call, await snapshot.restore(bytes));
     } catch (error) {
-      throw new CliError(`Error restoring snapshot: ${errorText(error)}`, { cause: error });
+      throw new CliError(`Error restoring snapshot: ${restoreErrorText(error)}`, { cause: error });
     }
     call.print("Restored snapshot");
     return 0;

@@ -6,6 +6,7 @@ import { packArchive } from "../../../server/snapshots/archive-file.ts";
 import { openArchive } from "../../archive.ts";
 import { CliError, type Invocation } from "../../command.ts";
 import { errorText } from "../../error-text.ts";
+import { restoreErrorText } from "../../snapshot-file.ts";
 import { printChanges } from "./changes.ts";
 import { confirmHash, replayAsked } from "./replay.ts";
 
@@ -42,7 +43,7 @@ async function send(call: Invocation, client: Client, file: Uint8Array): Promise
       return;
     } catch (error) {
       if (attempt === ATTEMPTS || !errorText(error).includes("the restore was interrupted"))
-        throw new CliError(`Error restoring backup: ${errorText(error)}`, { cause: error });
+        throw new CliError(`Error restoring backup: ${restoreErrorText(error)}`, { cause: error });
       call.warn("The restore was interrupted. Trying again.");
     }
   }
