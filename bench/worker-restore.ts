@@ -1,7 +1,8 @@
 // Measures the memory of a Worker that restores a snapshot, wakes with it and saves it again, in workerd. The heap is the
 // isolate's, with array buffers and uncollected garbage, sampled through the inspector. Production allows 128 MB.
+// With --live, the garbage is collected before each sample.
 //
-//   node bench/worker-restore.ts [--megabytes 100] [--cases small,large,zeros,catalog,consul] [--services 30000]
+//   node bench/worker-restore.ts [--megabytes 100] [--cases small,large,zeros,catalog,consul] [--services 40000] [--live]
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -20,9 +21,12 @@ const { values: flags } = parseArgs({
   options: {
     megabytes: { type: "string", default: "100" },
     cases: { type: "string", default: "small,large,zeros,catalog,consul" },
-    services: { type: "string", default: "30000" },
+    services: { type: "string", default: "40000" },
+    live: { type: "boolean", default: false },
   },
 });
+// workerd itself has no limit, and V8 collects rarely if it believes that it has gigabytes.
+process.env.MINIFLARE_WORKERD_V8_FLAGS = "--max-heap-size=128 --expose-gc";
 const bytes = Number(flags.megabytes) * 1e6;
 const random = noise();
 const megabytes = (count: number): string => `${(count / 1e6).toFixed(0)} MB`;
@@ -44,7 +48,7 @@ const CASES: Record<string, () => StateStore> = {
   zeros: () => storeOfKeys(bytes / 500_000, () => new Uint8Array(500_000)),
   catalog: () => catalogOf(Number(flags.services)),
   // Just below the limit for Consul's format, in small keys, which take the most memory.
-  consul: () => storeOfKeys(100_000, () => random(85)),
+  consul: () => storeOfKeys(76_000, () => random(85)),
 };
 
 const code = await bundle(HARNESS);
@@ -60,7 +64,7 @@ for (const name of flags.cases.split(",")) {
     const probe = await HeapProbe.open(worker);
     const step = async (title: string, run: () => Promise<unknown>): Promise<void> => {
       const [startMs, cpuMs] = [performance.now(), processorMs(pid)];
-      const peak = await probe.peakDuring(run);
+      const peak = await probe.peakDuring(run, flags.live);
       const [tookMs, spentMs] = [performance.now() - startMs, processorMs(pid) - cpuMs];
       const resident = Number(/VmHWM:\s*(\d+)/.exec(readFileSync(`/proc/${pid}/status`, "utf8"))?.[1]) * 1024;
       console.log(

@@ -21,6 +21,7 @@ const children = (): number[] =>
   readFileSync(`/proc/${process.pid}/task/${process.pid}/children`, "utf8").trim().split(" ").map(Number);
 
 const SAMPLE_MS = 10;
+const COLLECT_MS = 300;
 
 interface HeapUsage {
   usedSize: number;
@@ -44,14 +45,23 @@ export class HeapProbe {
     return new HeapProbe(socket);
   }
 
-  /** Samples the heap until `run` has ended. `gapMs` is the longest time without a sample. */
-  async peakDuring(run: () => Promise<unknown>): Promise<{ bytes: number; samples: number; gapMs: number }> {
+  /**
+   * Samples the heap until `run` has ended. `gapMs` is the longest time without a sample.
+   * @param collects removes the garbage before each sample. workerd needs V8's flag `--expose-gc` for that.
+   */
+  async peakDuring(
+    run: () => Promise<unknown>,
+    collects: boolean,
+  ): Promise<{ bytes: number; samples: number; gapMs: number }> {
     const peak = { bytes: 0, samples: 0, gapMs: 0 };
     const ended = run().then(() => true);
     for (let isLast = false; !isLast; peak.samples++) {
       const beforeMs = performance.now();
-      isLast = await Promise.race([ended, sleep(SAMPLE_MS, false)]);
-      const { usedSize, embedderHeapUsedSize, backingStorageSize } = await this.#usage();
+      isLast = await Promise.race([ended, sleep(collects ? COLLECT_MS : SAMPLE_MS, false)]);
+      // Array buffers are freed in the background, and a second collection waits for that.
+      if (collects) await this.#call("Runtime.evaluate", { expression: "gc(), gc()" });
+      const { usedSize, embedderHeapUsedSize, backingStorageSize } =
+        await this.#call<HeapUsage>("Runtime.getHeapUsage");
       peak.bytes = Math.max(peak.bytes, usedSize + embedderHeapUsedSize + backingStorageSize);
       peak.gapMs = Math.max(peak.gapMs, performance.now() - beforeMs);
     }
@@ -62,12 +72,12 @@ export class HeapProbe {
     this.#socket.close();
   }
 
-  #usage(): Promise<HeapUsage> {
+  #call<T>(method: string, params?: object): Promise<T> {
     const id = ++this.#id;
-    this.#socket.send(JSON.stringify({ id, method: "Runtime.getHeapUsage" }));
+    this.#socket.send(JSON.stringify({ id, method, params }));
     return new Promise((resolve) => {
       const heard = ({ data }: MessageEvent): void => {
-        const message = JSON.parse(data as string) as { id?: number; result: HeapUsage };
+        const message = JSON.parse(data as string) as { id?: number; result: T };
         if (message.id !== id) return;
         this.#socket.removeEventListener("message", heard);
         resolve(message.result);
