@@ -20,7 +20,7 @@ const SILENCE_MS = 60_000;
 const LOADED_BYTES_MAX = 64 * MIB;
 /** What a loaded row and its indexes take, beyond the row's encoded size. It errs on the high side. */
 const ROW_OVERHEAD_BYTES = 500;
-/** The journal records a restore in memory, with every row of those tables. Above this size it starts anew instead. */
+/** The journal records a restore in memory, with every row of those tables. Above this size it restarts instead. */
 const JOURNALED_BYTES_MAX = 16 * MIB;
 /** A frame is decoded as a whole. Only rows of the loaded tables can make one this large. */
 const FRAME_BYTES_MAX = 24 * MIB;

@@ -94,7 +94,7 @@ test("a restore keeps the history, and can be undone", async () => {
   assert.deepEqual([undone.text.trim(), keysOf(agent)], ["true", ["old"]]);
 });
 
-test("a restore of a large catalog starts the history anew, instead of holding every row for it", async () => {
+test("a restore of a large catalog restarts the history, instead of holding every row for it", async () => {
   const { agent } = await withOldKey();
   const before = (await agent.fetch("GET", "/v1/kv/old")).header("x-consul-index");
   const log = new Log();
