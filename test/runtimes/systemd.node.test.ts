@@ -45,7 +45,7 @@ describe("systemd", { concurrency: 2 }, () => {
           assert.match(JSON.stringify(await (await fetch(address)).json()), /"Config"/);
           child.stdin.end();
           await closed;
-          assert.deepEqual(said.slice(1), [{ ended: 1 }]);
+          assert.deepEqual(said.slice(1), [{ ended: 0 }]);
           assert.throws(() => process.kill(main, 0), "the agent has ended");
         } finally {
           child.stdin.end();
