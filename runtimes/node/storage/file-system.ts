@@ -12,8 +12,8 @@ export interface OpenFile {
   read(into: Uint8Array, position: number): Promise<number>;
   /** Writes at `position`. Returns the number of bytes written, which may be fewer than given. */
   write(bytes: Uint8Array, position: number): Promise<number>;
-  /** Like `write`, but synchronous. Use it for at most `ON_LOOP_BYTES`. */
-  writeNow(bytes: Uint8Array, position: number): number;
+  /** Like `write`, but synchronous. It is optional, and saves a promise for at most `ON_LOOP_BYTES`. */
+  writeNow?(bytes: Uint8Array, position: number): number;
   /** Makes the file's data and size survive a power cut. */
   datasync(): Promise<void>;
   close(): Promise<void>;

@@ -305,7 +305,7 @@ class FileLogStore implements LogStore {
     const failed = (error: unknown): Promise<false> => this.#undoWrite(file, size, error);
     let done: number;
     try {
-      done = size <= ON_LOOP_BYTES ? file.writeNow(record, this.#end) : 0;
+      done = size <= ON_LOOP_BYTES ? (file.writeNow?.(record, this.#end) ?? 0) : 0;
     } catch (error) {
       return failed(error);
     }
