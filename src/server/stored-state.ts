@@ -13,6 +13,7 @@ import {
   type StoredTable,
   type TableStorage,
 } from "../state/stored-tables.ts";
+import { assert } from "../util/assert.ts";
 import type { Chunks } from "../util/chunks.ts";
 import type { TailMark } from "./journal/tail.ts";
 import { type StreamedStore, streamIntoTables } from "./snapshots/restore-into-tables.ts";
@@ -93,11 +94,16 @@ export class StoredState {
     return restorer.finish();
   }
 
+  get canStage(): boolean {
+    return this.#tables.stage !== undefined;
+  }
+
   /**
    * Streams a snapshot into staged tables, and calls `restore` with its level. Whatever has not been taken by then is
    * deleted. @throws OperationalError if the snapshot cannot be restored.
    */
   async stage(timers: Timers, snapshot: Chunks, restore: (level: number) => Promise<void>): Promise<void> {
+    assert(this.#tables.stage !== undefined, "the caller has checked canStage");
     const tables = this.#tables.stage();
     try {
       const streamed = await streamIntoTables(timers, snapshot, { tables, isLoading: true, encode, decode });

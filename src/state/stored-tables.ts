@@ -35,8 +35,11 @@ export interface TableStorage {
   table(name: string): StoredTable;
   /** Runs `run` atomically. If it throws, nothing is written. */
   transaction<T>(run: () => T): T;
-  /** Starts a second, empty set of tables. There is one at a time, and a restart discards it. */
-  stage(): StagedTables;
+  /**
+   * Starts a second, empty set of tables. There is one at a time, and a restart discards it. Without this method, a
+   * restore passes through memory.
+   */
+  stage?(): StagedTables;
 }
 
 /** Tables that are filled while those in use stay as they are. */

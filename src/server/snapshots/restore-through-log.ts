@@ -107,7 +107,7 @@ export class RestoreWriter {
     try {
       const { timers } = this.#host;
       const stored = this.#stored();
-      if (stored === null) {
+      if (stored?.canStage !== true) {
         const bytes = snapshot instanceof Uint8Array ? snapshot : await gathered(snapshot);
         // Only the level is kept, so that this copy of the store is freed before the next is built.
         await this.#needLevel((await decodeInSlices(timers, bytes)).store.level, reachLevel);

@@ -84,6 +84,17 @@ test("a restore stores rows as they arrive, logs none of them, and the old state
   assert.deepEqual((await again.fetch("GET", "/v1/kv/key/7?raw")).bytes, store.kvSnapshot().get("key/7")?.Value);
 });
 
+test("tables that cannot stage, as a program may have written for a released version, restore too", async () => {
+  const storage = new FakeStorage();
+  createTables(storage.sql);
+  const own = new SqlTables(storage);
+  const tables = { table: own.table.bind(own), transaction: own.transaction.bind(own) };
+  const agent = await startTestAgent({ platform: { tables } });
+  started.push(agent);
+  assert.equal(await upload(agent, file), "200");
+  assert.equal(keysOf(agent).length, 100);
+});
+
 test("a restore keeps the history, and can be undone", async () => {
   const { agent } = await withOldKey();
   const before = (await agent.fetch("GET", "/v1/kv/old")).header("x-consul-index");
