@@ -74,14 +74,26 @@ interface ReadWait {
 }
 
 /** Waits indefinitely for the lock at `key`. @throws LockConflict, ClientError */
-export function acquireLock(client: Client, key: string, options?: PatientLockOptions): Promise<Lock>;
+export function acquireLock(
+  client: Pick<Client, "kv" | "session">,
+  key: string,
+  options?: PatientLockOptions,
+): Promise<Lock>;
 /**
  * Waits for the lock at `key`. Returns null if `tryForMs` elapses or the signal aborts first.
  * @throws LockConflict, ClientError
  */
-export function acquireLock(client: Client, key: string, options?: LockOptions): Promise<Lock | null>;
+export function acquireLock(
+  client: Pick<Client, "kv" | "session">,
+  key: string,
+  options?: LockOptions,
+): Promise<Lock | null>;
 /** Implements both overloads. */
-export function acquireLock(client: Client, key: string, options: LockOptions = {}): Promise<Lock | null> {
+export function acquireLock(
+  client: Pick<Client, "kv" | "session">,
+  key: string,
+  options: LockOptions = {},
+): Promise<Lock | null> {
   const { kv } = client;
   const { value = "" } = options;
   /** Returns the session that holds the key. */
@@ -113,7 +125,7 @@ export function acquireLock(client: Client, key: string, options: LockOptions = 
 
 /** Acquires and holds a lock using `recipe`. @throws the recipe's errors */
 export async function acquire<E>(
-  client: Client,
+  client: Pick<Client, "kv" | "session">,
   given: LockOptions,
   name: string,
   recipe: Recipe<E>,

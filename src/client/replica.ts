@@ -40,7 +40,9 @@ export interface Lookup<T> {
 }
 
 /** An in-memory copy of an answer. After any error it keeps its last good value. */
-export interface Replica<T> extends AsyncDisposable {
+export interface Replica<T> {
+  /** Calls `close`. */
+  [Symbol.asyncDispose](): Promise<void>;
   /**
    * Returns the value from memory and never throws. Without a watch, starts a refresh if one is due. An edge runtime
    * needs `waitUntil` for that, and `error` says so if it is missing.

@@ -1,7 +1,7 @@
 // Semaphores built on keys and sessions. They use the same recipe as Consul's clients, so both can share a prefix:
 // https://developer.hashicorp.com/consul/tutorials/developer-configuration/distributed-semaphore
-import type { Client } from "./edge.ts";
 import { text } from "./codec.ts";
+import type { Client } from "./edge.ts";
 import { parseJson, stringifyJson } from "./json.ts";
 import type { Lock, LockOptions, PatientLockOptions } from "./lock.ts";
 import { acquire, LockConflict } from "./lock.ts";
@@ -12,7 +12,7 @@ export const semaphoreFlags = 0xe0f69a2baa414de0n;
 
 /** Waits indefinitely for one of `limit` slots at `prefix`. @throws LockConflict, ClientError */
 export function acquireSemaphore(
-  client: Client,
+  client: Pick<Client, "kv" | "session">,
   prefix: string,
   limit: number,
   options?: PatientLockOptions,
@@ -22,14 +22,14 @@ export function acquireSemaphore(
  * @throws LockConflict (also if the semaphore has a different limit), ClientError
  */
 export function acquireSemaphore(
-  client: Client,
+  client: Pick<Client, "kv" | "session">,
   prefix: string,
   limit: number,
   options?: LockOptions,
 ): Promise<Lock | null>;
 /** Implements both overloads. */
 export function acquireSemaphore(
-  client: Client,
+  client: Pick<Client, "kv" | "session">,
   prefix: string,
   limit: number,
   options: LockOptions = {},
