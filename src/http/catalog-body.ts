@@ -1,5 +1,4 @@
 // Decodes the nodes, services and checks in catalog and transaction requests, and converts them to stored records.
-import { isCheckStatus } from "../check/status.ts";
 import { checkFields } from "../config/definitions/check-definition.ts";
 import { proxy, type ProxyDefinition, proxyRecord, typedUpstreams } from "../config/definitions/proxy-definition.ts";
 import { catalogServiceFault } from "../config/definitions/service-definition.ts";
@@ -159,9 +158,9 @@ export function nodeOf(body: NodeBody): Unindexed<Node> {
 const weightsOf = ({ Weights: given }: ServiceBody): Weights => (given?.Passing ? given : { Passing: 1, Warning: 1 });
 
 /** Returns Consul's error message for an invalid service, or null. Its name and address are validated later. */
-export function serviceFault(body: ServiceBody, node: string): string | null {
+export function serviceFault(body: ServiceBody, node: string, judge: typeof catalogServiceFault): string | null {
   const { Proxy, Connect, Locality } = body;
-  return catalogServiceFault(node, {
+  return judge(node, {
     kind: body.Kind,
     id: body.ID === "" ? body.Service : body.ID,
     meta: body.Meta ?? userMap(),
@@ -201,23 +200,12 @@ export function serviceOf(body: ServiceBody, node: string): Unindexed<NodeServic
 
 /** Validates a service and converts it to its stored form. @throws OperationalError if it is invalid. */
 export function judgedServiceOf(body: ServiceBody, node: string): Unindexed<NodeService> {
-  const fault = serviceFault(body, node);
+  const fault = serviceFault(body, node, catalogServiceFault);
   if (fault !== null) throw new OperationalError("refused", fault);
   return serviceOf(body, node);
 }
 
-/** Returns the error for an invalid check, or null. Some readers would treat an unknown status as healthy. */
-export const checkFault = ({ Status }: CheckBody): string | null =>
-  Status === "" || isCheckStatus(Status) ? null : "Status for checks must 'passing', 'warning', 'critical'";
-
-/** Validates a check and converts it to its stored form. @throws OperationalError if it is invalid. */
-export function judgedCheckOf(body: CheckBody, node: string): Unindexed<HealthCheck> {
-  const fault = checkFault(body);
-  if (fault !== null) throw new OperationalError("invalid-request", fault);
-  return checkOf(body, node);
-}
-
-/** Converts a check to its stored form. */
+/** Converts a check to its stored form. As in Consul, its status may be any word, such as "maintenance". */
 export function checkOf(body: CheckBody, node: string): Unindexed<HealthCheck> {
   const { SessionName: _session, ...definition } = body.Definition;
   return {

@@ -13,7 +13,7 @@ import { nodeServiceShape, serviceNodeShape } from "../endpoint/shape.ts";
 import type { NodeServices, ServiceInstance } from "../state/read.ts";
 import { stringifyJson } from "../util/json.ts";
 import { userMap } from "../util/user-map.ts";
-import { deregisterBody, judgedCheckOf, judgedServiceOf, registerBody } from "./catalog-body.ts";
+import { checkOf, deregisterBody, judgedServiceOf, registerBody } from "./catalog-body.ts";
 import type { Context } from "./context.ts";
 import { knownDatacenters } from "./datacenters.ts";
 import { asIs, jsonEncoding } from "./json-encoding.ts";
@@ -135,7 +135,7 @@ async function register(c: Context): Promise<Reply> {
       Meta: body.NodeMeta,
     },
     service: body.Service === null ? null : judgedServiceOf(body.Service, name),
-    checks: checks.map((check) => judgedCheckOf(check, check.Node === "" ? name : check.Node)),
+    checks: checks.map((check) => checkOf(check, check.Node === "" ? name : check.Node)),
     skipNodeUpdate: body.SkipNodeUpdate,
   });
   if (written instanceof Promise) await written;

@@ -1,4 +1,5 @@
 // /v1/txn: https://developer.hashicorp.com/consul/api-docs/txn.
+import { storedServiceFault } from "../config/definitions/service-definition.ts";
 import { kvKeyProblem } from "../endpoint/kv.ts";
 import { checkTxnLength } from "../endpoint/txn-needs.ts";
 import { txnApply, txnFaults, txnIsRead, txnRead, txnResultShape } from "../endpoint/txn.ts";
@@ -7,16 +8,7 @@ import { OperationalError } from "../types/error.ts";
 import { bytes, type Decoded, list, nullable, string, uint64 } from "../util/decode.ts";
 import { stringifyJson } from "../util/json.ts";
 import { record, tenancy } from "./body.ts";
-import {
-  checkBody,
-  checkFault,
-  checkOf,
-  nodeBody,
-  nodeOf,
-  serviceBody,
-  serviceFault,
-  serviceOf,
-} from "./catalog-body.ts";
+import { checkBody, checkOf, nodeBody, nodeOf, serviceBody, serviceFault, serviceOf } from "./catalog-body.ts";
 import type { Context } from "./context.ts";
 import { jsonReply, reply, type Reply } from "./reply.ts";
 import type { RouteRow } from "./route-table.ts";
@@ -76,13 +68,12 @@ type OperationBody = Decoded<typeof operationBody>;
 
 const writes = ({ Verb }: { Verb: string }): boolean => Verb === "set" || Verb === "cas";
 
-/** Validates the services and checks that the transaction writes. */
+/** Validates the services that the transaction writes. */
 function catalogFaults(operations: readonly OperationBody[]): TxnError[] {
   const faults: TxnError[] = [];
-  for (const [OpIndex, { Service, Check }] of operations.entries()) {
-    let What: string | null = null;
-    if (Service !== null && writes(Service)) What = serviceFault(Service.Service, Service.Node);
-    else if (Check !== null && writes(Check)) What = checkFault(Check.Check);
+  for (const [OpIndex, { Service }] of operations.entries()) {
+    const What =
+      Service !== null && writes(Service) ? serviceFault(Service.Service, Service.Node, storedServiceFault) : null;
     if (What !== null) faults.push({ OpIndex, What });
   }
   return faults;

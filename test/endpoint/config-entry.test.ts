@@ -385,32 +385,12 @@ const remoteKeys = (more: object): object => ({
 /** For each field, a value that has the right type but is invalid, and the expected error. */
 const badValues: readonly (readonly [given: object, said: RegExp])[] = [
   [defaults({ Protocol: "udp" }), /\* Protocol must be one of tcp, http, http2, grpc, not "udp"/],
-  [upstream({ Protocol: "udp" }), /UpstreamConfig\.Defaults\.Protocol must be one of/],
-  [override({ Protocol: "udp" }), /UpstreamConfig\.Overrides\[0\]\.Protocol must be one of/],
   [proxies({ Config: { protocol: "udp" } }), /Config\.protocol must be one of .* not "udp"/],
   [proxies({ Config: { protocol: 5 } }), /Config\.protocol must be one of .* not 5/],
-  [defaults({ Mode: "odd" }), /\* Mode must be one of direct, transparent/],
-  [proxies({ Mode: "odd" }), /\* Mode must be one of direct, transparent/],
   [defaults({ MutualTLSMode: "odd" }), /MutualTLSMode must be one of strict, permissive/],
   [proxies({ MutualTLSMode: "odd" }), /MutualTLSMode must be one of strict, permissive/],
-  [defaults({ MeshGateway: { Mode: "odd" } }), /MeshGateway\.Mode must be one of none, local, remote/],
-  [proxies({ MeshGateway: { Mode: "odd" } }), /MeshGateway\.Mode must be one of none, local, remote/],
-  [upstream({ MeshGateway: { Mode: "odd" } }), /UpstreamConfig\.Defaults\.MeshGateway\.Mode must be one of/],
-  [defaults({ TransparentProxy: { OutboundListenerPort: -1 } }), /OutboundListenerPort must be between 0 and 65535/],
-  [proxies({ TransparentProxy: { OutboundListenerPort: 65_536 } }), /OutboundListenerPort must be between 0 and 65535/],
-  [defaults({ Expose: { Paths: [{ Path: "x" }] } }), /Expose\.Paths\[0\]\.Path must begin with '\/', got "x"/],
-  [
-    defaults({ Expose: { Paths: [{ Path: "/", Protocol: "tcp" }] } }),
-    /Paths\[0\]\.Protocol must be one of http, http2/,
-  ],
-  [proxies({ Expose: { Paths: [{ Path: "/", ListenerPort: 70_000 }] } }), /ListenerPort must be between 0 and 65535/],
-  [proxies({ Expose: { Paths: [{ Path: "/", LocalPathPort: -5 }] } }), /LocalPathPort must be between 0 and 65535/],
   [defaults({ EnvoyExtensions: [{}] }), /EnvoyExtensions\[0\]\.Name is required/],
-  [defaults({ MaxInboundConnections: -1 }), /MaxInboundConnections cannot be negative/],
-  [defaults({ LocalConnectTimeoutMs: -1 }), /LocalConnectTimeoutMs cannot be negative/],
-  [defaults({ LocalRequestTimeoutMs: -1 }), /LocalRequestTimeoutMs cannot be negative/],
   [defaults({ RateLimits: { InstanceLevel: { RequestsPerSecond: -1 } } }), /RequestsPerSecond cannot be negative/],
-  [upstream({ ConnectTimeoutMs: -1 }), /ConnectTimeoutMs cannot be negative/],
   [upstream({ Limits: { MaxConnections: -1 } }), /MaxConnections cannot be negative/],
   [upstream({ Limits: { MaxPendingRequests: -1 } }), /MaxPendingRequests cannot be negative/],
   [override({ Limits: { MaxConcurrentRequests: -1 } }), /MaxConcurrentRequests cannot be negative/],
@@ -418,8 +398,6 @@ const badValues: readonly (readonly [given: object, said: RegExp])[] = [
   [override({ PassiveHealthCheck: { BaseEjectionTime: -1 } }), /Bad .*BaseEjectionTime '-1ns', must be >= 0/],
   [upstream({ PassiveHealthCheck: { MaxEjectionPercent: 101 } }), /MaxEjectionPercent must be between 0 and 100/],
   [upstream({ PassiveHealthCheck: { EnforcingConsecutive5xx: 101 } }), /EnforcingConsecutive5xx must be between 0 and/],
-  [destination({ RequestTimeout: "-5s" }), /Bad Routes\[0\]\.Destination\.RequestTimeout '-5s', must be >= 0/],
-  [destination({ IdleTimeout: -5e9 }), /Bad Routes\[0\]\.Destination\.IdleTimeout '-5s', must be >= 0/],
   [query({ Name: "a" }), /Route\[0\] QueryParam\[0\] should only contain one of Present, Exact, or Regex/],
   [query({ Name: "a", Exact: "b", Regex: "c" }), /QueryParam\[0\] should only contain one of/],
   [
@@ -468,7 +446,6 @@ const badValues: readonly (readonly [given: object, said: RegExp])[] = [
     ingress({ TLS: { TLSMinVersion: "TLSv1_3", TLSMaxVersion: "TLSv1_2" } }),
     /TLSMinVersion TLSv1_3 is above TLSMaxVersion/,
   ],
-  [ingress({ Listeners: [{ Port: 70_000, Services: [{ Name: "a" }] }] }), /Listeners\[0\]\.Port must be between 0 and/],
   [listener({ Protocol: "udp" }), /unsupported listener protocol "udp"/],
   [listener({ TLS: { MaxVersion: "odd" } }), /MaxVersion must be one of TLS_AUTO/],
   [listener({ TLS: { MinVersion: "TLSv1_3", MaxVersion: "TLSv1_1" } }), /listener "a": TLSMinVersion TLSv1_3 is above/],
@@ -487,7 +464,6 @@ const badValues: readonly (readonly [given: object, said: RegExp])[] = [
   ],
   [route({ Matches: [{ Headers: [{ Match: "odd", Name: "a" }] }] }), /Headers\[0\]\.Match must be one of exact/],
   [route({ Matches: [{ Query: [{ Match: "prefix", Name: "a" }] }] }), /Query\[0\]\.Match must be one of exact/],
-  [route({ Filters: { TimeoutFilter: { IdleTimeout: "-1s" } } }), /Bad .*TimeoutFilter\.IdleTimeout '-1s'/],
   [remoteKeys({ RequestTimeoutMs: -1 }), /RequestTimeoutMs cannot be negative/],
   [remoteKeys({ CacheDuration: "-1s" }), /Bad .*CacheDuration '-1s', must be >= 0/],
   [remoteKeys({ JWKSCluster: { DiscoveryType: "odd" } }), /DiscoveryType must be one of STRICT_DNS/],
@@ -500,6 +476,38 @@ test("values that no field may have, of every kind: are refused, and the answer 
       said,
       JSON.stringify(given),
     );
+});
+
+test("odd values that Consul and the first release store are stored", () => {
+  const odd = [
+    upstream({ Protocol: "udp" }),
+    override({ Protocol: "udp" }),
+    defaults({ Mode: "odd" }),
+    proxies({ Mode: "odd" }),
+    defaults({ MeshGateway: { Mode: "odd" } }),
+    proxies({ MeshGateway: { Mode: "odd" } }),
+    upstream({ MeshGateway: { Mode: "odd" } }),
+    defaults({ TransparentProxy: { OutboundListenerPort: -1 } }),
+    proxies({ TransparentProxy: { OutboundListenerPort: 65_536 } }),
+    defaults({ Expose: { Paths: [{ Path: "x" }] } }),
+    defaults({ Expose: { Paths: [{ Path: "/", Protocol: "tcp" }] } }),
+    proxies({ Expose: { Paths: [{ Path: "/", ListenerPort: 70_000 }] } }),
+    proxies({ Expose: { Paths: [{ Path: "/", LocalPathPort: -5 }] } }),
+    defaults({ MaxInboundConnections: -1 }),
+    defaults({ LocalConnectTimeoutMs: -1 }),
+    defaults({ LocalRequestTimeoutMs: -1 }),
+    upstream({ ConnectTimeoutMs: -1 }),
+    destination({ RequestTimeout: "-5s" }),
+    destination({ IdleTimeout: -5e9 }),
+    ingress({ Listeners: [{ Port: 70_000, Services: [{ Name: "a" }] }] }),
+    route({ Filters: { TimeoutFilter: { IdleTimeout: "-1s" } } }),
+  ];
+  for (const given of odd) {
+    const entries = new Entries();
+    entries.set(proxies({ Config: { protocol: "http" } }));
+    if (given.Kind === "ingress-gateway") entries.set(defaults({ Name: "a", Protocol: "tcp" }));
+    assert.equal(entries.set(given), true, JSON.stringify(given));
+  }
 });
 
 test("values of all those fields that are right: are taken", () => {

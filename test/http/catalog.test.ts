@@ -134,7 +134,7 @@ const cannotBe: readonly (readonly [service: object, said: string | RegExp])[] =
   [{ TaggedAddresses: { lan_ipv4: { Address: "::1", Port: 1 } } }, /"lan_ipv4" must be a valid ipv4 address/],
 ];
 
-test("services that cannot be: are refused by the catalog and in transactions, and nothing is written", async () => {
+test("the catalog refuses an invalid service, and a transaction refuses invalid metadata and weights", async () => {
   const node = { Node: "n", Address: "10.0.0.1" };
   await agent.fetch("PUT", "/v1/catalog/register", node);
   const before = agent.agent.server.appliedIndex;
@@ -145,6 +145,7 @@ test("services that cannot be: are refused by the catalog and in transactions, a
     const reply = await agent.fetch("PUT", "/v1/catalog/register", { ...node, Service });
     matches(reply.text, wanted);
     assert.equal(reply.status, 500);
+    if (!("Meta" in service || "Weights" in service)) continue;
     const operations = [
       { KV: { Verb: "set", Key: "a" } },
       { Service: { Verb: "set", Node: "n", Service } },
@@ -159,19 +160,20 @@ test("services that cannot be: are refused by the catalog and in transactions, a
   assert.equal(agent.agent.server.appliedIndex, before);
 });
 
-test("a check with a status that there is not: is refused by the catalog and in transactions", async () => {
-  const node = { Node: "n", Address: "10.0.0.1" };
-  const [Check, fine] = ["pasing", ""].map((Status) => ({ Node: "n", Name: "c", Status }));
-  const said = "Status for checks must 'passing', 'warning', 'critical'";
-  for (const more of [{ Check }, { Checks: [fine, Check] }]) {
-    const reply = await agent.fetch("PUT", "/v1/catalog/register", { ...node, ...more });
-    assert.deepEqual([reply.status, reply.text], [400, said]);
-  }
-  await agent.fetch("PUT", "/v1/catalog/register", { ...node, Check: fine });
-  const txn = await agent.fetch("PUT", "/v1/txn", [{ Check: { Verb: "set", Check } }]);
-  assert.deepEqual(txn.json().Errors, [{ OpIndex: 0, What: said }]);
-  const [check] = (await agent.fetch("GET", "/v1/health/node/n")).json();
-  assert.equal(check.Status, "critical");
+test("a check in the catalog keeps any status, and only a passing one counts as passing", async () => {
+  const node = { Node: "n", Address: "10.0.0.1", Service: { Service: "worded" } };
+  const check = (Name, Status) => ({ Node: "n", Name, Status });
+  const Checks = [check("a", "maintenance"), check("b", "")];
+  assert.equal((await agent.fetch("PUT", "/v1/catalog/register", { ...node, Checks })).status, 200);
+  const txn = await agent.fetch("PUT", "/v1/txn", [{ Check: { Verb: "set", Check: check("b", "unknown") } }]);
+  assert.equal(txn.status, 200, txn.text);
+  const stored = (await agent.fetch("GET", "/v1/health/node/n")).json();
+  assert.deepEqual(
+    stored.map(({ Status }) => Status),
+    ["maintenance", "unknown"],
+  );
+  assert.equal((await agent.fetch("GET", "/v1/health/state/maintenance")).json().length, 1);
+  assert.deepEqual((await agent.fetch("GET", "/v1/health/service/worded?passing")).json(), []);
 });
 
 test("a service that was stored before such rules: can be deleted in a transaction by what was read of it", async () => {

@@ -272,11 +272,15 @@ export type JudgedService = Pick<
 
 /** Validates a service in a catalog registration. Returns Consul's error message, or null. */
 export function catalogServiceFault(node: string, service: JudgedService): string | null {
-  const meta = serviceMetadataFault(service.kind, service.meta);
-  if (meta !== null)
-    return `failed inserting service: Invalid Service Meta for node ${node} and serviceID ${service.id}: ${meta}`;
   const faults = serviceFaults(service);
-  return weightsFault(service.weights) ?? (faults.length > 0 ? faultList(faults) : taggedAddressFault(service));
+  return storedServiceFault(node, service) ?? (faults.length > 0 ? faultList(faults) : taggedAddressFault(service));
+}
+
+/** The part of that validation which Consul also applies in a transaction. */
+export function storedServiceFault(node: string, service: JudgedService): string | null {
+  const meta = serviceMetadataFault(service.kind, service.meta);
+  if (meta === null) return weightsFault(service.weights);
+  return `failed inserting service: Invalid Service Meta for node ${node} and serviceID ${service.id}: ${meta}`;
 }
 
 function serviceFaults(service: Omit<JudgedService, "id">): string[] {

@@ -1,4 +1,4 @@
-// Constraints on single values in configuration entries, such as enumerations, ports and percentages. The allowed
+// Constraints on single values in configuration entries, such as enumerations and percentages. The allowed
 // values come from https://developer.hashicorp.com/consul/docs/reference/config-entry and, for settings that Consul
 // passes to Envoy, from Envoy's documentation.
 import { quote } from "../../util/quote.ts";
@@ -13,6 +13,9 @@ const ruled = <T>(field: Field, fault: (value: T) => string | null): Field => ({
     if (said !== null) faults.push(`${path} ${said}`);
   },
 });
+
+/** Drops the rules of a field and its parts, where Consul stores any value of the right type. */
+export const unchecked = (field: Field): Field => ({ ...field, check: () => {} });
 
 /** One of these words, or empty. */
 export const oneOf = (field: Field, ...words: readonly string[]): Field =>
@@ -31,19 +34,11 @@ export const required: Field = ruled<string>(text, (value) => (value === "" ? "i
 /** A non-negative integer. Its type is signed in Consul, so the uint32 limit does not apply. */
 export const natural: Field = ruled<number>(whole, (value) => (value < 0 ? `cannot be negative: ${value}` : null));
 
-/** A TCP port, 0 for none. */
-export const port: Field = between(whole, 0, 65_535);
-
 /** An integer percentage. */
 export const percentage: Field = between(count, 0, 100);
 
 /** A percentage that may have a fraction. */
 export const share: Field = between(decimal, 0, 100);
-
-/** A URL path. */
-export const urlPath: Field = ruled<string>(text, (value) =>
-  value.startsWith("/") ? null : `must begin with '/', got ${quote(value)}`,
-);
 
 /** The protocols that a service can use. */
 export const PROTOCOLS: readonly string[] = ["tcp", "http", "http2", "grpc"];

@@ -17,7 +17,7 @@ import {
   texts,
   whole,
 } from "./field-types.ts";
-import { oneOf, port, tlsVersion } from "./field-rules.ts";
+import { oneOf, tlsVersion, unchecked } from "./field-rules.ts";
 import { headerModifiers, passiveHealthCheck, upstreamLimits, jwt, meta, named } from "./shared-fields.ts";
 
 const sds = optional({ ClusterName: text, CertResource: text });
@@ -46,7 +46,7 @@ export const ingressGateway: Fields = {
   Listeners: shown(
     list(
       struct({
-        Port: shown(port),
+        Port: shown(whole),
         Protocol: shown(lowerText),
         TLS: optional(tls),
         Services: shown(
@@ -58,7 +58,7 @@ export const ingressGateway: Fields = {
               RequestHeaders: headerModifiers,
               ResponseHeaders: headerModifiers,
               ...limits,
-              PassiveHealthCheck: passiveHealthCheck,
+              PassiveHealthCheck: unchecked(passiveHealthCheck),
               ...meta,
             }),
           ),
@@ -70,7 +70,7 @@ export const ingressGateway: Fields = {
     MaxConnections: shown(count),
     MaxPendingRequests: shown(count),
     MaxConcurrentRequests: shown(count),
-    PassiveHealthCheck: passiveHealthCheck,
+    PassiveHealthCheck: unchecked(passiveHealthCheck),
   }),
   ...meta,
 };
@@ -129,7 +129,7 @@ const httpFilters = struct({
       RetryOnConnectFailure: shown(flag),
     }),
   ),
-  TimeoutFilter: shown(optional({ RequestTimeout: shown(duration), IdleTimeout: shown(duration) })),
+  TimeoutFilter: shown(unchecked(optional({ RequestTimeout: shown(duration), IdleTimeout: shown(duration) }))),
   JWT: shown(optional(jwt)),
   ExtProc: list(struct({ StatPrefix: text, Mode: text, Overrides: opaque })),
   ExtAuthz: optional({ Enabled: shown(flag) }),

@@ -18,31 +18,21 @@ import {
   texts,
   whole,
 } from "./field-types.ts";
-import {
-  meshGatewayMode,
-  natural,
-  oneOf,
-  port,
-  protocol,
-  required,
-  share,
-  tlsVersion,
-  urlPath,
-} from "./field-rules.ts";
+import { natural, oneOf, protocol, required, share, tlsVersion, unchecked } from "./field-rules.ts";
 import { headerModifiers, passiveHealthCheck, upstreamLimits, jwt, meta, named } from "./shared-fields.ts";
 
-const transparentProxy = struct({ OutboundListenerPort: port, DialedDirectly: flag });
+const transparentProxy = struct({ OutboundListenerPort: whole, DialedDirectly: flag });
 
-const meshGateway = struct({ Mode: meshGatewayMode });
+const meshGateway = struct({ Mode: text });
 
 const expose = struct({
   Checks: flag,
   Paths: list(
     struct({
-      ListenerPort: port,
-      Path: urlPath,
-      LocalPathPort: port,
-      Protocol: oneOf(lowerText, "http", "http2"),
+      ListenerPort: whole,
+      Path: text,
+      LocalPathPort: whole,
+      Protocol: lowerText,
       ParsedFromCheck: flag,
     }),
   ),
@@ -63,8 +53,8 @@ const upstream: Fields = {
   Peer: text,
   EnvoyListenerJSON: text,
   EnvoyClusterJSON: text,
-  Protocol: protocol,
-  ConnectTimeoutMs: natural,
+  Protocol: lowerText,
+  ConnectTimeoutMs: whole,
   Limits: upstreamLimits,
   PassiveHealthCheck: passiveHealthCheck,
   MeshGateway: meshGateway,
@@ -75,15 +65,13 @@ const prioritizeByLocality = optional({ Mode: oneOf(text, "none", "failover") })
 
 const failoverPolicy = optional({ Mode: oneOf(text, "sequential", "order-by-locality"), Regions: texts });
 
-const proxyMode = oneOf(text, "direct", "transparent");
-
 const mutualTlsMode = oneOf(text, "strict", "permissive");
 
 /** `service-defaults`: protocol, limits and upstreams of one service. */
 export const serviceDefaults: Fields = {
   ...named,
   Protocol: shown(protocol),
-  Mode: proxyMode,
+  Mode: text,
   TransparentProxy: transparentProxy,
   MutualTLSMode: mutualTlsMode,
   MeshGateway: meshGateway,
@@ -91,9 +79,9 @@ export const serviceDefaults: Fields = {
   ExternalSNI: text,
   UpstreamConfig: optional({ Overrides: list(struct(upstream)), Defaults: optional(upstream) }),
   Destination: optional({ Addresses: texts, Port: whole }),
-  MaxInboundConnections: natural,
-  LocalConnectTimeoutMs: natural,
-  LocalRequestTimeoutMs: natural,
+  MaxInboundConnections: whole,
+  LocalConnectTimeoutMs: whole,
+  LocalRequestTimeoutMs: whole,
   MaxRequestHeadersKB: pointer(count),
   BalanceInboundConnections: text,
   RateLimits: optional({
@@ -119,7 +107,7 @@ export const serviceDefaults: Fields = {
 export const proxyDefaults: Fields = {
   ...named,
   Config: shown(opaqueMap),
-  Mode: proxyMode,
+  Mode: text,
   TransparentProxy: transparentProxy,
   MutualTLSMode: mutualTlsMode,
   MeshGateway: meshGateway,
@@ -168,8 +156,8 @@ export const serviceRouter: Fields = {
         Service: text,
         ServiceSubset: text,
         PrefixRewrite: text,
-        RequestTimeout: durationText,
-        IdleTimeout: durationText,
+        RequestTimeout: unchecked(durationText),
+        IdleTimeout: unchecked(durationText),
         NumRetries: count,
         RetryOnConnectFailure: flag,
         RetryOnStatusCodes: list(count),
