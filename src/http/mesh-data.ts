@@ -1,13 +1,15 @@
 // /v1/discovery-chain and /v1/exported-services, which are computed from configuration entries, and virtual IPs:
 // https://developer.hashicorp.com/consul/api-docs/discovery-chain
-import { readRoots } from "../agent/actions/ca.ts";
+import { caFirstTrustDomain, readRoots } from "../agent/actions/ca.ts";
 import { virtualIpEnsure } from "../agent/actions/virtual-ips.ts";
+import { caRoots } from "../endpoint/ca.ts";
 import type { ChainOverrides } from "../endpoint/config-entry/chain-compiler.ts";
 import { meshGatewayMode } from "../endpoint/config-entry/field-rules.ts";
 import { durationText, type Field, lowerText, struct, unknownKey } from "../endpoint/config-entry/field-types.ts";
 import { discoveryChain, exportedServiceList } from "../endpoint/mesh.ts";
 import { virtualIpSet } from "../endpoint/virtual-ip.ts";
-import { READ_STALE } from "../rpc/request.ts";
+import { newRequest, READ_STALE } from "../rpc/request.ts";
+import { OperationalError } from "../types/error.ts";
 import { list, string } from "../util/decode.ts";
 import { record, tenancy } from "./body.ts";
 import type { Context } from "./context.ts";
@@ -75,6 +77,17 @@ function overridesOf(body: unknown): ChainOverrides {
 async function chain(c: Context, overrides: ChainOverrides): Promise<Reply> {
   const service = c.requireTail("Missing chain name");
   const datacenter = c.query.get("compile-dc") || c.datacenter || c.agent.datacenter;
-  const trustDomain = (await readRoots(c.agent, c, READ_STALE)).shared.read.value.TrustDomain;
+  const trustDomain = await trustDomainOf(c);
   return c.readJson(discoveryChain, { service, datacenter, usedIn: c.agent.datacenter, trustDomain, overrides });
+}
+
+async function trustDomainOf(c: Context): Promise<string> {
+  const roots = await c.agent.route.query(newRequest(caRoots, null, c, READ_STALE));
+  try {
+    return roots.shared.read.value.TrustDomain || (await c.act(caFirstTrustDomain, null));
+  } catch (error) {
+    if (!(error instanceof OperationalError) || error.code !== "unsupported") throw error;
+    // A server of version 0.2.0 knows its trust domain only after it has created the authority.
+    return (await readRoots(c.agent, c, READ_STALE)).shared.read.value.TrustDomain;
+  }
 }

@@ -23,13 +23,28 @@ export const caEnsure: AgentAction<null, void> = {
   run: async ({ certificates }) => void (await certificates.authority.ensure()),
 };
 
+/** The trust domain that the authority will have. Unlike `readRoots`, it writes nothing, so the level stays. */
+export const caFirstTrustDomain: AgentAction<null, string> = {
+  kind: "action",
+  at: "server",
+  isWrite: false,
+  name: "ca.first-trust-domain",
+  needs: noToken,
+  run({ certificates, config }) {
+    requireAuthority(config);
+    const { firstTrustDomain } = certificates.authority;
+    if (firstTrustDomain === "") throw new OperationalError("no-leader", "No cluster leader");
+    return firstTrustDomain;
+  },
+};
+
 /** Needs write access, as in Consul (CVE-2020-28053). */
 export const caConfigGet: AgentAction<null, CaConfiguration> = {
   ...ON_LEADER,
   name: "ca.config-get",
   needs: () => [toWrite("operator")],
-  async run({ certificates }) {
-    const { Config, CreateIndex, ModifyIndex } = await certificates.authority.ensure();
+  run({ certificates }) {
+    const { Config, CreateIndex, ModifyIndex } = certificates.authority.configuration;
     return { Provider: "consul", Config, State: null, ForceWithoutCrossSigning: false, CreateIndex, ModifyIndex };
   },
 };

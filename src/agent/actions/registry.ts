@@ -2,7 +2,7 @@
 import { storeEndpoints } from "../../endpoint/registry.ts";
 import type { AnyEndpoint, AnyRequest } from "../../rpc/request.ts";
 import { backupStatus } from "./backup.ts";
-import { caConfigGet, caConfigSet, caEnsure, caIntroduce, caSign } from "./ca.ts";
+import { caConfigGet, caConfigSet, caEnsure, caFirstTrustDomain, caIntroduce, caSign } from "./ca.ts";
 import { datacenterList } from "./datacenters.ts";
 import { eventFire } from "./events.ts";
 import { restoreUndo } from "./history.ts";
@@ -21,6 +21,7 @@ const FORWARDED_ACTIONS: readonly AnyEndpoint[] = [
   caConfigGet,
   caConfigSet,
   caEnsure,
+  caFirstTrustDomain,
   caIntroduce,
   caSign,
   datacenterList,

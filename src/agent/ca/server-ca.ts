@@ -1,5 +1,6 @@
 // The certificate authority on a server. The leader creates it on first need, signs with it, and rotates and prunes its
 // roots. Followers only make sure that they could take over. See docs/operating/certificates.md.
+import { sha256 } from "@noble/hashes/sha2.js";
 import { caSettings, type CaSettings } from "../../config/ca-settings.ts";
 import type { AgentConfig } from "../../config/config-types.ts";
 import { trustDomain, trustedRoots } from "../../endpoint/ca.ts";
@@ -10,7 +11,7 @@ import { CA_TOPIC } from "../../state/tables/ca.ts";
 import type { CaRecord } from "../../types/ca.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { UserMap } from "../../types/records.ts";
-import { uuid } from "../../util/bytes.ts";
+import { utf8, uuid } from "../../util/bytes.ts";
 import { TokenBucket } from "../../util/token-bucket.ts";
 import type { Agent } from "../agent.ts";
 import { newRoot, pruned, renewalTime, rotated, termsUntil } from "./roots.ts";
@@ -76,9 +77,20 @@ export class ServerCa {
 
   /** The authority, which is created if there is none yet. */
   async ensure(): Promise<CaRecord> {
-    const { caProvider, caConfig } = this.#agent.config.connect;
     requireAuthority(this.#agent.config);
-    return this.#record ?? this.#change(async (ca) => ca ?? this.#create(caSettings(caProvider, caConfig)));
+    return this.#record ?? this.#change(async (ca) => ca ?? this.#create(this.#firstSettings));
+  }
+
+  /** The stored configuration, or else the one that the authority will start with. */
+  get configuration(): Pick<CaRecord, "Config" | "CreateIndex" | "ModifyIndex"> {
+    requireAuthority(this.#agent.config);
+    return this.#record ?? { Config: this.#firstSettings.shown, CreateIndex: 0, ModifyIndex: 0 };
+  }
+
+  /** The trust domain that a new authority gets, or "" if this server cannot tell yet. */
+  get firstTrustDomain(): string {
+    const id = this.#firstSettings.clusterId || this.#derivedId;
+    return id && trustDomain(id);
   }
 
   /** Stores new settings, and rotates the root if they describe a different root. */
@@ -118,6 +130,17 @@ export class ServerCa {
     } finally {
       this.#signing--;
     }
+  }
+
+  get #firstSettings(): CaSettings {
+    const { caProvider, caConfig } = this.#agent.config.connect;
+    return caSettings(caProvider, caConfig);
+  }
+
+  /** All servers derive the same id. A read can therefore name it without creating the authority. */
+  get #derivedId(): string {
+    const { config, serverRole } = this.#agent;
+    return serverRole.clusterId && uuid(sha256(utf8(`${config.datacenter} ${serverRole.clusterId}`)));
   }
 
   get #record(): CaRecord | null {
@@ -176,7 +199,7 @@ export class ServerCa {
   async #create(settings: CaSettings): Promise<Unindexed<CaRecord>> {
     const { platform, serverRole } = this.#agent;
     await serverRole.reachLevel(2, "the certificate authority");
-    const ClusterID = settings.clusterId || uuid(platform.random(16));
+    const ClusterID = settings.clusterId || this.#derivedId || uuid(platform.random(16));
     const { root, key } = await newRoot(platform, ClusterID, settings);
     const Key = await this.#secrets.wrap(root.ID, key, null);
     return { ClusterID, Config: settings.shown, Active: root, Key, LongestLeafMs: settings.leafTtlMs, Retired: [] };

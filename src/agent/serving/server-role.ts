@@ -246,6 +246,11 @@ export class ServerRole {
     return servers.flatMap(({ address, witness }) => (witness === true ? [] : [splitHostPort(address).host]));
   }
 
+  /** The id of this server's cluster, or "" while it is unknown. */
+  get clusterId(): string {
+    return this.#cluster.value;
+  }
+
   /** Loads the stored cluster id and returns the member tags. */
   async loadTags(): Promise<Tags> {
     await this.#cluster.load();
