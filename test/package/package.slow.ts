@@ -8,6 +8,7 @@ import { RUNTIMES, runtimeCommand, startAgentProcess } from "../conformance/agen
 import { AGENT_FROM_PARTS } from "./agent-from-parts.ts";
 import { appEntryTests } from "./app-entries.ts";
 import { type BuiltPackage, installBuiltPackage, runProgram } from "./built-package.ts";
+import { releasedTypesTest } from "./released-types.ts";
 import { workerProjectTests } from "./worker-project.ts";
 
 const root = fileURLToPath(new URL("../../", import.meta.url));
@@ -28,6 +29,7 @@ describe("package", () => {
   });
   after(() => built?.remove());
   appEntryTests(() => built);
+  releasedTypesTest(() => built);
   workerProjectTests(() => built);
 
   test("package: it has the built files and what a reader needs, and nothing else", () => {
