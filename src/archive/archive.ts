@@ -133,6 +133,11 @@ export class Archive {
     return this.#access.storage.has(this.#path(name));
   }
 
+  /** See `ObjectStorage.list`. */
+  async list(folder: string): Promise<string[] | null> {
+    return (await this.#access.storage.list?.(this.#path(folder))) ?? null;
+  }
+
   /** Writes an object unless a different one has its name. It may be repeated after a failure. */
   async create({ name, bytes }: Packed): Promise<boolean> {
     const { storage } = this.#access;

@@ -33,6 +33,23 @@ export interface RunRecord {
   readonly start: Position;
   /** The place from which the log continues. Null after a gap or a restore. */
   readonly parent: Link | null;
+  /** It tells for which times the end of the run before is still the right state. Version 0.2.0 did not write it. */
+  readonly quiet?: Quiet;
+}
+
+/** The store had no write after an entry of the log, until a restore or else until the start of a run. */
+export interface Quiet {
+  readonly afterLogIndex: number;
+  readonly untilMs: number;
+}
+
+/** The earliest time to which a clock went back, and the latest from which it did. Null if it never went back. */
+export type SetBack = readonly [toMs: number, fromMs: number] | null;
+
+/** How far a timeline could be restored at some time. It gives away a log that has lost its end. */
+export interface Head extends Pick<Link, "run" | "pieces"> {
+  /** The id of the run. */
+  readonly id: string;
 }
 
 /** The header of a piece of the log. Its body is a list of encoded commands, which are empty for other entries. */
@@ -42,6 +59,8 @@ export interface PieceHeader {
   readonly end: Position;
   /** The stored size of the run's earlier pieces. */
   readonly bytesBefore: number;
+  /** Covers the run up to the end of this piece. Version 0.2.0 did not write it. */
+  readonly setBack?: SetBack;
 }
 
 /** Completes a snapshot. It is written after the parts, whose bodies are lists of encoded snapshot records. */
@@ -73,7 +92,16 @@ export const LATEST = "latest";
 export const EXPIRED = "expired";
 
 const padded = (number: number): string => String(number).padStart(6, "0");
-const folderOf = (run: RunRecord): string => `${run.timeline}/${padded(run.number)}-${run.id}`;
+
+/** What the names of a run's objects are made of. */
+export type RunFolder = Pick<RunRecord, "timeline" | "number" | "id">;
+
+/** The folder of a run, without a slash at the end. */
+export const folderOf = (run: RunFolder): string => `${run.timeline}/${padded(run.number)}-${run.id}`;
+/** The name of a `Head`. */
+export const headName = (timeline: string): string => `${timeline}/head`;
+/** Holds the number of the newest run of another timeline that this timeline's leader has seen. */
+export const seenName = (timeline: string): string => `${timeline}/seen`;
 
 /** The name of a `RunRecord`. */
 export const runName = (number: number): string => `runs/${padded(number)}`;
@@ -91,8 +119,8 @@ export class ArchiveDamaged extends OperationalError {
   /** The last index that replayed correctly, or null. */
   intactIndex: number | null = null;
 
-  constructor(object: string, flaw: string) {
-    super("storage-failed", `the archive is damaged: ${object} ${flaw}`);
+  constructor(object: string, flaw: string, verdict = "the archive is damaged") {
+    super("storage-failed", `${verdict}: ${object} ${flaw}`);
   }
 }
 

@@ -10,6 +10,7 @@ import type { Moment } from "../util/moment.ts";
 import type { Archive } from "./archive.ts";
 import {
   ArchiveDamaged,
+  asDamage,
   type Link,
   manifestName,
   partName,
@@ -18,13 +19,13 @@ import {
   type Position,
   runName,
 } from "./format.ts";
-import type { Run } from "./survey.ts";
+import { chainOf, type Run } from "./survey.ts";
 
 /** One command that was replayed. */
 export interface ReplayedEntry {
   /** The store's index. */
   readonly index: number;
-  /** Never earlier than that of the entry before. */
+  /** By the leader's clock, which can jump. */
   readonly atMs: number;
   readonly command: Command;
   readonly changes: readonly Change[];
@@ -45,6 +46,14 @@ export function commandOf(data: Uint8Array): Command | null {
   return command === null || command.type === "server.restore" ? null : command;
 }
 
+/** The times of the commands among these entries. */
+export function timesOf(entries: readonly Uint8Array[]): number[] {
+  return entries.flatMap((data) => {
+    const command = data.length === 0 ? null : (decode(data, { views: true }) as { type: string; atMs?: number });
+    return command?.atMs === undefined || command.type === "server.restore" ? [] : [command.atMs];
+  });
+}
+
 /** The error for an index that lies in a gap of the archive, or after its end. */
 export function missingIndex(index: number, stopsAt: number, resumesAt?: number): OperationalError {
   const resumes = resumesAt === undefined ? "" : ` and resumes at ${resumesAt}`;
@@ -58,6 +67,8 @@ export class Playback {
   atMs: number;
   /** The last index at which the state hash was compared. */
   checkedIndex = 0;
+  /** The place in the servers' log after the last whole piece. */
+  logIndex = 0;
   readonly #archive: Archive;
   #run: Run;
   #pieces = 0;
@@ -124,7 +135,7 @@ export class Playback {
             store.skip(store.lastIndex + 1);
             continue;
           }
-          const atMs = Math.max(this.atMs, command.atMs ?? piece.end.atMs);
+          const atMs = command.atMs ?? piece.end.atMs;
           if (atMs > untilMs) return true;
           const index = indexAfterJump(store.lastIndex + 1, command);
           if (index > untilIndex) throw missingIndex(untilIndex, store.lastIndex, index);
@@ -162,7 +173,8 @@ export class Playback {
     return piece;
   }
 
-  #check(name: string, { index, hash }: Position): void {
+  #check(name: string, { logIndex, index, hash }: Position): void {
+    this.logIndex = logIndex;
     if (hash === "") return;
     const { store } = this;
     if (store.hash() !== hash || store.lastIndex !== index)
@@ -174,8 +186,21 @@ export class Playback {
   }
 }
 
+/** Plays to the start of a run. If the nearest snapshot is damaged, it starts from the one before. */
+export async function startOf(archive: Archive, run: Run): Promise<Playback> {
+  const [first, ...later] = chainOf(run);
+  let playback = await Playback.load(archive, first).catch(asDamage);
+  if (playback instanceof ArchiveDamaged) {
+    if (first.parent === null) throw playback;
+    playback = await startOf(archive, first.parent);
+    await playback.enter(first);
+  }
+  for (const each of later) await playback.enter(each);
+  return playback;
+}
+
 /** A day has up to 8,640 small pieces, so the time for a round trip would otherwise dominate. */
-const READ_AHEAD = 16;
+export const READ_AHEAD = 16;
 
 type LoadedPiece = PieceHeader & { name: string; digest: string; items: Uint8Array[] };
 

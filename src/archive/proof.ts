@@ -1,8 +1,7 @@
 // Proves an archive by restoring it: each snapshot is loaded, and the log before it must replay to the same hash.
 import type { Archive } from "./archive.ts";
 import { asDamage, type Proof, proofName } from "./format.ts";
-import { Playback } from "./playback.ts";
-import { startOf } from "./replay.ts";
+import { Playback, startOf } from "./playback.ts";
 import { chainOf, countPieces, type Run, type Survey } from "./survey.ts";
 
 /** The result of verifying a whole archive. */
@@ -53,7 +52,10 @@ export async function recordProof(archive: Archive, run: Run, proof: Proof): Pro
 
 /** Reads and replays every object of these runs. @throws if the storage fails. */
 export async function verify(archive: Archive, found: Survey, runs: readonly Run[], atMs: number): Promise<Verified> {
-  const damage = new Set(found.problems.map(({ error }) => error.message));
+  const timelines = new Set(runs.map(({ record }) => record.timeline));
+  const isAll = runs.length === found.runs.length;
+  const problems = found.problems.filter(({ timeline }) => isAll || timeline === "" || timelines.has(timeline));
+  const damage = new Set(problems.map(({ error }) => error.message));
   const proofs = new Map<Run, Proof>();
   let playback: Playback | null = null;
   const attempt = async (step: () => Promise<unknown>): Promise<string> => {

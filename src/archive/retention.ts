@@ -1,5 +1,6 @@
 // Deletes the runs of a timeline that are no longer needed. Their records stay, so that no number is used twice.
 import type { Archive } from "./archive.ts";
+import { countObjects } from "./counting.ts";
 import {
   ArchiveDamaged,
   asDamage,
@@ -12,12 +13,13 @@ import {
   runName,
   type RunRecord,
 } from "./format.ts";
-import { chainOf, countObjects, runsOf, type Survey } from "./survey.ts";
+import { chainOf, type Run, runsOf, type Survey } from "./survey.ts";
 
 /** How long moments can be restored, and how much longer their objects stay for a restore that is reading them. */
 export interface Retention {
   readonly keepMs: number;
   readonly graceMs: number;
+  readonly snapshotEveryMs: number;
 }
 
 const DELETES_AT_ONCE = 500;
@@ -34,6 +36,12 @@ export async function expire(
   const due = found.records
     .filter((run) => run.timeline === timeline && run.number < firstKept)
     .map(({ number }) => number);
+  // A lost record expires with the runs around it. Otherwise it would be reported for ever.
+  for (const { run, timeline: owner } of found.problems) {
+    if (run === 0 || run >= firstKept || found.records.some(({ number }) => number === run)) continue;
+    const before = found.records.findLast(({ number }) => number < run);
+    if ((owner || (before?.timeline ?? timeline)) === timeline) due.push(run);
+  }
   const ranges = withNumbers(found.expired.ranges, due);
   const deleting = [...found.expired.deleting, ...due];
   // Readers must stop offering these runs before their objects go.
@@ -50,14 +58,31 @@ export async function expire(
 }
 
 /** The number of the oldest run that must stay, or 0 if all must. */
-function oldestNeeded(found: Survey, timeline: string, { keepMs, graceMs }: Retention, nowMs: number): number {
+function oldestNeeded(found: Survey, timeline: string, retention: Retention, nowMs: number): number {
+  const { keepMs, graceMs, snapshotEveryMs } = retention;
   const runs = runsOf(found, timeline);
   const cut = runs.findLastIndex(
-    ({ record, manifest, proof }) =>
-      manifest !== null && proof?.damage === "" && Math.max(record.start.atMs + keepMs, proof.atMs) + graceMs <= nowMs,
+    ({ record, manifest, proof }, at) =>
+      manifest !== null &&
+      proof?.damage === "" &&
+      Math.max(record.start.atMs + keepMs, proof.atMs) + graceMs <= nowMs &&
+      countedAgeMs(runs.slice(at), snapshotEveryMs, nowMs) >= keepMs + graceMs,
   );
   // A new leader may have continued an older run while that snapshot was still being written.
   return cut < 0 ? 0 : Math.min(...runs.slice(cut).map((run) => chainOf(run)[0].record.number));
+}
+
+/**
+ * The age of the first of these runs, as far as the snapshots since bear it out. Each stands for at most one interval,
+ * so a number of them always stays. A long pause may be a jump of the clock: one between snapshots counts for nothing,
+ * and neither does one since the last.
+ */
+function countedAgeMs(runs: readonly Run[], everyMs: number, nowMs: number): number {
+  const times = runs.filter(({ manifest }) => manifest !== null).map(({ record }) => record.start.atMs);
+  const steps = times.map((atMs, at) => Math.max(0, (times[at + 1] ?? nowMs) - atMs));
+  const jump = steps.findIndex((stepMs) => stepMs > 2 * everyMs);
+  const counted = steps.filter((stepMs, at) => at !== jump && (at < steps.length - 1 || stepMs <= 2 * everyMs));
+  return counted.reduce((sum, stepMs) => sum + Math.min(stepMs, everyMs), 0);
 }
 
 async function deleteRun(archive: Archive, run: RunRecord): Promise<void> {

@@ -1,11 +1,14 @@
-// Writes one run. It never replaces an object, and it notices when the storage loses one that it had acknowledged.
+// Writes one run. It never replaces an object of the run, and it notices when the storage loses one that it had acknowledged.
 import { encode } from "../codec/value.ts";
 import type { SnapshotRecord } from "../state/snapshot.ts";
 import { OperationalError } from "../types/error.ts";
 import { type Archive, notReturned, type Packed } from "./archive.ts";
+import { courseAfter } from "./clock.ts";
 import {
   ArchiveDamaged,
   asDamage,
+  type Head,
+  headName,
   LATEST,
   type Manifest,
   manifestName,
@@ -16,7 +19,7 @@ import {
   runName,
   type RunRecord,
 } from "./format.ts";
-import { commandOf } from "./playback.ts";
+import { timesOf } from "./playback.ts";
 import { newestRun, type RunEnd } from "./survey.ts";
 
 /** A piece or part ends at this size before compression, so that writing one blocks the leader only briefly. */
@@ -40,6 +43,7 @@ export class RunWriter {
   #manifest: Manifest = { parts: 0, bytes: 0 };
   /** A failed write may still have arrived, so a retry sends the same bytes. */
   #pending: Packed | null = null;
+  #headPieces = -1;
 
   constructor(archive: Archive, cursor: RunCursor) {
     this.#archive = archive;
@@ -66,20 +70,24 @@ export class RunWriter {
     // Some web servers ignore the condition, and some accept every request.
     if ((await archive.read(name))?.digest !== digest) throw notReturned(name);
     await archive.set(LATEST, number);
-    const end = { link: { run: number, pieces: 0, digest }, position: run.start, bytes: 0 };
+    const end = { link: { run: number, pieces: 0, digest }, position: run.start, bytes: 0, setBack: null };
     return new RunWriter(archive, { record, end, last: name });
   }
 
   /** Writes a piece with these log entries. @param after the state after the last of them */
   async append(entries: readonly Uint8Array[], after: Omit<Position, "atMs">): Promise<void> {
     const { record, end } = this.cursor;
-    const newest = entries.findLast((entry) => entry.length > 0);
-    const position = { ...after, atMs: Math.max(end.position.atMs, (newest && commandOf(newest)?.atMs) ?? 0) };
-    const header: PieceHeader = { previous: end.link.digest, end: position, bytesBefore: end.bytes };
+    const { lastMs, setBack } = courseAfter(
+      { lastMs: end.position.atMs, setBack: end.setBack ?? null },
+      timesOf(entries),
+    );
+    const position = { ...after, atMs: lastMs };
+    const noted = end.setBack === undefined ? {} : { setBack };
+    const header: PieceHeader = { previous: end.link.digest, end: position, bytesBefore: end.bytes, ...noted };
     this.#pending ??= await this.#archive.pack(pieceName(record, end.link.pieces), header, entries);
     const { digest, bytes } = await this.#put(this.#pending);
     const link = { run: record.number, pieces: end.link.pieces + 1, digest };
-    this.cursor = { ...this.cursor, end: { link, position, bytes: end.bytes + bytes.length } };
+    this.cursor = { ...this.cursor, end: { link, position, bytes: end.bytes + bytes.length, ...noted } };
   }
 
   /** Writes the next part of the run's snapshot. When no records are left, completes it and returns true. */
@@ -103,6 +111,15 @@ export class RunWriter {
     const name = runName(record.number);
     if ((await this.#archive.require<RunRecord>(name)).header.id !== record.id) throw takenOver(name);
     await this.#checkLast();
+  }
+
+  /** Notes how far the timeline reaches, if that has changed. Call it only while the run can be restored. */
+  async writeHead(): Promise<void> {
+    const { record, end } = this.cursor;
+    const { run, pieces } = end.link;
+    if (pieces === this.#headPieces) return;
+    await this.#archive.set(headName(record.timeline), { run, pieces, id: record.id } satisfies Head);
+    this.#headPieces = pieces;
   }
 
   async #put(packed: Packed): Promise<Packed> {

@@ -1,5 +1,7 @@
 // The flags that select an archive, and opening it.
 import type { Archive } from "../archive/archive.ts";
+import type { Claim } from "../archive/path.ts";
+import { shownUrl } from "../config/backup.ts";
 import type { FlagSpec } from "../config/flags.ts";
 import type { BackupStatus } from "../types/backup.ts";
 import { CliError, type Invocation, UsageError } from "./command.ts";
@@ -25,33 +27,61 @@ export const archiveFlags: readonly FlagSpec[] = [
 export interface OpenArchive {
   readonly archive: Archive;
   readonly timeline: string;
-  /** Set if the agent was asked for the URL. */
+  /** What the agent says about its backups, and the same for a replay. */
   readonly status: BackupStatus | null;
+  readonly claim: Claim | undefined;
+  /** Why there is no status. */
+  readonly unasked: string;
 }
+
+/** With a URL, the archive can be read without the agent. */
+const ASK_MS = 10_000;
 
 /**
  * Opens the archive at a URL. Without one, it uses PROCONSUL_BACKUP_URL or asks the agent.
  * @param datacenter is read if there is no `-datacenter`
+ * @param asks whether to ask the agent how far it has stored, even with a URL. By default, only if one is named.
  * @throws CliError, OperationalError
  */
-export async function openArchive(call: Invocation, url: string | undefined, datacenter = "dc1"): Promise<OpenArchive> {
+export async function openArchive(
+  call: Invocation,
+  url: string | undefined,
+  datacenter = "dc1",
+  asks: boolean = Boolean(call.flags.string("http-addr") || call.io.env.CONSUL_HTTP_ADDR),
+): Promise<OpenArchive> {
   const { io, flags } = call;
   if (io.archive === undefined) throw new CliError("This runtime cannot read an archive");
   const given = url || io.env.PROCONSUL_BACKUP_URL;
-  const status = given ? null : await askAgent(call);
-  const name = (flags.string("datacenter") || status?.Datacenter || datacenter).toLowerCase();
+  const answer =
+    !given || asks
+      ? await askAgent(call, given ? ASK_MS : undefined).catch((error: unknown) => {
+          if (!given) throw error;
+          return errorText(error);
+        })
+      : null;
+  if (!given && typeof answer === "string")
+    throw new UsageError(`Missing URL argument, and the agent did not supply it: ${answer}`);
+  const status = typeof answer === "string" ? null : answer;
+  const unasked =
+    typeof answer === "string" ? `the agent did not say (${answer})` : "no agent was named with -http-addr";
+  const name = (flags.string("datacenter") || (given ? datacenter : (status as BackupStatus).Datacenter)).toLowerCase();
   if (!/^[\w-]+$/.test(name)) throw new UsageError(`${JSON.stringify(name)} is not the name of a datacenter`);
   const access = await io.archive(
-    status?.To ?? (given as string),
+    given || (status as BackupStatus).To,
     flags.string("key-file") || (io.env.PROCONSUL_BACKUP_KEY_FILE ?? ""),
   );
   const loaded = await import("../archive/archive.ts");
-  return { archive: new loaded.Archive(access, name), timeline: flags.string("timeline"), status };
+  const claim = status?.Datacenter === name ? claimOf(status, given || status.To, io.wall()) : undefined;
+  return { archive: new loaded.Archive(access, name), timeline: flags.string("timeline"), status, claim, unasked };
 }
 
-async function askAgent(call: Invocation): Promise<BackupStatus> {
+function claimOf({ Timeline, StoredIndex, LagMs, To }: BackupStatus, url: string, nowMs: number): Claim {
+  const unsentMs = LagMs === 0 ? undefined : nowMs - (LagMs ?? Infinity);
+  return { timeline: Timeline, storedIndex: StoredIndex, isHere: To === shownUrl(url), unsentMs };
+}
+
+/** Returns the status, or why there is none. */
+async function askAgent(call: Invocation, limitMs: number | undefined): Promise<BackupStatus | string> {
   const { operator } = await call.client();
-  return operator.backup().catch((error: unknown) => {
-    throw new UsageError(`Missing URL argument, and the agent did not supply it: ${errorText(error)}`);
-  });
+  return operator.backup(limitMs === undefined ? {} : { signal: AbortSignal.timeout(limitMs) }).catch(errorText);
 }

@@ -7,7 +7,11 @@ import { Archive } from "../../src/archive/archive.ts";
 import { EXPIRED, type PieceHeader } from "../../src/archive/format.ts";
 import { verify } from "../../src/archive/proof.ts";
 import { replay } from "../../src/archive/replay.ts";
+import { RunWriter } from "../../src/archive/run-writer.ts";
 import { survey } from "../../src/archive/survey.ts";
+import { encode } from "../../src/codec/value.ts";
+import type { Command } from "../../src/state/command.ts";
+import { StateStore } from "../../src/state/store.ts";
 import { decodeBase64 } from "../../src/util/base64.ts";
 import { concat } from "../../src/util/bytes.ts";
 import { RECORDED, type Recorded, writeSample } from "./sample.ts";
@@ -85,3 +89,29 @@ test("archive: with a key, a right checksum does not get a moved or unencrypted 
   storage.objects.set(newest, (await storage.archive("").pack(newest.slice(4), header, await items())).bytes);
   await assert.rejects(replay(archive), /is not encrypted/);
 });
+
+for (const isNoted of [true, false])
+  test(`archive: a time selects the last write that is not after it, ${isNoted ? "by the notes" : "also in 0.2.0's pieces"}`, async () => {
+    const archive = new MemoryObjects().archive();
+    const store = new StateStore();
+    const now = () => ({ logIndex: store.lastIndex, term: 1, index: store.lastIndex, hash: store.hash(), atMs: 100 });
+    const run = { timeline: "t", origin: "", term: 1, start: now(), parent: null };
+    const writer = await RunWriter.begin(archive, run, async () => {});
+    for (const records = store.snapshot().records(); !(await writer.appendPart(records)););
+    const { setBack: _, ...end } = writer.cursor.end;
+    if (!isNoted) writer.cursor = { ...writer.cursor, end };
+    const times = [110, 9000, 120, 130, 50, 140];
+    for (const atMs of times) {
+      const command: Command = { type: "kv.set", key: "a", value: new Uint8Array([atMs]), flags: 0, atMs };
+      store.apply(store.lastIndex + 1, command);
+      await writer.append([encode(command)], now());
+    }
+    for (const [atMs, index] of [
+      [60, 5],
+      [125, 5],
+      [140, 6],
+      [9000, 6],
+    ] as const)
+      assert.equal((await replay(archive, { at: { atMs } })).store.lastIndex, index);
+    await assert.rejects(replay(archive, { at: { atMs: 40 } }), /begins later/);
+  });

@@ -9,7 +9,7 @@ import { createAgent } from "../../src/index.ts";
 import { loadContinuousBackup } from "../../src/server/backup/load.ts";
 import type { BackupStatus } from "../../src/types/backup.ts";
 import { FakeIo } from "../cli/fake-io.ts";
-import { Cluster, type Node } from "../server/cluster.ts";
+import { Cluster, type ClusterOptions, type Node } from "../server/cluster.ts";
 import { startTestAgent, type TestAgentOptions, testConfig, TestPlatform } from "../support/agent.ts";
 import { BACKUP, KEY_A, KEY_B, keysOf, MemoryObjects } from "./support.ts";
 
@@ -313,7 +313,7 @@ test("backup: wrong settings are refused, and secrets in the URL are not shown",
   assert.ok(server.platform.logs.some(({ message }) => /backups have no key/.test(message)));
 });
 
-async function group(t: TestContext, storage: MemoryObjects) {
+async function group(t: TestContext, storage: MemoryObjects, more: ClusterOptions = {}) {
   const provers: Node[] = [];
   const cluster = await Cluster.startByJoin(3, {
     config: { backup: BACKUP },
@@ -321,6 +321,7 @@ async function group(t: TestContext, storage: MemoryObjects) {
       const place = storage.place(() => START_MS + node.cluster.nowMs);
       return { ...place, prove: (...given) => (provers.push(node), place.prove!(...given)) };
     },
+    ...more,
   });
   t.after(() => cluster.stop());
   await cluster.until(() => storage.names(/proof/).length > 0, "a proof");
@@ -393,4 +394,82 @@ test("history -archive prints the journal's rows, and keeps forgotten values hid
     assert.ok(wanted.Rows.length > 0);
     assert.deepEqual(await page(`${words} -archive=${BACKUP.to}`), wanted, words);
   }
+});
+
+test("backup: without a listing, the head gives away a long hole, and the commands say what they cannot prove", async (t) => {
+  const storage = Object.assign(new MemoryObjects(), { canList: false });
+  const server = await serve(t, storage);
+  for (let n = 0; n < 24; n++) await server.put("a", `${n}`);
+  assert.match(await server.cli("list s3://b"), /^0: [^]*Only "backup verify"[^]*cannot be ruled out.\nNot proven/);
+  await server.advance(60_000);
+  for (const name of storage.names(/log-/).slice(2)) storage.objects.delete(name);
+  for (const verb of ["list", "verify", "verify -unproven", "verify -at=0s"])
+    assert.match(await server.cli(`${verb} s3://b`), /^1: [^]*is missing/, verb);
+});
+
+test("backup: the leader finds a hole in its log within the hour, and writes a snapshot", async (t) => {
+  const storage = new MemoryObjects();
+  const server = await serve(t, storage, { snapshotEveryMs: 86_400_000 });
+  for (let n = 0; n < 8; n++) await server.put("a", `${n}`);
+  for (const name of storage.names(/log-/).slice(1, 4)) storage.objects.delete(name);
+  assert.match(await server.cli("history -archive=s3://b kv a"), /^1: .*is missing\n.*-since/);
+  await server.advance(3_601_000);
+  assert.equal(keysOf(await replay(storage.archive())), "a=7");
+});
+
+test("backup: a lost run, an unfinished snapshot and unsent writes do not pass for the end", async (t) => {
+  const storage = new MemoryObjects();
+  const server = await serve(t, storage, { verifies: false });
+  const first = await server.put("a", "1");
+  const second = await server.put("a", "2", 5000);
+  const atMs = server.platform.wall() - 1000;
+  assert.match(await server.cli(`restore -yes -at=${first}`), /^0/);
+  await server.put("a", "3");
+  assert.equal(keysOf(await replay(storage.archive(), { at: { atMs } })), "a=2");
+  const without = (pattern: RegExp) => new MemoryObjects([...storage.objects].filter(([name]) => !pattern.test(name)));
+  await assert.rejects(replay(without(/latest|head|runs.000002/).archive()), /runs.000002 is missing/);
+  await assert.rejects(replay(without(/000002-/).archive()), /snapshot is missing/);
+  await assert.rejects(replay(without(/head|000002-/).archive()), { message: /not complete/, intactIndex: second + 1 });
+
+  storage.before = (verb) => assert.ok(verb !== "create");
+  await server.put("a", "4", 5000);
+  assert.match(await server.cli("verify -at=2s"), /^1: that time is not in the archive yet/);
+  assert.match(await server.cli("verify"), /^0: [^]*newer writes that are not in the archive yet/);
+  storage.objects.clear();
+  assert.match(await server.cli("restore -yes"), /^1: .*is missing, although the servers have stored it/);
+});
+
+test("backup: a quiet datacenter and its rehearsal notice each other", async (t) => {
+  const storage = new MemoryObjects();
+  const original = await serve(t, storage);
+  await original.put("a", "1");
+  const copy = await serve(t, storage, {}, { seed: 2, startMs: START_MS + 1000 });
+  const warnings = () =>
+    [original, copy].map(({ platform }) => platform.logs.filter(({ message }) => /same name/.test(message)).length);
+  assert.match(await copy.cli("restore -yes"), /^0/);
+  await copy.put("a", "copy", 50_000);
+  assert.deepEqual(warnings(), [0, 0], "so far, it may be a rebuild");
+  assert.match(await copy.cli("verify -at=0s s3://b"), /^0: [^]*If it is only a rehearsal/);
+  await original.advance(60_000);
+  await copy.advance(60_000);
+  assert.deepEqual(warnings(), [1, 1]);
+  await assert.rejects(replay(storage.archive()), /several timelines/);
+});
+
+test("backup: a server with another key or without the block is reported", async (t) => {
+  const storage = new MemoryObjects();
+  const other = Object.assign(new MemoryObjects(), { keys: KEY_B });
+  const { cluster, leader } = await group(t, storage, {
+    configOf: (node) => (node.cluster.nodes.indexOf(node) === 4 ? { backup: null } : {}),
+    archiveOf: (node) => (node.cluster.nodes.indexOf(node) === 3 ? other : storage).place(() => START_MS),
+  });
+  const reasonSoon = async () => {
+    await cluster.advance(11_000);
+    return (await cluster.run(leader.fetch("GET", STATUS))).json().Reason;
+  };
+  assert.equal(await reasonSoon(), "");
+  await cluster.join();
+  await cluster.join();
+  await cluster.advance(5000);
+  assert.match(await reasonSoon(), /has backup key \w+, and the leader has no backup key.*has no backup block/);
 });

@@ -11,6 +11,7 @@ import type { BackupStatus } from "../../types/backup.ts";
 import { OperationalError } from "../../types/error.ts";
 import { hex } from "../../util/bytes.ts";
 import type { Counter, Meter } from "../../util/instrument.ts";
+import { Agreement, serveAgreement } from "./agreement.ts";
 import { type BackupHost, type LeadingHost, messageOf } from "./host.ts";
 import { Prover } from "./prover.ts";
 import { Shipping } from "./shipping.ts";
@@ -29,7 +30,7 @@ export interface ContinuousBackupOptions extends BackupHost {
 interface Tenure {
   readonly sinceMs: number;
   /** Null until the datacenter has a timeline. `error` says why it has none. */
-  parts: { readonly shipping: Shipping; readonly upkeep: Upkeep } | null;
+  parts: { readonly shipping: Shipping; readonly upkeep: Upkeep; readonly agreement: Agreement } | null;
   error: string;
   failures: number;
   /** Everything that was written before this time has been stored. */
@@ -65,6 +66,7 @@ export class ContinuousBackup {
     this.#failures = meter.counter("backup.failures", "Failed writes, proofs and deletions in the backup archive");
     this.#prover = new Prover(options, place);
     this.#prover.serve(door);
+    serveAgreement(options, door, () => this.#archive());
     server.onChange(() => this.#leadershipChanged());
     if (this.#keys.length === 0)
       log("warn", "backups have no key: the archive holds every value and token unencrypted");
@@ -118,14 +120,15 @@ export class ContinuousBackup {
     const { config, server, datacenter, platform } = this.#options;
     const tenure = this.#tenure;
     if (tenure === null) throw notLeader();
-    const { shipping, upkeep } = tenure.parts ?? {};
+    const { shipping, upkeep, agreement } = tenure.parts ?? {};
     // A server that sleeps when idle has forgotten the proofs.
     const unread = platform.alarmAt === undefined ? "" : await upkeep?.refresh().then(() => "", messageOf);
     const lagMs = shipping?.lagMs ?? Infinity;
     const behind =
       lagMs === Infinity ? "the archive has not caught up yet" : `the archive is ${Math.round(lagMs / 1000)} s behind`;
     const error = shipping?.error ?? tenure.error;
-    const reason = lagMs > this.#lagMsMax ? behind + (error && `: ${error}`) : unread || (upkeep?.problem ?? "");
+    const own = lagMs > this.#lagMsMax ? behind + (error && `: ${error}`) : unread || upkeep?.problem;
+    const reason = [own, agreement?.problem].filter(Boolean).join("; ");
     return {
       Healthy: reason === "",
       Reason: reason,
@@ -177,7 +180,7 @@ export class ContinuousBackup {
   }
 
   async #lead(tenure: Tenure): Promise<void> {
-    const { server, platform, datacenter, reachLevel } = this.#options;
+    const { server, platform, reachLevel } = this.#options;
     while (!server.state.timeline?.ID) {
       try {
         await reachLevel(TIMELINE_LEVEL);
@@ -190,10 +193,7 @@ export class ContinuousBackup {
     }
     const host: LeadingHost = {
       ...this.#options,
-      archive: new Archive(
-        { ...this.#place, keys: this.#keys, random: (length) => platform.random(length) },
-        datacenter,
-      ),
+      archive: this.#archive(),
       timeline: server.state.timeline.ID,
       countFailure: () => {
         tenure.failures++;
@@ -202,13 +202,20 @@ export class ContinuousBackup {
     };
     const shipping = new Shipping(host, () => upkeep.start());
     const upkeep: Upkeep = new Upkeep(host, this.#prover, () => shipping.startOver());
-    tenure.parts = { shipping, upkeep };
+    tenure.parts = { shipping, upkeep, agreement: new Agreement(host, this.#prover) };
     // A server that sleeps when idle becomes the leader at each wake-up.
     if (platform.alarmAt === undefined) upkeep.start();
   }
 
-  /** Warns when the archive falls behind, and again each time the lag doubles. */
+  #archive(): Archive {
+    const { platform, datacenter } = this.#options;
+    return new Archive({ ...this.#place, keys: this.#keys, random: (length) => platform.random(length) }, datacenter);
+  }
+
+  /** Compares the servers' settings. Warns when the archive falls behind, and again each time the lag doubles. */
   #watch(tenure: Tenure): void {
+    const run = tenure.parts?.shipping.run;
+    if (run) tenure.parts?.agreement.check(run);
     const lagMs = this.#lagMs(tenure);
     if (lagMs < this.#lagMsMax) tenure.warnAtLagMs = this.#lagMsMax;
     else if (lagMs >= tenure.warnAtLagMs) {

@@ -1,6 +1,7 @@
 // What the parts of continuous backups need from their server.
 import type { Archive } from "../../archive/archive.ts";
 import type { BackupConfig } from "../../config/backup.ts";
+import type { Peer } from "../../rpc/peer-door.ts";
 import type { ServerOptions } from "../server-options.ts";
 import type { Server } from "../server.ts";
 
@@ -15,6 +16,12 @@ export interface LeadingHost extends BackupHost {
   readonly archive: Archive;
   readonly timeline: string;
   countFailure(): void;
+}
+
+/** The other servers that hold the store. */
+export function otherServers({ server: { raft } }: BackupHost): Peer[] {
+  const others = raft.configuration.servers.filter(({ id, witness }) => id !== raft.id && witness !== true);
+  return others.map(({ id, address }) => ({ id, address }));
 }
 
 /** The message of an error. Storage errors have readable ones, without secrets. */

@@ -1,9 +1,9 @@
 // Runs proofs on this server, in a process of its own, and asks other servers to run them.
 import { decode, encode } from "../../codec/value.ts";
 import type { ArchivePlace } from "../../platform.ts";
-import type { PeerDoor } from "../../rpc/peer-door.ts";
+import type { Peer, PeerDoor } from "../../rpc/peer-door.ts";
 import { OperationalError } from "../../types/error.ts";
-import { type BackupHost, messageOf } from "./host.ts";
+import { type BackupHost, messageOf, otherServers } from "./host.ts";
 
 const PATH = "/rpc/1/backup-proof";
 /** A call waits this long for the proof. The leader then asks again. */
@@ -39,23 +39,17 @@ export class Prover {
 
   /** One attempt for each server, this one last. An attempt returns why it failed, or "". */
   attempts(): (() => Promise<string>)[] {
+    const others = otherServers(this.#host).map((peer) => () => this.ask(peer).catch(messageOf));
+    return [...others, () => this.#proveHere()];
+  }
+
+  /** Has another server run the proofs. Returns why they failed, or "". @throws OperationalError if the call fails. */
+  async ask(peer: Peer): Promise<string> {
     const { server, client } = this.#host;
-    const { configuration, id: self } = server.raft;
-    const others = configuration.servers.filter(({ id, witness }) => id !== self && witness !== true);
-    const ask = async (id: string, address: string): Promise<string> => {
-      let progress: Progress = null;
-      while (progress === null && server.leading)
-        progress = decode(await client.call({ id, address }, PATH, encode(null), 2 * WAIT_MS)) as Progress;
-      return progress ?? "";
-    };
-    return [
-      ...others.map(
-        ({ id, address }) =>
-          () =>
-            ask(id, address).catch(messageOf),
-      ),
-      () => this.#proveHere(),
-    ];
+    let progress: Progress = null;
+    while (progress === null && server.leading)
+      progress = decode(await client.call(peer, PATH, encode(null), 2 * WAIT_MS)) as Progress;
+    return progress ?? "";
   }
 
   stop(): void {

@@ -1,5 +1,13 @@
 // Drives the shipper of one leadership: feeds it the applied entries, and carries out its jobs on the archive.
-import { ArchiveDamaged, asDamage, type Link, type Position } from "../../archive/format.ts";
+import {
+  ArchiveDamaged,
+  asDamage,
+  type Link,
+  type Position,
+  type Quiet,
+  runName,
+  type RunRecord,
+} from "../../archive/format.ts";
 import { commandOf } from "../../archive/playback.ts";
 import { canReplay } from "../../archive/proof.ts";
 import { OBJECT_BYTES, type RunCursor, RunWriter } from "../../archive/run-writer.ts";
@@ -34,6 +42,7 @@ interface Saved {
 interface Captured {
   readonly start: Position;
   readonly origin: string;
+  readonly quiet: Quiet;
   readonly store: StateStore;
   readonly records: Iterator<SnapshotRecord>;
 }
@@ -50,7 +59,7 @@ export class Shipping {
   /** Why the last job failed, or "". */
   error = "";
   readonly #host: LeadingHost;
-  readonly #snapshotStored: () => void;
+  readonly #needsUpkeep: () => void;
   readonly #machine: Shipper;
   readonly #driver: MachineHost<ShipperInput, ShipperEffect>;
   readonly #term: number;
@@ -61,12 +70,19 @@ export class Shipping {
   /** The snapshot that the current run builds on. Null while the next one is being written. */
   #snapshot: Position | null = null;
   #alarm: Timer | null = null;
+  /** The log index of the last command or restore. */
+  #lastWrite: number;
+  /** The time before the first restore since the last capture. */
+  #beforeRestore: Quiet | null = null;
+  /** The highest run number that is known to be taken. */
+  #newestRun = 0;
 
-  constructor(host: LeadingHost, snapshotStored: () => void) {
+  /** @param needsUpkeep is called after each snapshot, and when somebody else has begun a run */
+  constructor(host: LeadingHost, needsUpkeep: () => void) {
     const { server, platform, timers, config } = host;
     const { raft, appliedIndex, state } = server;
     this.#host = host;
-    this.#snapshotStored = snapshotStored;
+    this.#needsUpkeep = needsUpkeep;
     this.#term = raft.term;
     this.#before = {
       end: this.#now(),
@@ -74,6 +90,7 @@ export class Shipping {
       baseTerm: raft.termAt(raft.baseIndex),
       entries: raft.baseIndex < appliedIndex ? raft.entriesBetween(raft.baseIndex + 1, appliedIndex) : [],
     };
+    this.#lastWrite = this.#before.entries.findLast(({ kind }) => kind === "command")?.index ?? raft.baseIndex;
     this.#machine = new Shipper(config, platform.now());
     this.#driver = new MachineHost({
       machine: this.#machine,
@@ -83,7 +100,7 @@ export class Shipping {
       perform: (effect) => (effect.type === "capture" ? this.#capture() : void this.#run(effect)),
       failed: (error) => host.log("error", "backups have stopped: this is a bug", { error }),
     });
-    server.logObserver = { applied: (logIndex) => this.#applied(logIndex), replaced: () => this.startOver() };
+    server.logObserver = { applied: (logIndex) => this.#applied(logIndex), replaced: () => this.#replaced() };
     // This sets no alarm yet. Otherwise each wake-up would cause the next.
     this.#driver.dispatch({ type: "timeout" });
   }
@@ -91,6 +108,11 @@ export class Shipping {
   /** See `Shipper.lagMs`. */
   get lagMs(): number {
     return this.#driver.stopped ? Infinity : this.#machine.lagMs(this.#host.platform.now());
+  }
+
+  /** The run that is being written, once it can be restored. */
+  get run(): RunRecord | null {
+    return this.storedIndex === 0 ? null : (this.#writer?.cursor.record ?? null);
   }
 
   /** True while a job is being carried out. */
@@ -129,8 +151,19 @@ export class Shipping {
   #applied(logIndex: number): void {
     const { raft, state } = this.#host.server;
     const entry = raft.entriesBetween(logIndex, logIndex)[0] as Entry;
+    if (entry.kind === "command") this.#lastWrite = logIndex;
     const after = { logIndex, term: entry.term, index: state.lastIndex, hash: state.hash() };
     this.#dispatch({ type: "applied", entry: { data: dataOf(entry), after } });
+  }
+
+  #replaced(): void {
+    this.#beforeRestore ??= this.#quiet();
+    this.#lastWrite = this.#host.server.appliedIndex;
+    this.startOver();
+  }
+
+  #quiet(): Quiet {
+    return { afterLogIndex: this.#lastWrite, untilMs: this.#host.platform.wall() };
   }
 
   #now(): Position {
@@ -144,9 +177,11 @@ export class Shipping {
     this.#captured = {
       start: this.#now(),
       origin: store.timeline?.Origin ?? "",
+      quiet: this.#beforeRestore ?? this.#quiet(),
       store,
       records: store.snapshot().records(),
     };
+    this.#beforeRestore = null;
   }
 
   async #run(job: ShipperJob): Promise<void> {
@@ -182,7 +217,7 @@ export class Shipping {
         return { continuation };
       }
       case "begin": {
-        const next = await this.#begin(captured.start, captured.origin, job.isLinked ? writer.cursor.end.link : null);
+        const next = await this.#begin(captured, job.isLinked ? writer.cursor.end.link : null);
         if (job.isLinked) await writer.audit();
         this.#writer = next;
         return {};
@@ -197,9 +232,22 @@ export class Shipping {
       case "part":
         return { isComplete: await this.#writePart(writer, captured) };
       default:
-        await writer.audit();
+        await this.#audit(writer);
         return {};
     }
+  }
+
+  async #audit(writer: RunWriter): Promise<void> {
+    await writer.audit();
+    if (this.#machine.isRestorable) await this.#writeHead(writer);
+    const known = Math.max(this.#newestRun, writer.cursor.record.number);
+    for (this.#newestRun = known; await this.#host.archive.has(runName(this.#newestRun + 1));) this.#newestRun++;
+    if (this.#newestRun > known) this.#needsUpkeep();
+  }
+
+  /** The backup is whole without it, and the next audit tries again. */
+  #writeHead(writer: RunWriter): Promise<void> {
+    return writer.writeHead().catch(() => this.#host.countFailure());
   }
 
   async #writePart(writer: RunWriter, { store, records, start }: Captured): Promise<boolean> {
@@ -211,12 +259,13 @@ export class Shipping {
     this.#captured = null;
     this.#snapshot = start;
     await this.#stored(writer);
+    await this.#writeHead(writer);
     log("info", "stored a snapshot in the archive", { index: start.index });
-    this.#snapshotStored();
+    this.#needsUpkeep();
     return true;
   }
 
-  async #begin(start: Position, origin: string, parent: Link | null): Promise<RunWriter> {
+  async #begin({ start, origin, quiet }: Omit<Captured, "store" | "records">, parent: Link | null): Promise<RunWriter> {
     const { archive, timeline, server, platform } = this.#host;
     this.#snapshot = null;
     if (platform.alarmAt !== undefined) await platform.blobs.delete(SAVED_BLOB);
@@ -224,7 +273,7 @@ export class Shipping {
       await server.reads.confirmed(() => {});
       if (this.#driver.stopped) throw notLeader();
     };
-    return RunWriter.begin(archive, { timeline, origin, term: this.#term, start, parent }, confirmLeader);
+    return RunWriter.begin(archive, { timeline, origin, term: this.#term, start, parent, quiet }, confirmLeader);
   }
 
   /** Starts a run at the end of the archive. Returns null if this server's log does not continue it. */
@@ -241,8 +290,15 @@ export class Shipping {
     const hash = position.hash === "" ? null : server.group.stateCheck.hashAt(position.logIndex);
     if (backlog === null || (hash !== null && hash !== position.hash)) return null;
     const chain = chainOf(run);
-    const writer = await this.#begin(position, run.record.origin, link);
-    await checkChain(archive, run, link);
+    const writer = await this.#begin(
+      {
+        start: position,
+        origin: run.record.origin,
+        quiet: { afterLogIndex: position.logIndex, untilMs: position.atMs },
+      },
+      link,
+    );
+    await checkChain(archive, run, link.pieces);
     this.#writer = writer;
     const continuation = this.#continuation(backlog, chain[0].record.start, end.bytes);
     const isSound =

@@ -1,14 +1,18 @@
 // The leader's care for its archive, after each snapshot and once an hour: it has new snapshots proven, replaces a
-// damaged one and deletes what has expired.
+// damaged one, deletes what has expired and looks for other datacenters that write there.
+import { holeInNewest } from "../../archive/path.ts";
 import { unproven } from "../../archive/proof.ts";
 import { expire } from "../../archive/retention.ts";
 import { type Run, runsOf, type Survey, survey } from "../../archive/survey.ts";
+import { meetOthers } from "../../archive/timelines.ts";
 import type { Timer } from "../../host/timers.ts";
 import { type LeadingHost, messageOf } from "./host.ts";
 import type { Prover } from "./prover.ts";
 
 const HOUR_MS = 3_600_000;
 const RETRY_MS = 15_000;
+/** Another leader notices a new timeline within a minute, and leaves a note. */
+const NOTICED_MS = 90_000;
 
 /** The upkeep of one leadership. */
 export class Upkeep {
@@ -26,6 +30,9 @@ export class Upkeep {
   #failures = 0;
   #replacedMs = -Infinity;
   #lookedMs = -Infinity;
+  /** The other timelines that the log has named. */
+  readonly #others = new Set<string>();
+  #firstMetMs: number | null = null;
 
   constructor(host: LeadingHost, prover: Prover, replaceSnapshot: () => void) {
     this.#host = host;
@@ -51,7 +58,7 @@ export class Upkeep {
       return Math.min(HOUR_MS, RETRY_MS * 2 ** this.#failures++);
     };
     void this.#round()
-      .then(() => HOUR_MS, failed)
+      .catch(failed)
       .then((pauseMs) => {
         this.#isBusy = false;
         if (!this.#isStopped) this.#timer = timers.after(this.#isDue ? 0 : pauseMs, () => this.start());
@@ -68,9 +75,11 @@ export class Upkeep {
     if (this.#host.platform.now() - this.#lookedMs > HOUR_MS) await this.#look();
   }
 
-  async #round(): Promise<void> {
+  /** Returns the pause before the next round. */
+  async #round(): Promise<number> {
     const { archive, timeline, config, platform, log } = this.#host;
-    let found = await this.#look();
+    let found = await this.#look(true);
+    const pauseMs = await this.#meet(found);
     const open = (): Run[] => (this.#prover.isOn ? unproven(archive, runsOf(found, timeline)) : []);
     // Snapshots that are stored meanwhile get a round of their own.
     const newest = open().at(-1)?.record.number ?? 0;
@@ -79,27 +88,42 @@ export class Upkeep {
     for (const attempt of this.#prover.attempts()) {
       if (!isOpen()) break;
       failure = await attempt();
-      found = await this.#look();
+      found = await this.#look(true);
     }
-    if (this.#isStopped) return;
+    if (this.#isStopped) return pauseMs;
     if (isOpen())
       throw new Error((this.problem = `no server could run the proof: ${failure || "its result was not stored"}`));
     if (newest > 0 && this.problem === "") log("info", "the newest snapshot in the archive is proven");
     const runs = await expire(archive, found, timeline, config, platform.wall());
     if (runs > 0) log("info", "deleted expired backups", { runs });
     this.#failures = 0;
+    return pauseMs;
   }
 
-  async #look(): Promise<Survey> {
+  /** Warns of other datacenters that write under this one's name. Returns when to look again. */
+  async #meet(found: Survey): Promise<number> {
+    const { archive, timeline, platform, log } = this.#host;
+    for (const other of await meetOthers(archive, found, timeline)) {
+      if (this.#others.has(other)) continue;
+      this.#others.add(other);
+      const advice = "give each its own backup.to, or pass -timeline to the backup commands";
+      log("warn", "another datacenter of the same name writes to this archive", { timeline, other, advice });
+    }
+    const isNew = platform.now() - (this.#firstMetMs ??= platform.now()) < NOTICED_MS;
+    return isNew && found.records.some((record) => record.timeline !== timeline) ? NOTICED_MS : HOUR_MS;
+  }
+
+  async #look(findsHoles = false): Promise<Survey> {
     const { archive, timeline, platform, log, countFailure } = this.#host;
     const found = await survey(archive);
     const snapshots = runsOf(found, timeline).filter(({ manifest }) => manifest !== null);
     const proof = snapshots.at(-1)?.proof ?? null;
     // A run whose record or manifest is damaged never gets as far as a proof.
-    const isOwn = (run: number): boolean =>
-      found.records.every((each) => each.number !== run || each.timeline === timeline);
-    const unreadable = found.problems.find(({ run }) => run > (snapshots.at(-1)?.record.number ?? 0) && isOwn(run));
-    const damage = unreadable?.error.message ?? proof?.damage;
+    const unreadable = found.problems.find(
+      (each) => each.run > (snapshots.at(-1)?.record.number ?? 0) && (each.timeline || timeline) === timeline,
+    );
+    const lost = unreadable?.error ?? (findsHoles ? await holeInNewest(archive, found, timeline) : null);
+    const damage = lost?.message ?? proof?.damage;
     this.#lookedMs = platform.now();
     this.provenMs = snapshots.findLast((run) => run.proof?.damage === "")?.record.start.atMs ?? null;
     // A problem lasts until the next proof, if the servers run proofs.

@@ -1,13 +1,15 @@
 // `backup list`: one line for each snapshot and the log after it, by timeline.
 import type { Archive } from "../../../archive/archive.ts";
 import { ArchiveDamaged, asDamage, type Position } from "../../../archive/format.ts";
-import { selectRuns } from "../../../archive/replay.ts";
+import { holesIn } from "../../../archive/path.ts";
 import { chainOf, endOf, type Run, runsOf, type Survey, survey } from "../../../archive/survey.ts";
+import { selectRuns } from "../../../archive/timelines.ts";
 import type { BackupStatus } from "../../../types/backup.ts";
 import { openArchive } from "../../archive.ts";
 import type { Invocation } from "../../command.ts";
 import { localTime } from "../../moment.ts";
 import { columns } from "../../table.ts";
+import { checkEnds } from "./evidence.ts";
 
 /** A snapshot, and the runs that build on it. */
 interface Period {
@@ -17,14 +19,17 @@ interface Period {
   readonly keyIds: Set<string>;
   /** The run with the next snapshot, if the log leads to it. */
   next: Run | null;
+  hasHole: boolean;
 }
 
 /** Runs the command. */
 export async function listBackups(call: Invocation): Promise<number> {
-  const { archive, timeline, status } = await openArchive(call, call.args[0]);
+  const opened = await openArchive(call, call.args[0]);
+  const { archive, timeline, status } = opened;
   const found = await survey(archive);
   const damage = found.problems.map(({ error }) => error.message);
-  const origins = new Map(selectRuns(archive, found, timeline).map(({ record }) => [record.timeline, record.origin]));
+  const runs = selectRuns(archive, found, timeline);
+  const origins = new Map(runs.map(({ record }) => [record.timeline, record.origin]));
   const sections: string[] = [];
   for (const [id, origin] of origins) {
     const periods = await periodsOf(archive, found, id, damage);
@@ -32,6 +37,11 @@ export async function listBackups(call: Invocation): Promise<number> {
       const [from, to] = [(periods[at] as Period).end, first.record.start];
       return first.parent === null ? [`A gap or a restore lies between index ${from.index} and ${to.index}.`] : [];
     });
+    const isDamaged =
+      periods.some(({ hasHole }) => hasHole) ||
+      found.problems.some((each) => each.run > 0 && (each.timeline || id) === id);
+    if (isDamaged) gaps.push("Objects are missing or damaged.");
+    else if (!found.isListed) gaps.push('The storage cannot list. Only "backup verify" finds every missing object.');
     sections.push(
       [
         `Timeline ${id}${origin && `, restored from ${origin}`}${status?.Timeline === id ? liveText(status) : ""}`,
@@ -41,23 +51,36 @@ export async function listBackups(call: Invocation): Promise<number> {
     );
   }
   call.print(sections.join("\n\n"));
-  for (const message of damage) call.warn(message);
+  damage.push(...(await checkEnds(call, opened, found, runs)));
+  for (const message of new Set(damage)) call.warn(message);
   return damage.length === 0 ? 0 : 1;
 }
 
 async function periodsOf(archive: Archive, found: Survey, timeline: string, damage: string[]): Promise<Period[]> {
   const periods = new Map<Run, Period>();
   const periodOf = (run: Run): Period => periods.get(chainOf(run)[0]) as Period;
+  const holes = await holesIn(archive, found, timeline);
   for (const run of runsOf(found, timeline)) {
     if (run.manifest !== null) {
-      periods.set(run, { first: run, end: run.record.start, bytes: run.manifest.bytes, keyIds: new Set(), next: null });
+      periods.set(run, {
+        first: run,
+        end: run.record.start,
+        bytes: run.manifest.bytes,
+        keyIds: new Set(),
+        next: null,
+        hasHole: false,
+      });
       if (run.parent !== null) periodOf(run.parent).next = run;
     }
     const period = periodOf(run);
     period.keyIds.add(run.object.keyId || "none");
     const end = await endOf(archive, found, run).catch(asDamage);
-    if (end instanceof ArchiveDamaged) damage.push(end.message);
-    else {
+    const hole = holes.get(run) ?? end;
+    if (hole instanceof ArchiveDamaged) {
+      damage.push(hole.message);
+      period.hasHole = true;
+    }
+    if (!(end instanceof ArchiveDamaged)) {
       period.bytes += end.bytes;
       if (end.position.logIndex > period.end.logIndex) period.end = end.position;
     }
@@ -74,7 +97,8 @@ function rowOf(period: Period): string[] {
   return [time(from), time(to), `${from.index}-${to.index}`, size, [...keyIds].join(), stateOf(period)];
 }
 
-function stateOf({ first, next }: Period): string {
+function stateOf({ first, next, hasHole }: Period): string {
+  if (hasHole) return "damaged";
   const ofLog = next?.proof?.coversLog === true ? next.proof : null;
   if (first.proof?.damage || ofLog?.damage) return 'proof failed: run "backup verify"';
   if (ofLog !== null) return "proven";

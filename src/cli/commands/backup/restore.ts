@@ -1,12 +1,14 @@
 // `backup restore`: replays the archive in this process, and gives the result to the servers as an ordinary snapshot.
+import type { Claim } from "../../../archive/path.ts";
 import { indexAfterRestore, stateToRestore } from "../../../archive/restore.ts";
 import type { Client } from "../../../client/client.ts";
 import { ClientError } from "../../../client/transport.ts";
-import { packArchive } from "../../../server/snapshots/archive-file.ts";
+import { packArchive, unpackArchive } from "../../../server/snapshots/archive-file.ts";
 import { openArchive } from "../../archive.ts";
 import { CliError, type Invocation } from "../../command.ts";
 import { errorText } from "../../error-text.ts";
-import { restoreErrorText } from "../../snapshot-file.ts";
+import { localTime } from "../../moment.ts";
+import { fetchSnapshot, recordsOf, restoreErrorText } from "../../snapshot-file.ts";
 import { printChanges } from "./changes.ts";
 import { confirmHash, replayAsked } from "./replay.ts";
 
@@ -19,9 +21,10 @@ export async function restoreBackup(call: Invocation): Promise<number> {
   const client = await call.client();
   await untilLeader(call, client);
   const [own] = (await client.catalog.datacenters()).value;
-  const opened = await openArchive(call, call.args[0], own);
+  const opened = await openArchive(call, call.args[0], own, true);
   const { archive } = opened;
-  const replayed = await replayAsked(call, opened);
+  const replayed = await replayAsked(call, { ...opened, claim: opened.claim ?? (await claimInState(call, client)) });
+  const reached = `index ${replayed.store.lastIndex} of timeline ${replayed.timeline}, written ${localTime(replayed.atMs)}`;
   const view = replayed.store.snapshot();
   await confirmHash(call, replayed);
   await printChanges(call, client, view);
@@ -31,8 +34,15 @@ export async function restoreBackup(call: Invocation): Promise<number> {
   const index = await indexAfterRestore(archive, replayed.survey, view.index);
   const file = await packArchive(stateToRestore(view, index), index, call.io.wall());
   await send(call, client, file);
-  call.print(`Restored. New writes get indexes above ${index}.`);
+  call.print(`Restored ${archive.datacenter} to ${reached}. New writes get indexes above ${index}.`);
   return 0;
+}
+
+/** The datacenter's timeline, for a token that may not read the status, or a leader whose backups are off. */
+async function claimInState(call: Invocation, client: Client): Promise<Claim | undefined> {
+  const { state } = await unpackArchive(await fetchSnapshot(call, client));
+  for (const row of recordsOf(state)) if (row.table === "timeline") return { timeline: row.record.ID, storedIndex: 0 };
+  return undefined;
 }
 
 /** An election interrupts a restore before it has any effect. Sending it again saves a second replay. */
