@@ -1,7 +1,9 @@
 // The object storage of a run with --backup, and its faults.
 import { childrenOf, type ObjectStorage } from "../../../src/archive/archive.ts";
+import { RunWriter } from "../../../src/archive/run-writer.ts";
 import type { BackupConfig } from "../../../src/config/backup.ts";
 import type { ArchivePlace } from "../../../src/platform.ts";
+import { StateStore } from "../../../src/state/store.ts";
 import type { Random } from "../../../src/util/random.ts";
 import { BACKUP, MemoryObjects } from "../../archive/support.ts";
 import type { FaultKind } from "../faults/fault-kind.ts";
@@ -33,6 +35,10 @@ export class SimBucket {
   readonly contents: MemoryObjects = new MemoryObjects();
   readonly moods: Mood[] = [];
   onForgotten: () => void = () => {};
+  /** A server whose backup block names an empty storage. */
+  astray: SimAgent | null = null;
+  /** True once another datacenter of the same name has written here. */
+  isShared = false;
   readonly #world: World;
   readonly #random: Random;
   readonly #replaced = new Map<string, { atMs: number; before: Uint8Array | null }>();
@@ -55,6 +61,16 @@ export class SimBucket {
     this.onForgotten();
   }
 
+  /** Writes a run as a rehearsal would, after it was restored from this archive. */
+  async rehearse(origin: string, atMs: number): Promise<void> {
+    this.isShared = true;
+    const view = new StateStore().snapshot();
+    const start = { logIndex: 1, term: 1, index: view.index, hash: view.hash, atMs };
+    const run = { timeline: "rehearsal", origin, term: 1, start, parent: null };
+    const writer = await RunWriter.begin(this.contents.archive(), run, async () => {});
+    for (const records = view.records(); !(await writer.appendPart(records)););
+  }
+
   /** The archive connection for one run of a server. */
   placeOf(agent: SimAgent): ArchivePlace {
     const { life } = agent;
@@ -75,12 +91,12 @@ export class SimBucket {
         });
       });
     const storage: ObjectStorage = {
-      get: (name) => request(false, () => this.#read(name)),
+      get: (name) => request(false, () => (agent === this.astray ? null : this.#read(name))),
       has: (name) => request(false, () => this.#read(name) !== null),
       set: (name, bytes) => request(true, () => void this.#write(name, bytes)),
       create: (name, bytes) => request(true, () => !this.contents.objects.has(name) && this.#write(name, bytes)),
       delete: (names) => request(false, () => names.forEach((name) => this.#write(name, null))),
-      list: (folder) => request(false, () => childrenOf(folder, this.contents.objects.keys())),
+      list: (folder) => request(false, () => this.#list(folder)),
     };
     return Object.assign(new MemoryObjects(), storage).place(() => agent.clock.wall());
   }
@@ -97,10 +113,16 @@ export class SimBucket {
     return this.contents.objects.get(name) ?? null;
   }
 
+  #list(folder: string): string[] {
+    const names = new Set([...this.contents.objects.keys(), ...this.#replaced.keys()]);
+    const there = [...names].filter((name) => name.startsWith(folder) && this.#read(name) !== null);
+    return childrenOf(folder, there);
+  }
+
   #write(name: string, bytes: Uint8Array | null): true {
     const { objects } = this.contents;
     const before = objects.get(name) ?? null;
-    if (before !== null && bytes !== null && !/(?:latest|expired|proof)$/.test(name))
+    if (before !== null && bytes !== null && !/(?:latest|expired|proof|head|seen)$/.test(name))
       this.#world.found("backups are written once", `${name} was replaced`);
     this.#world.trace(`${bytes === null ? "deleted" : "stored"} ${name}`);
     this.#replaced.set(name, { atMs: this.#world.now, before });
@@ -130,5 +152,35 @@ export const storageFaults: readonly FaultKind[] = [
     everyMs: 30_000,
     lastsMs: [0, 0],
     begin: ({ bucket }) => (bucket.forget(), null),
+  },
+  {
+    name: "storage-shared",
+    what: "a rehearsal writes to the same archive",
+    isBackup: true,
+    everyMs: 60_000,
+    lastsMs: [0, 0],
+    begin(world) {
+      const { leader } = world;
+      const timeline = leader?.server?.state.timeline?.ID;
+      if (!leader || !timeline) return null;
+      world.fire("storage-shared");
+      world.bucket.rehearse(timeline, leader.clock.wall()).catch((error: unknown) => world.trace(String(error)));
+      return null;
+    },
+  },
+  {
+    name: "leader-clock-wrong",
+    what: "the leader's wall clock is wrong for a while, by up to 100 days either way",
+    isBackup: true,
+    everyMs: 20_000,
+    lastsMs: [200, 10_000],
+    begin(world, random) {
+      const clock = world.leader?.clock;
+      if (clock === undefined) return null;
+      const byMs = pick(random, [-1, 1]) * pick(random, [5000, 7_200_000, 100 * 86_400_000]);
+      world.fire("leader-clock-wrong");
+      clock.jumpWall(byMs);
+      return () => clock.jumpWall(-byMs);
+    },
   },
 ];

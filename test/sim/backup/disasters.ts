@@ -3,14 +3,18 @@
 import { ArchiveDamaged } from "../../../src/archive/format.ts";
 import { replay, type Replayed } from "../../../src/archive/replay.ts";
 import { indexAfterRestore, stateToRestore } from "../../../src/archive/restore.ts";
+import { runsOf, survey } from "../../../src/archive/survey.ts";
+import { startsBy } from "../../../src/archive/timelines.ts";
 import { OperationalError } from "../../../src/types/error.ts";
 import { keysOf, MemoryObjects } from "../../archive/support.ts";
 import type { Reference } from "../check/reference.ts";
 import { rest } from "../event-queue.ts";
 import { between } from "../streams.ts";
 import { World } from "../world.ts";
+import { Ruins } from "./ruins.ts";
 
 const RESTORES = "backups restore what was committed";
+const AGREES = "servers with different backup settings are reported";
 const KEEPS = "backups hold what the leader reports";
 const REBUILDS = "a datacenter is rebuilt from its backup";
 /** A leader's clock may run slow. */
@@ -18,6 +22,8 @@ const CLOCK_SLACK = 1.25;
 
 export class Disasters {
   readonly #world: World;
+  readonly #reference: Reference;
+  readonly #damaged: Ruins;
   readonly #hashes = new Map<number, string>();
   readonly #commands: { index: number; atMs: number }[] = [];
   /** The highest index that a leader has reported as safe. */
@@ -29,6 +35,8 @@ export class Disasters {
 
   constructor(world: World, reference: Reference) {
     this.#world = world;
+    this.#reference = reference;
+    this.#damaged = new Ruins(world, reference);
     reference.onCommitted(({ index, command, atMs }) => {
       this.#hashes.set(index, reference.state.hash());
       if (command !== null) this.#commands.push({ index, atMs });
@@ -63,6 +71,8 @@ export class Disasters {
     if (expired.ranges.length > 0 && this.#excused === 0 && runs.every(({ proof }) => proof?.damage !== ""))
       world.fail(KEEPS, "runs have expired, and no snapshot that is left is proven");
     await this.#replay(storage, 1 + random.below(index));
+    if (!newest.isNewest) return;
+    await this.#damaged.look(storage, newest);
     if (newest.survey.problems.length === 0 && random.below(++this.#looks) === 0)
       this.#ruins = { storage, replayed: newest, committed };
   }
@@ -82,9 +92,22 @@ export class Disasters {
   async #replay(storage: MemoryObjects, index?: number): Promise<Replayed | null> {
     let replayed: Replayed;
     try {
-      replayed = await replay(storage.archive(), index === undefined ? {} : { at: { index } });
+      const timeline = this.#reference.state.timeline?.ID;
+      // Until the datacenter has a snapshot, a rehearsal's is the only one.
+      if (!timeline || runsOf(await survey(storage.archive()), timeline).length === 0) return null;
+      const at = index === undefined ? undefined : { index };
+      replayed = await replay(storage.archive(), { at, claim: { timeline, storedIndex: 0 } });
+      if (
+        index !== undefined &&
+        replayed.timeline !== timeline &&
+        !runsOf(replayed.survey, timeline).some((run) => startsBy(run, at))
+      )
+        return null;
     } catch (error) {
       if (error instanceof OperationalError && error.code === "not-found") return null;
+      // A snapshot after a gap is still being written. The operator takes the state that the error offers.
+      if (error instanceof ArchiveDamaged && index === undefined && error.message.includes("lacks its newest state"))
+        return this.#replay(storage, error.intactIndex as number);
       if (error instanceof ArchiveDamaged && this.#excused > 0 && !error.message.includes("hash")) return null;
       throw error;
     }
@@ -116,9 +139,11 @@ export class Disasters {
     await untilProof();
     await untilProof();
 
-    const { store, survey } = await replay(contents.archive());
+    // With a rehearsal in the archive, the operator has to choose.
+    const timeline = old.bucket.isShared ? wanted.timeline : undefined;
+    const { store, survey: found } = await replay(contents.archive(), { timeline });
     expect(store.hash() === wanted.store.hash(), "the empty datacenter hides the old backup");
-    const index = await indexAfterRestore(contents.archive(), survey, store.lastIndex);
+    const index = await indexAfterRestore(contents.archive(), found, store.lastIndex);
     const restoring = world.leader!.running!.agent.serverRole.restore(stateToRestore(store.snapshot(), index), {
       asker: "",
       datacenter: "",
@@ -127,13 +152,40 @@ export class Disasters {
     await untilProof();
     await untilProof();
 
-    const again = await replay(contents.archive());
+    const own = { timeline: world.leader!.server!.state.timeline!.ID, storedIndex: 0 };
+    const [before, seen] = [new Set<number>(), new Set<number>()];
+    const again = await replay(contents.archive(), {
+      claim: old.bucket.isShared ? own : undefined,
+      // A history cannot be read across an object that the storage forgot.
+      observe: this.#excused > 0 ? undefined : ({ index }) => seen.add(index),
+    });
+    if (this.#excused === 0)
+      await replay(storage.archive(), { timeline: wanted.timeline, observe: ({ index }) => before.add(index) });
+    expect(
+      [...before].every((each) => seen.has(each)),
+      "the history before the rebuild is not listed",
+    );
+    // To the old servers, which are quiet, the new ones are a rehearsal.
+    const claim = { timeline: wanted.timeline, storedIndex: wanted.store.lastIndex };
+    const original = await replay(contents.archive(), { claim });
+    expect(original.store.hash() === wanted.store.hash(), "the original would be restored from its copy");
     for (const state of [again.store, ...world.running.map(({ server }) => server!.state)]) {
       expect(keysOf({ store: state }) === keysOf(wanted), "the keys differ after the restore");
       expect(state.lastIndex > committed + 900_000, "indexes are used a second time");
     }
     for (const name of storage.names(/runs|log|snapshot/))
       expect(contents.objects.get(name) === storage.objects.get(name), `${name} of the old backup is gone`);
+    await this.#sendAstray(world);
     expect(world.violation === null, world.violation?.message ?? "");
   };
+
+  async #sendAstray(world: World): Promise<void> {
+    const backup = world.leader!.running!.agent.serverRole.continuousBackup!;
+    const isReported = async (): Promise<boolean> =>
+      /does not find the leader's backup/.test((await backup.status()).Reason);
+    if (await isReported()) this.#world.fail(AGREES, "servers that agree are reported");
+    world.bucket.astray = world.servers.find((server) => server !== world.leader) ?? null;
+    for (const untilMs = world.now + 30_000; world.bucket.astray !== null && !(await isReported()); await rest())
+      if (!world.events.step(untilMs)) this.#world.fail(AGREES, "a follower has another folder, and all seems well");
+  }
 }
