@@ -1,4 +1,4 @@
-// Writes one run. It never replaces an object of the run, and it notices when the storage loses one that it had acknowledged.
+// Writes one run. It replaces none of its objects, and notices when the storage loses one that it had acknowledged.
 import { encode } from "../codec/value.ts";
 import type { SnapshotRecord } from "../state/snapshot.ts";
 import { OperationalError } from "../types/error.ts";
