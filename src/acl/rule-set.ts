@@ -13,6 +13,18 @@ export interface RuleSettings {
   readonly enableKeyListPolicy: boolean;
 }
 
+const followsOperator = (resource: Resource): boolean => resource === "mesh" || resource === "peering";
+
+/** Drops each rule that only limits access to reading, if nothing would allow reading without it. */
+function withoutIdleLimits(rules: ParsedPolicy, allowsByDefault: boolean): ParsedPolicy {
+  const operator = rules.find(({ resource, onlyLimits }) => resource === "operator" && !onlyLimits);
+  const isReadable = (resource: Resource): boolean =>
+    followsOperator(resource) && operator !== undefined
+      ? grants(operator, "read")
+      : allowsByDefault && resource !== "acl";
+  return rules.filter(({ resource, onlyLimits }) => !onlyLimits || isReadable(resource));
+}
+
 /** Decides whether a `Need` is met. Immutable. */
 export class RuleSet {
   /** 22 URL-safe characters. They are equal for equal merged rules and settings, on every agent and in every run. */
@@ -22,12 +34,12 @@ export class RuleSet {
   readonly #checksKeyList: boolean;
 
   constructor(policies: readonly ParsedPolicy[], settings: RuleSettings) {
-    const rules = mergePolicies(policies);
     this.#allowsByDefault = settings.defaultPolicy === "allow";
+    const rules = withoutIdleLimits(mergePolicies(policies), this.#allowsByDefault);
     this.#checksKeyList = settings.enableKeyListPolicy;
     for (const resource of RESOURCES) {
       let own = rules.filter((rule) => rule.resource === resource);
-      if (own.length === 0 && (resource === "mesh" || resource === "peering")) {
+      if (own.length === 0 && followsOperator(resource)) {
         own = rules.filter((rule) => rule.resource === "operator");
       }
       if (own.length > 0) this.#indexes.set(resource, new RuleIndex(own));

@@ -30,6 +30,9 @@ export interface RuleSource {
 /** The sources that count in a datacenter: first the token's own, then those of its roles. */
 export function ruleSources({ token, roles, policies }: TokenRecords, datacenter: string): RuleSource[] {
   const policyById = new Map(policies.map((policy) => [policy.ID, policy]));
+  const roleById = new Map(roles.map((role) => [role.ID, role]));
+  const linked = [...new Set(token.Roles?.map(({ ID }) => ID))].flatMap((id) => roleById.get(id) ?? []);
+  const scopes = scopesOf([token, ...linked]);
   const sources: RuleSource[] = [];
   const collect = (grants: AclGrants, via: Pick<RuleOrigin, "role">): void => {
     const add = (kind: RuleOrigin["kind"], name: string, rules: string, datacenters?: readonly string[]): void => {
@@ -40,18 +43,37 @@ export function ruleSources({ token, roles, policies }: TokenRecords, datacenter
       const policy = policyById.get(ID);
       if (policy !== undefined) add("policy", policy.Name, policy.Rules, policy.Datacenters);
     }
-    for (const { ServiceName, Datacenters } of grants.ServiceIdentities ?? []) {
-      add("service identity", ServiceName, renderTemplate("builtin/service", ServiceName), Datacenters);
+    for (const { ServiceName } of grants.ServiceIdentities ?? []) {
+      const datacenters = scopes.services.get(ServiceName);
+      add("service identity", ServiceName, renderTemplate("builtin/service", ServiceName), datacenters);
     }
     for (const { NodeName, Datacenter } of grants.NodeIdentities ?? []) {
       add("node identity", NodeName, renderTemplate("builtin/node", NodeName), [Datacenter]);
     }
-    for (const { TemplateName, TemplateVariables, Datacenters } of grants.TemplatedPolicies ?? []) {
-      add("templated policy", TemplateName, renderTemplate(TemplateName, TemplateVariables?.name ?? ""), Datacenters);
+    for (const { TemplateName, TemplateVariables } of grants.TemplatedPolicies ?? []) {
+      const rules = renderTemplate(TemplateName, TemplateVariables?.name ?? "");
+      add("templated policy", TemplateName, rules, scopes.templates.get(TemplateName + rules));
     }
   };
   collect(token, {});
-  const linked = new Set(token.Roles?.map((link) => link.ID));
-  for (const role of roles) if (linked.has(role.ID)) collect(role, { role: role.Name });
+  for (const role of linked) collect(role, { role: role.Name });
   return sources;
+}
+
+/**
+ * The datacenters of identities and templated policies that a token may have more than once. As in Consul, a service
+ * identity counts in all that any of its copies lists, and a templated policy in those of its first copy.
+ */
+function scopesOf(all: readonly AclGrants[]): Record<"services" | "templates", Map<string, readonly string[]>> {
+  const services = new Map<string, readonly string[]>();
+  const templates = new Map<string, readonly string[]>();
+  for (const { ServiceIdentities, TemplatedPolicies } of all) {
+    for (const { ServiceName, Datacenters } of ServiceIdentities ?? [])
+      services.set(ServiceName, [...(services.get(ServiceName) ?? []), ...(Datacenters ?? [])]);
+    for (const { TemplateName, TemplateVariables, Datacenters } of TemplatedPolicies ?? []) {
+      const key = TemplateName + renderTemplate(TemplateName, TemplateVariables?.name ?? "");
+      if (!templates.has(key)) templates.set(key, Datacenters ?? []);
+    }
+  }
+  return { services, templates };
 }
