@@ -1,6 +1,6 @@
 // `agent -take-over`: converts the files of a Consul agent to our own, before the agent starts and loads them.
-// Each file is converted once, and again only if Consul changes it. So the flag can stay in a unit file, and a machine
-// that went back to Consul can move again.
+// Each file is converted once, and again only if it changes. So the flag can stay in a unit file. If the Consul agent
+// has run again since, the machine went back, and Consul's registrations replace all of ours.
 import { sha256 } from "@noble/hashes/sha2.js";
 import { checkSpec } from "../../check/spec-from-definition.ts";
 import { checkFile, serviceFile, stateFile } from "../../consul/agent-files.ts";
@@ -18,7 +18,9 @@ const NODE_ID = "node-id";
 const TOKENS = "acl-tokens.json";
 /** The other files that are taken over. They have the same names and formats here. */
 export const CONSUL_FILES: readonly string[] = [NODE_ID, TOKENS];
-/** Has a line for each blob that was taken over: its name, and the digest of Consul's file. */
+/** Consul's log of its pool. It is not taken over, but shows whether the agent has run. */
+export const CONSUL_POOL_LOG = "serf/local.snapshot";
+/** Has a line for each blob that was taken over: its name, and the digest of Consul's file. One more is for the pool's log. */
 const RECORD = "taken-over";
 
 interface Converted {
@@ -31,9 +33,10 @@ interface Converted {
  * null if nothing has changed since the last time.
  * @throws OperationalError if a file cannot be converted. Nothing is written then.
  */
-export async function takeOver(files: ReadonlyMap<string, Uint8Array>, blobs: Blobs): Promise<string | null> {
+export async function takeOver(given: ReadonlyMap<string, Uint8Array>, blobs: Blobs): Promise<string | null> {
+  const files = [...given].filter(([path]) => path !== CONSUL_POOL_LOG);
   const record = await blobs.read(RECORD);
-  if (files.size === 0) {
+  if (files.length === 0) {
     if (record !== null) return null;
     throw new OperationalError("refused", "it has no files of a Consul agent: give that agent's data_dir");
   }
@@ -44,19 +47,27 @@ export async function takeOver(files: ReadonlyMap<string, Uint8Array>, blobs: Bl
       .map((line) => line.split(" ") as [string, string]),
   );
   const all = new Map(
-    [...files].map(([path, bytes]) => {
+    files.map(([path, bytes]) => {
       const blob = convert(path, bytes);
       return [blob.name, { ...blob, digest: hex(sha256(bytes)) }];
     }),
   );
   // An agent that has already run keeps its ID, because other agents know it by that.
   if ((await blobs.read(NODE_ID)) !== null) all.delete(NODE_ID);
-  const changed = [...all.values()].filter(({ name, digest }) => before.get(name) !== digest);
-  const removed = [...before.keys()].filter((name) => !all.has(name) && !CONSUL_FILES.includes(name));
-  if (record !== null && changed.length + removed.length === 0) return null;
+  const lastRun = before.get(CONSUL_POOL_LOG);
+  const run = runOf(given.get(CONSUL_POOL_LOG)) ?? lastRun;
+  before.delete(CONSUL_POOL_LOG);
+  const hasReturned = lastRun !== undefined && run !== lastRun;
+  const changed = [...all.values()].filter(({ name, digest }) => hasReturned || before.get(name) !== digest);
+  const old = hasReturned
+    ? (await Promise.all(CONSUL_FOLDERS.map((folder) => blobs.list(folder)))).flat()
+    : before.keys();
+  const removed = [...new Set(old)].filter((name) => !all.has(name) && !CONSUL_FILES.includes(name));
+  if (record !== null && run === lastRun && changed.length + removed.length === 0) return null;
   for (const { name, bytes } of changed) await blobs.write(name, bytes);
   for (const name of removed) await blobs.delete(name);
-  await blobs.write(RECORD, utf8([...all.values()].map(({ name, digest }) => `${name} ${digest}\n`).join("")));
+  const lines = [...all.values(), ...(run === undefined ? [] : [{ name: CONSUL_POOL_LOG, digest: run }])];
+  await blobs.write(RECORD, utf8(lines.map(({ name, digest }) => `${name} ${digest}\n`).join("")));
   const [services, checks, states] = CONSUL_FOLDERS.map(
     (folder) => changed.filter(({ name }) => folderOf(name) === folder).length,
   );
@@ -64,6 +75,12 @@ export async function takeOver(files: ReadonlyMap<string, Uint8Array>, blobs: Bl
   return [`services=${services} checks=${checks} check_states=${states} removed=${removed.length}`, ...others].join(
     " ",
   );
+}
+
+/** Changes when Consul starts, because it then logs its members. What it logs while it shuts down does not count. */
+function runOf(log: Uint8Array | undefined): string | undefined {
+  const joins = text(log ?? utf8("")).match(/^alive: .*\n/gm);
+  return joins === null ? undefined : hex(sha256(utf8(joins.join(""))));
 }
 
 const folderOf = (path: string): string => path.slice(0, path.lastIndexOf("/") + 1);
