@@ -2,6 +2,7 @@
 import { lenientProxy, proxyRecord } from "../config/definitions/proxy-definition.ts";
 import { checkDefinition } from "../endpoint/check-definition.ts";
 import { sameData } from "../state/equal.ts";
+import { defaultPort } from "../types/default-port.ts";
 import type {
   AutopilotConfig,
   CheckStatus,
@@ -48,8 +49,7 @@ export const nodeRow: Decoder<Node> = object(
   { aliases: { Meta: ["NodeMeta"] } },
 );
 
-/** A service instance, in a snapshot or in an agent's data directory. Its `Node` is "". */
-export const serviceRow: Decoder<NodeService> = object({
+const storedService: Decoder<NodeService> = object({
   Node: string,
   Kind: string,
   ID: string,
@@ -69,6 +69,9 @@ export const serviceRow: Decoder<NodeService> = object({
   PeerName: string,
   ...indexes,
 });
+
+/** A service instance, in a snapshot or in an agent's data directory. Its `Node` is "". */
+export const serviceRow: Decoder<NodeService> = mapped(storedService, (row) => ({ ...row, Port: defaultPort(row) }));
 
 /** A health check, in a snapshot or in an agent's data directory. */
 export const checkRow: Decoder<HealthCheck> = object({

@@ -1,6 +1,7 @@
 // Selects the address and port of a node or instance for an answer. Uses tagged addresses by family, and WAN addresses
 // for other datacenters when `translate_wan_addrs` is on.
 
+import { defaultPort } from "../types/default-port.ts";
 import type { Node, NodeService } from "../types/records.ts";
 import { TYPE } from "./record.ts";
 
@@ -43,8 +44,4 @@ export function servicePort(service: NodeService, name: string, wan: boolean): n
   const port = name === "" ? defaultPort(service) : service.Ports?.find((named) => named.Name === name)?.Port;
   if (port === undefined) return null;
   return (wan && service.TaggedAddresses?.wan?.Port) || port;
-}
-
-function defaultPort(service: NodeService): number {
-  return service.Ports?.find((port) => port.Default)?.Port ?? service.Port;
 }

@@ -1,6 +1,7 @@
 // Converts stored records to the API's format where the two differ. Consul flattens an instance and its node into one
 // row, and omits empty fields from a service that is nested under its node.
 import type { ServiceInstance } from "../state/read.ts";
+import { defaultPort } from "../types/default-port.ts";
 import type { NodeService, UserMap } from "../types/records.ts";
 import { userMap } from "../util/user-map.ts";
 
@@ -28,7 +29,7 @@ export function serviceNodeShape({ Node: node, Service: service }: ServiceInstan
     ...(service.TaggedAddresses === null ? {} : { ServiceTaggedAddresses: service.TaggedAddresses }),
     ServiceWeights: service.Weights,
     ServiceMeta: service.Meta ?? EMPTY,
-    ServicePort: service.Port,
+    ServicePort: defaultPort(service),
     ServicePorts: service.Ports,
     ServiceSocketPath: service.SocketPath,
     ServiceEnableTagOverride: service.EnableTagOverride,
@@ -50,7 +51,7 @@ export function nodeServiceShape(service: NodeService): Record<string, unknown> 
     Address: service.Address,
     ...(service.TaggedAddresses === null ? {} : { TaggedAddresses: service.TaggedAddresses }),
     Meta: service.Meta,
-    Port: service.Port,
+    Port: defaultPort(service),
     ...(service.Ports === null ? {} : { Ports: service.Ports }),
     ...(service.SocketPath === "" ? {} : { SocketPath: service.SocketPath }),
     Weights: service.Weights,

@@ -2,6 +2,7 @@
 // without modifying its records.
 import { sha256 } from "@noble/hashes/sha2.js";
 import { type AggregateStatus, aggregateStatus } from "../../check/status.ts";
+import { defaultPort } from "../../types/default-port.ts";
 import type { HealthCheck, NodeService, ServiceAddress, ServicePort, UserMap, Weights } from "../../types/records.ts";
 import { hex, utf8 } from "../../util/bytes.ts";
 import { stringifyJson } from "../../util/json.ts";
@@ -41,7 +42,7 @@ function agentService(service: NodeService, datacenter: string): AgentService {
     Service: service.Service,
     Tags: service.Tags,
     Meta: service.Meta ?? userMap<string>(),
-    Port: service.Port,
+    Port: defaultPort(service),
     ...(Ports === null || Ports.length === 0 ? null : { Ports }),
     Address: service.Address,
     ...(SocketPath === "" ? null : { SocketPath }),
