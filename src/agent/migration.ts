@@ -27,7 +27,10 @@ export interface ConsulReply {
 /** The options of a step. */
 export interface StepArgs {
   readonly step: MigrationStep;
+  /** Overrides every safety check. */
   readonly force: boolean;
+  /** The names of the checks to override. An agent of version 0.2.0 omits this. */
+  readonly ignore?: readonly string[];
   readonly dryRun: boolean;
   /** For how long writes may be held. */
   readonly holdMs: number;

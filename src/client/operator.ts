@@ -25,10 +25,13 @@ export interface KeyringOptions extends RequestOptions {
 export interface OperatorArea {
   /** The status of the migration from Consul. Proconsul only. */
   migration(options?: RequestOptions): Promise<MigrationStatus>;
-  /** Takes a step of that migration. `timeout` limits how long writes are held, such as "15s". Proconsul only. */
+  /**
+   * Takes a step of that migration. `ignore` names safety checks to override, and `force` overrides them all. `timeout`
+   * limits how long writes are held, such as "15s". Proconsul only.
+   */
   migrate(
     step: MigrationStep,
-    options?: RequestOptions & { force?: boolean; dryRun?: boolean; timeout?: string },
+    options?: RequestOptions & { force?: boolean; ignore?: readonly string[]; dryRun?: boolean; timeout?: string },
   ): Promise<MigrationOutcome>;
   raftConfiguration(options?: ReadOptions): Promise<Read<RaftConfiguration>>;
   /** Removes a server by its id or its `address:port`. */
@@ -77,9 +80,10 @@ export function operatorArea(transport: Transport): OperatorArea {
     raftRecover: ({ Lead, LastIndex }, options) =>
       transport.write("PUT", "operator/raft/recovery", options, { lead: Lead, index: LastIndex }),
     migration: async (options) => (await transport.read<MigrationStatus>("operator/migration", options)).value,
-    migrate: (step, { force, dryRun, timeout, ...options } = {}) =>
+    migrate: (step, { force, ignore, dryRun, timeout, ...options } = {}) =>
       transport.write("PUT", `operator/migration/${step}`, options, {
         force: force || undefined,
+        ignore: ignore?.join() || undefined,
         "dry-run": dryRun || undefined,
         timeout,
       }),

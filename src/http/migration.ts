@@ -3,7 +3,7 @@ import { migrationStatus, migrationStep } from "../agent/actions/migration.ts";
 import type { Agent } from "../agent/agent.ts";
 import { type ConsulReply, HOLD_MAX_MS } from "../agent/migration.ts";
 import { OperationalError } from "../types/error.ts";
-import { MIGRATION_STEPS, type MigrationStep } from "../types/migration.ts";
+import { MIGRATION_CHECKS, MIGRATION_STEPS, type MigrationStep } from "../types/migration.ts";
 import { nsPerMs, parseDuration } from "../util/duration.ts";
 import type { Context } from "./context.ts";
 import { QueryString } from "./query-string.ts";
@@ -30,10 +30,16 @@ export const migrationRoutes: readonly RouteRow[] = [
   ...MIGRATION_STEPS.map((step): RouteRow => ({
     method: "PUT",
     path: `/v1/operator/migration/${step}`,
-    params: ["force", "dry-run", "timeout"],
+    params: ["force", "ignore", "dry-run", "timeout"],
     summary: `${SUMMARIES[step]}; not in Consul`,
     handle: (c) =>
-      c.replyOf(migrationStep, { step, force: isOn(c, "force"), dryRun: isOn(c, "dry-run"), holdMs: holdMsOf(c) }),
+      c.replyOf(migrationStep, {
+        step,
+        force: isOn(c, "force"),
+        ignore: checksOf(c),
+        dryRun: isOn(c, "dry-run"),
+        holdMs: holdMsOf(c),
+      }),
   })),
 ];
 
@@ -41,6 +47,12 @@ function isOn({ query }: Context, name: string): boolean {
   const value = query.get(name) ?? "false";
   if (value === "" || value === "true" || value === "false") return value !== "false";
   throw new OperationalError("invalid-request", `Invalid ${name}: use true or false`);
+}
+
+function checksOf({ query }: Context): string[] {
+  const names = (query.get("ignore") ?? "").split(",").filter(Boolean);
+  if (names.every((name) => MIGRATION_CHECKS.some((check) => check === name))) return names;
+  throw new OperationalError("invalid-request", `Invalid ignore: the checks are ${MIGRATION_CHECKS.join(", ")}`);
 }
 
 function holdMsOf({ query }: Context): number {

@@ -1,7 +1,8 @@
 // Converts catalog rows to and from the JSON of Consul's HTTP API, whose fields differ between versions.
-import type { ConsulCall } from "../agent/migration.ts";
+import type { ConsulCall, ConsulReply } from "../agent/migration.ts";
 import type { CatalogRegister, Unindexed } from "../state/command.ts";
 import type { InstanceHealth } from "../state/read.ts";
+import { defaultPort } from "../types/default-port.ts";
 import type { HealthCheck, NodeService } from "../types/records.ts";
 import { putCall } from "./consul.ts";
 
@@ -10,7 +11,6 @@ export const serviceFrom = (Node: string, given: Partial<NodeService>): NodeServ
   ({
     Kind: "",
     TaggedAddresses: null,
-    Port: 0,
     Ports: null,
     SocketPath: "",
     Proxy: {},
@@ -19,6 +19,7 @@ export const serviceFrom = (Node: string, given: Partial<NodeService>): NodeServ
     PeerName: "",
     ...given,
     Node,
+    Port: defaultPort({ Port: 0, Ports: null, ...given }),
     Tags: given.Tags ?? [],
     Weights: given.Weights ?? { Passing: 1, Warning: 1 },
   }) as NodeService;
@@ -54,16 +55,27 @@ const forOldConsul = (check: Unindexed<HealthCheck>): object => ({
   ExposedPort: 0,
 });
 
-/** @param isOld leaves out the informational fields of checks that an older Consul refuses. */
-export function registerCall(registration: Omit<CatalogRegister, "type">, isOld: boolean): ConsulCall {
-  const { node, service, checks, skipNodeUpdate } = registration;
+type Registration = Omit<CatalogRegister, "type">;
+
+/** Sends a registration. If Consul refuses its form, sends it again without the fields that an older Consul lacks. */
+export async function register<R extends ConsulReply | null>(
+  registration: Registration,
+  send: (call: ConsulCall) => Promise<R>,
+): Promise<R> {
+  const reply = await send(registerCall(registration, false));
+  return reply?.status === 400 ? send(registerCall(registration, true)) : reply;
+}
+
+function registerCall({ node, service, checks, skipNodeUpdate }: Registration, isOld: boolean): ConsulCall {
+  // Consul refuses a port beside named ones.
+  const ports = service?.Ports?.length ? (isOld ? { Ports: null } : { Port: 0 }) : null;
   return putCall("/v1/catalog/register", {
     ID: node.ID,
     Node: node.Node,
     Address: node.Address,
     TaggedAddresses: node.TaggedAddresses,
     NodeMeta: node.Meta,
-    Service: lean(service),
+    Service: lean(service && { ...service, ...ports }),
     Checks: lean(isOld ? checks.map(forOldConsul) : checks),
     SkipNodeUpdate: skipNodeUpdate,
   });

@@ -106,6 +106,14 @@ export class ConsulAdmin {
     throw new OperationalError("refused", "Consul refuses migration.consul_token: it must be a management token");
   }
 
+  /** Reads an ACL record, or returns null. Consul says 403 for a missing one, as it does for a token that it refuses. */
+  async getIfPresent<T>(target: string): Promise<T | null> {
+    const reply = await this.#link.send({ method: "GET", target }, this.#agent.config.migration?.token ?? "");
+    this.#signal.throwIfAborted();
+    const isMissing = reply.status === 404 || (reply.status === 403 && text(reply.body).includes("ACL not found"));
+    return isMissing ? null : jsonOf<T>(reply);
+  }
+
   async get<T>(target: string): Promise<T> {
     return jsonOf<T>(await this.send({ method: "GET", target }));
   }

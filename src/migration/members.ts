@@ -7,10 +7,11 @@ import { fold } from "../state/key.ts";
 import { OperationalError } from "../types/error.ts";
 import type { HealthCheck, NodeService, UserMap } from "../types/records.ts";
 import { reasonOf } from "../util/reason-of.ts";
-import { registerCall } from "./catalog-json.ts";
+import { register } from "./catalog-json.ts";
 import { bodyOf } from "./consul.ts";
 import { MOVED_CHECK, MOVED_CHECK_NAME, SERVER_SERVICE } from "./rows.ts";
 import type { Task } from "./task.ts";
+import { each } from "./waiting.ts";
 
 const TICK_MS = 200;
 const RETRY_MS = 1000;
@@ -19,7 +20,6 @@ const ADMIT_MS = 10_000;
 const PRUNE_MS = 5000;
 /** A new leader may not know all members yet. */
 const ABSENT_GRACE_MS = 60_000;
-const AT_ONCE = 16;
 const SERF_ALIVE = 1;
 const CHECKS = `/v1/health/state/any?filter=${encodeURIComponent(`CheckID == "${MOVED_CHECK}" or CheckID == "${SERF_HEALTH}"`)}`;
 
@@ -63,6 +63,15 @@ export class ConsulMembers {
       await this.#changes.untilChange(untilMs - agent.timers.now);
     }
     return !signal.aborted;
+  }
+
+  /** Returns a function that lists the folded names of the nodes that are fully copied now, and still unchanged then. */
+  settled(): () => Set<string> {
+    const { server } = this.#task.agent;
+    const copied = [...this.#copied];
+    const indexOf = (node: string): number =>
+      Math.max(server.state.nodeServices(node).index, server.state.nodeChecks(node).index);
+    return () => new Set(copied.filter(([node, index]) => indexOf(node) === index).map(([node]) => fold(node)));
   }
 
   async #run(): Promise<void> {
@@ -176,7 +185,7 @@ export class ConsulMembers {
       );
       const { Node: node } = found.value;
       if ([service ?? node, ...checks].some(({ ModifyIndex }) => ModifyIndex > since))
-        bodyOf(await consul.send(registerCall({ node, service, checks, skipNodeUpdate: false }, true)));
+        bodyOf(await register({ node, service, checks, skipNodeUpdate: false }, (call) => consul.send(call)));
     }
     const name = encodeURIComponent(Node);
     const theirs = await consul.get<{ Services: UserMap<NodeService> | null } | null>(`/v1/catalog/node/${name}`);
@@ -187,15 +196,4 @@ export class ConsulMembers {
         await consul.put("/v1/catalog/deregister", { Node, CheckID });
     this.#copied.set(Node, index);
   }
-}
-
-/** Works on a few items at a time. One that fails does not stop the others. @throws the first error. */
-async function each<T>(items: readonly T[], work: (item: T) => Promise<void>): Promise<void> {
-  const queue = items.values();
-  const errors: unknown[] = [];
-  const worker = async (): Promise<void> => {
-    for (const item of queue) await work(item).catch((error: unknown) => errors.push(error));
-  };
-  await Promise.all(Array.from({ length: AT_ONCE }, worker));
-  if (errors.length > 0) throw errors[0];
 }

@@ -18,7 +18,7 @@ import type { InstanceHealth } from "../state/read.ts";
 import { OperationalError } from "../types/error.ts";
 import type { HealthCheck, KVEntry, Node, NodeService, PreparedQuery, UserMap } from "../types/records.ts";
 import { decodeBase64 } from "../util/base64.ts";
-import { checkFrom, instancesFrom, registerCall, serviceFrom } from "./catalog-json.ts";
+import { checkFrom, instancesFrom, register, serviceFrom } from "./catalog-json.ts";
 import { bodyOf, indexOf, jsonOf, putCall } from "./consul.ts";
 import { serveEither } from "./front.ts";
 import { MOVED_CHECK } from "./rows.ts";
@@ -163,7 +163,7 @@ export async function ownCommand<A, R>(
       convert: (reply) => reply,
     });
   let reply: ConsulReply | null = null;
-  if (endpoint.name === catalog.catalogRegister.name) reply = await register(args as CatalogRegister, send);
+  if (endpoint.name === catalog.catalogRegister.name) reply = await registerOwn(args as CatalogRegister, send);
   else if (endpoint.name === catalog.catalogDeregister.name) {
     const { node: Node, serviceId: ServiceID, checkId: CheckID } = args as CatalogDeregister;
     reply = await send(putCall("/v1/catalog/deregister", { Node, ServiceID, CheckID }));
@@ -179,13 +179,12 @@ export async function ownCommand<A, R>(
   return true as R;
 }
 
-async function register(
+async function registerOwn(
   registration: CatalogRegister,
   send: (call: ConsulCall) => Promise<ConsulReply | null>,
 ): Promise<ConsulReply | null> {
   try {
-    const reply = await send(registerCall(registration, false));
-    return reply?.status === 400 ? await send(registerCall(registration, true)) : reply;
+    return await register(registration, send);
   } catch (error) {
     // An agent without services has no reason to warn that the copy is read-only.
     const isBare = registration.service === null && registration.checks.length === 0;

@@ -110,6 +110,7 @@ export function exported(ours: Rows, theirs: Rows): Rows {
     ...theirs,
     ...Object.fromEntries(COPIED_TABLES.map((name) => [name, ours[name]])),
     tombstones: ours.tombstones,
+    autopilot: ours.autopilot,
     nodes: merged(ours.nodes, theirs.nodes),
     services: merged(
       ours.services.filter(({ ID }) => ID !== SERVER_SERVICE),

@@ -14,6 +14,7 @@ import { isFrozen } from "../state/migration.ts";
 import { MIGRATION_TOPIC } from "../state/tables/migration.ts";
 import { OperationalError } from "../types/error.ts";
 import { type Migration, MIGRATION_STEPS, type MigrationOutcome, type MigrationStatus } from "../types/migration.ts";
+import { ACL_KINDS, type AclCopy } from "./acl-copy.ts";
 import { ConsulLink, type ConsulTransport } from "./consul.ts";
 import { handOverIfCutOff } from "./hand-over.ts";
 import { MigrationLeader } from "./leader.ts";
@@ -29,11 +30,11 @@ const REFRESH_MS = 5000;
 /** The status reads a new snapshot if the last one is older than this. */
 const STATUS_AGE_MS = 2000;
 const PROBE_REST_MS = 5000;
-const ACL_REST_MS = 1000;
+const ACL_REST_MS = 100;
 const STRAY_REST_MS = 30_000;
 const STRAYS_SHOWN = 1000;
 /** A missing key reports the index of Consul's last write to any key. */
-const MISSING_KEY = "/v1/kv/proconsul/migration/missing";
+const STRAY_WATCHES = ["/v1/kv/proconsul/migration/missing", "/v1/catalog/nodes"];
 
 /** The migration on one server. */
 export class ServerMigration implements MigrationServer, StepHost {
@@ -43,7 +44,6 @@ export class ServerMigration implements MigrationServer, StepHost {
   readonly #link: ConsulLink;
   #record: Migration;
   #leader: MigrationLeader | null = null;
-  #members: ConsulMembers | null = null;
   #term = new AbortController();
   #epoch = new AbortController();
   #isStopped = false;
@@ -89,13 +89,17 @@ export class ServerMigration implements MigrationServer, StepHost {
 
   async #write(call: ConsulCall, asker: string): Promise<ConsulReply | null> {
     const node = call?.node;
-    if (typeof node === "string" && this.#record.Phase === "front" && (await this.#members?.untilReady(node)) !== true)
+    if (
+      typeof node === "string" &&
+      this.#record.Phase === "front" &&
+      (await this.#leader?.members?.untilReady(node)) !== true
+    )
       return null;
     if (call?.method === "GET") return this.relay.read(call, asker);
     const reply = await this.relay.write(call, asker);
     // The agents' own routes check tokens against the copy, and a client may use a new token there at once.
     if (reply?.status === 200 && /^\/v1\/acl\/(?:token|policy|role|log|auth-method)/.test(call.target))
-      await this.#refresh();
+      await within(this.#agent.timers, REFRESH_MS, this.#leader?.refreshAcls() ?? Promise.resolve());
     return reply;
   }
 
@@ -110,6 +114,7 @@ export class ServerMigration implements MigrationServer, StepHost {
   async step(args: StepArgs): Promise<MigrationOutcome> {
     if (!MIGRATION_STEPS.includes(args?.step) || !(args.holdMs > 0 && args.holdMs <= HOLD_MAX_MS))
       throw malformedCall();
+    if (!Array.isArray(args.ignore ?? [])) throw malformedCall();
     const leader = this.#leading;
     const step = new Step(this, leader.task, args);
     this.#runningSteps++;
@@ -123,11 +128,16 @@ export class ServerMigration implements MigrationServer, StepHost {
     if (!args.dryRun) leader.error = "";
     const keys = this.#agent.server.state.kvList("").value;
     const Locks = keys.filter(({ Session }) => Session !== undefined).length;
-    return { ...this.#status(leader), Obstacles: step.obstacles, Keys: keys.length, Locks, HeldMs: step.heldMs };
+    const [Checks, Obstacles] = [step.obstacles.map(([check]) => check), step.obstacles.map(([, reason]) => reason)];
+    return { ...this.#status(leader), Obstacles, Checks, Keys: keys.length, Locks, HeldMs: step.heldMs };
   }
 
   survey(task: Task): Promise<Survey> {
     return this.#leading.survey(task);
+  }
+
+  get acls(): AclCopy {
+    return this.#leading.acls;
   }
 
   get #leading(): MigrationLeader {
@@ -143,7 +153,7 @@ export class ServerMigration implements MigrationServer, StepHost {
     if (this.#leader !== null) await within(this.#agent.timers, REFRESH_MS, this.#leader.refresh());
   }
 
-  #status({ findings, error }: MigrationLeader): MigrationStatus {
+  #status({ findings, error, members }: MigrationLeader): MigrationStatus {
     const { platform, lan } = this.#agent;
     const { Phase, Epoch, ConsulIndex, CopiedAtMs } = recordOf(this.#agent);
     return {
@@ -151,7 +161,7 @@ export class ServerMigration implements MigrationServer, StepHost {
       Epoch,
       ConsulIndex,
       CopyAgeMs: CopiedAtMs === 0 ? null : Math.max(0, Math.round(platform.wall() - CopiedAtMs)),
-      Errors: [...new Set([error, this.#members?.error ?? ""])].filter((reason) => reason !== ""),
+      Errors: [...new Set([error, members?.error ?? ""])].filter((reason) => reason !== ""),
       Moved: lan.pool.members.filter(({ status, tags }) => status === "alive" && !isServer(tags)).length,
       Unmoved: findings.unmoved,
       StrayWrites: findings.strayWrites.slice(0, STRAYS_SHOWN),
@@ -184,16 +194,17 @@ export class ServerMigration implements MigrationServer, StepHost {
   #startEpoch(): void {
     this.#epoch.abort();
     this.#epoch = new AbortController();
-    this.#members = null;
     const leader = this.#leader;
     if (leader === null) return;
     const task = leader.task.until(this.#epoch.signal);
     const { Phase } = task.record;
     if (Phase === "switching" || Phase === "returning") void leader.releaseAfterStep(task);
-    if (Phase === "front" || Phase === "lead") this.#members = new ConsulMembers(task);
-    if (Phase === "lead") void leader.watch(task, MISSING_KEY, STRAY_REST_MS);
+    leader.members = Phase === "front" || Phase === "lead" ? new ConsulMembers(task) : null;
+    if (Phase === "lead")
+      for (const path of STRAY_WATCHES) void leader.watch(task, path, STRAY_REST_MS, () => leader.refresh());
     if ((Phase === "copy" || Phase === "front") && this.#agent.gate.isOn)
-      for (const list of ["tokens", "policies", "roles"]) void leader.watch(task, `/v1/acl/${list}`, ACL_REST_MS);
+      for (const { list } of ACL_KINDS)
+        void leader.watch(task, `/v1/acl/${list}`, ACL_REST_MS, () => leader.refreshAcls());
   }
 }
 

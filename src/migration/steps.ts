@@ -2,14 +2,17 @@
 import { migrationRestoring } from "../agent/actions/migration.ts";
 import type { StepArgs } from "../agent/migration.ts";
 import { leftOutLines } from "../consul/left-out.ts";
+import { differenceText, type SettingDifference, usesMesh } from "../consul/settings.ts";
 import { inTime, unlessAborted } from "../host/unless-aborted.ts";
 import { callAction } from "../rpc/call.ts";
 import { askedBy, newRequest } from "../rpc/request.ts";
 import { writeConsulArchive } from "../server/snapshots/consul-archive.ts";
 import { fold } from "../state/key.ts";
 import { OperationalError } from "../types/error.ts";
-import type { MigrationPhase, MigrationStep } from "../types/migration.ts";
+import type { MigrationCheck, MigrationPhase, MigrationStep } from "../types/migration.ts";
 import { reasonOf } from "../util/reason-of.ts";
+import type { AclCopy } from "./acl-copy.ts";
+import { copyAutopilot } from "./autopilot.ts";
 import type { Relay } from "./relay.ts";
 import {
   difference,
@@ -23,12 +26,24 @@ import {
   rowsOf,
   SERVER_SERVICE,
 } from "./rows.ts";
-import { checkSettings, type CopyPlan, knownIndex, planCopy, refusal, some, type Survey } from "./survey.ts";
+import {
+  checkSettings,
+  ignoreFlag,
+  reasonsOf,
+  type CopyPlan,
+  knownIndex,
+  type Obstacle,
+  planCopy,
+  refusal,
+  some,
+  type Survey,
+} from "./survey.ts";
 import { NO_MIGRATION, type Task } from "./task.ts";
 
 /** What a step needs from its server. */
 export interface StepHost {
   readonly relay: Relay;
+  readonly acls: AclCopy;
   isRestoring: boolean;
   survey(task: Task): Promise<Survey>;
 }
@@ -46,8 +61,8 @@ const GOALS: Partial<Record<MigrationStep, MigrationPhase>> = {
   back: "front",
   finish: "done",
 };
-/** Records that Consul creates by itself. Proconsul creates its own. */
-const GENERATED = /^(?:Connect CA|virtual IP)/;
+/** Records that Consul creates by itself. Proconsul creates its own, or needs none. */
+const GENERATED = /^(?:Connect CA|virtual IP|bound-api-gateway)/;
 const MIGRATION_LEVEL = 2;
 const READ_BACK_RETRY_MS = 200;
 
@@ -59,8 +74,10 @@ export async function release(task: Task): Promise<void> {
 }
 
 /** Brings the copy up to date. */
-export async function writeCopy(task: Task, { index }: Survey, { writes }: CopyPlan): Promise<void> {
-  await task.copy(writes, index);
+export async function writeCopy(task: Task, acls: AclCopy, survey: Survey, { writes }: CopyPlan): Promise<void> {
+  const { index, aclVersion, rows } = survey;
+  await acls.write(task, writes, index, aclVersion);
+  await copyAutopilot(task, rows);
   const { ReturnIndex } = task.record;
   // A Consul that was rebuilt has lower indexes.
   await task.set({
@@ -72,8 +89,9 @@ export async function writeCopy(task: Task, { index }: Survey, { writes }: CopyP
 
 /** One run of a step. */
 export class Step {
-  obstacles: string[] = [];
+  obstacles: Obstacle[] = [];
   heldMs = 0;
+  #settings: SettingDifference[] = [];
   readonly #host: StepHost;
   readonly #task: Task;
   readonly #args: StepArgs;
@@ -93,19 +111,20 @@ export class Step {
     if (Phase === GOALS[step]) return;
     if (!ALLOWED_IN[step].includes(Phase)) throw refusal(`"${step}" needs the phase ${ALLOWED_IN[step].join(" or ")}`);
     if (step === "finish") return this.#finish();
-    await checkSettings(task);
+    this.#settings = await checkSettings(task);
     const survey = await this.#host.survey(task);
     if (step === "copy") return Phase === "none" || Phase === "done" ? this.#start(survey) : this.#refresh(survey);
     return step === "front" ? this.#front(survey) : step === "switch" ? this.#switch(survey) : this.#back(survey);
   }
 
-  /** False for a dry run. @throws OperationalError if there are obstacles and the step is not forced. */
-  #mayProceed(obstacles: string[]): boolean {
+  /** False for a dry run. @throws OperationalError if there are obstacles that the operator has not overridden. */
+  #mayProceed(obstacles: Obstacle[]): boolean {
     this.obstacles = obstacles;
-    if (this.#args.dryRun) return false;
-    if (obstacles.length > 0 && !this.#args.force)
-      throw refusal(`${obstacles.join("; ")}. Use -force to proceed anyway`);
-    return true;
+    const { dryRun, force, ignore = [] } = this.#args;
+    if (dryRun) return false;
+    const left = obstacles.filter(([check]) => !force && !ignore.includes(check));
+    if (left.length === 0) return true;
+    throw refusal(`${reasonsOf(left)}. Use ${ignoreFlag(obstacles)} to proceed anyway`);
   }
 
   async #start(survey: Survey): Promise<void> {
@@ -114,31 +133,48 @@ export class Step {
     // A new datacenter has the anonymous token and one management token.
     const own = [kv, sessions, queries, config, services.filter(({ ID }) => ID !== SERVER_SERVICE), aclTokens.slice(2)];
     const hasData = own.some(({ length }) => length > 0);
-    if (!this.#mayProceed(hasData ? ["this datacenter has data of its own, which the copy would delete"] : [])) return;
+    if (
+      !this.#mayProceed(
+        hasData ? [["own-data", "this datacenter has data of its own, which the copy would delete"]] : [],
+      )
+    )
+      return;
     await task.agent.serverRole.reachLevel(MIGRATION_LEVEL, "the migration");
     await task.set({ ...NO_MIGRATION, Phase: "copy" });
-    await writeCopy(task, survey, await planCopy(task, survey));
+    await writeCopy(task, this.#host.acls, survey, await planCopy(task, survey));
   }
 
   async #refresh(survey: Survey): Promise<void> {
     const plan = await planCopy(this.#task, survey);
-    if (this.#mayProceed(plan.obstacles)) await writeCopy(this.#task, survey, plan);
+    if (this.#mayProceed(plan.obstacles)) await writeCopy(this.#task, this.#host.acls, survey, plan);
   }
 
   async #front(survey: Survey): Promise<void> {
     const task = this.#task;
     const plan = await planCopy(task, survey);
-    if (!this.#mayProceed([...plan.obstacles, ...this.#nameClashes(survey)])) return;
-    await writeCopy(task, survey, plan);
+    if (!this.#mayProceed([...plan.obstacles, ...this.#nameClashes(survey), ...this.#meshSettings(survey)])) return;
+    await writeCopy(task, this.#host.acls, survey, plan);
     await task.set({ Phase: "front" });
   }
 
-  #nameClashes({ rows }: Survey): string[] {
+  /** With other settings, intentions would stop working or would allow more. */
+  #meshSettings({ state }: Survey): Obstacle[] {
+    if (!usesMesh(state.rows)) return [];
+    const reasons = this.#settings
+      .filter(({ Name, Consul }) => Name === "default_intention_policy" && Consul !== "")
+      .map(differenceText);
+    if (!this.#task.agent.config.connect.enabled)
+      reasons.push("Consul has intentions or mesh services, but connect.enabled is false here");
+    return reasons.map((reason) => ["settings", reason]);
+  }
+
+  #nameClashes({ rows }: Survey): Obstacle[] {
     const agents = liveAgents(rows);
     const both = this.#task.agent.lan.pool.members.filter(
       ({ name, status }) => status === "alive" && agents.has(fold(name)),
     );
     return listed(
+      "node-names",
       "Consul and Proconsul agents have the same node name",
       both.map(({ name }) => name),
     );
@@ -151,17 +187,20 @@ export class Step {
       const plan = await planCopy(task, survey);
       const mayProceed = this.#mayProceed([
         ...plan.obstacles,
+        ...this.#meshSettings(survey),
         ...listed(
+          "machines",
           "these machines still run a Consul agent",
           survey.unmoved.map(({ Node }) => Node),
         ),
         ...listed(
+          "records",
           "these records cannot be copied",
           leftOutLines(survey.state.leftOut.filter(({ What }) => !GENERATED.test(What))),
         ),
-        ...listed("these datacenters would keep using the old servers", others),
+        ...listed("datacenters", "these datacenters would keep using the old servers", others),
       ]);
-      if (mayProceed) await writeCopy(task, survey, plan);
+      if (mayProceed) await writeCopy(task, this.#host.acls, survey, plan);
       return mayProceed;
     };
     // Most of the difference is written before the hold.
@@ -184,7 +223,7 @@ export class Step {
       const rows = exported(await rowsOf(server.state, pause), base.rows);
       const view = { index, records: () => recordsOf(rows) };
       const { file, leftOut } = await writeConsulArchive(view, { wallMs: platform.wall(), base: base.state, pause });
-      const lost = listed("this Consul cannot hold some records", leftOutLines(leftOut));
+      const lost = listed("records", "this Consul cannot hold some records", leftOutLines(leftOut));
       return this.#mayProceed([...obstacles, ...lost]) ? { index, rows, file, isComplete: lost.length === 0 } : null;
     };
     if ((await prepare(this.#task)) === null) return;
@@ -207,7 +246,7 @@ export class Step {
   }
 
   /** Consul cannot refuse a late snapshot, which would undo all writes since this step. */
-  async #earlierRestore(): Promise<string[]> {
+  async #earlierRestore(): Promise<Obstacle[]> {
     const { agent, record } = this.#task;
     if (record.Restorer === "") return [];
     const peer = agent.server.raft.configuration.servers.find(({ id }) => id === record.Restorer);
@@ -225,7 +264,12 @@ export class Step {
       throw refusal(`server ${name} is still sending an earlier snapshot to Consul: wait for it`);
     return isRestoring === false
       ? []
-      : [`server ${name} may still send an earlier snapshot to Consul: make sure that it is stopped`];
+      : [
+          [
+            "earlier-restore",
+            `server ${name} may still send an earlier snapshot to Consul: make sure that it is stopped`,
+          ],
+        ];
   }
 
   async #restore(task: Task, { index, rows, file }: Return): Promise<void> {
@@ -253,10 +297,12 @@ export class Step {
 
   async #finish(): Promise<void> {
     const task = this.#task;
-    const obstacles =
+    const obstacles: Obstacle[] =
       task.record.Phase === "lead"
-        ? await this.#host.survey(task).then(strayObstacles, (error: unknown) => [reasonOf(error)])
-        : ["Consul is still the source of truth, so all writes since the last copy would be lost"];
+        ? await this.#host
+            .survey(task)
+            .then(strayObstacles, (error: unknown): Obstacle[] => [["stray-writes", reasonOf(error)]])
+        : [["last-copy", "Consul is still the source of truth, so all writes since the last copy would be lost"]];
     if (this.#mayProceed(obstacles)) await task.set({ Phase: "done", Locks: [] });
   }
 
@@ -311,8 +357,8 @@ async function notRestored({ index, rows, isComplete }: Return, found: Rows, pau
     .map(([table, key]) => `${table} ${key}`);
 }
 
-const listed = (what: string, names: readonly string[]): string[] =>
-  names.length === 0 ? [] : [`${what}: ${some(names)}`];
+const listed = (check: MigrationCheck, what: string, names: readonly string[]): Obstacle[] =>
+  names.length === 0 ? [] : [[check, `${what}: ${some(names)}`]];
 
-const strayObstacles = ({ strayWrites }: Survey): string[] =>
-  listed("these writes went to Consul after the switch and would be lost", strayWrites);
+const strayObstacles = ({ strayWrites }: Survey): Obstacle[] =>
+  listed("stray-writes", "these writes went to Consul after the switch and would be lost", strayWrites);

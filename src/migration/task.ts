@@ -1,7 +1,7 @@
 // A piece of the leader's work. Once its signal aborts, it can write neither to the log nor to Consul.
 import type { Agent } from "../agent/agent.ts";
 import { encode } from "../codec/value.ts";
-import type { CopiedRow, MigrationCopy, MigrationSet } from "../state/command.ts";
+import type { Command, CopiedRow } from "../state/command.ts";
 import { isFrozen } from "../state/migration.ts";
 import { OperationalError } from "../types/error.ts";
 import type { Migration } from "../types/migration.ts";
@@ -63,7 +63,7 @@ export class Task {
       Object.assign(record, { Epoch: before.Epoch + 1, SinceMs: this.agent.platform.wall() });
     const takesOver = isFrozen(before) && before.Phase !== "returning" && !isFrozen(record);
     const minIndex = takesOver ? record.ConsulIndex + INDEX_MARGIN : 0;
-    await this.#write({ type: "migration.set", epoch: before.Epoch, record, minIndex, raisesIndexes: takesOver });
+    await this.write({ type: "migration.set", epoch: before.Epoch, record, minIndex, raisesIndexes: takesOver });
   }
 
   /** Writes rows of Consul's snapshot at `minIndex` to the store, in order. */
@@ -71,11 +71,12 @@ export class Task {
     const epoch = this.record.Epoch;
     for (let from = 0, to = 0; from < all.length; from = to) {
       for (let bytes = 0; to < all.length && bytes < ENTRY_BYTES; to++) bytes += encode(all[to]).length;
-      await this.#write({ type: "migration.copy", epoch, rows: all.slice(from, to), minIndex });
+      await this.write({ type: "migration.copy", epoch, rows: all.slice(from, to), minIndex });
     }
   }
 
-  async #write(command: MigrationSet | MigrationCopy): Promise<void> {
+  /** Commits a command whose result is a boolean. @throws OperationalError `conflict` if that is false. */
+  async write(command: Command): Promise<void> {
     this.signal.throwIfAborted();
     if ((await this.agent.server.write(command, "migration from Consul")) !== true)
       throw new OperationalError("conflict", "the phase changed meanwhile");

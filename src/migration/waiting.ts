@@ -1,5 +1,7 @@
-// Waits on the agent's clock.
+// Ways to wait: on the agent's clock, and for other work.
 import type { Timers } from "../host/timers.ts";
+
+const AT_ONCE = 16;
 
 /** Resolves after `ms`, or as soon as the signal aborts. */
 export function sleep(timers: Timers, ms: number, signal?: AbortSignal): Promise<void> {
@@ -25,3 +27,26 @@ export function within<T>(timers: Timers, ms: number, promise: Promise<T>): Prom
 
 /** A pause in long work. A heartbeat needs several turns of the event loop, so yielding for one is not enough. */
 export const pauseWork = (timers: Timers): Promise<void> => sleep(timers, 2);
+
+/** Works on a few items at a time. One that fails does not stop the others. @throws the first error. */
+export async function each<T>(items: readonly T[], work: (item: T) => Promise<void>): Promise<void> {
+  const queue = items.values();
+  const errors: unknown[] = [];
+  const worker = async (): Promise<void> => {
+    for (const item of queue) await work(item).catch((error: unknown) => errors.push(error));
+  };
+  await Promise.all(Array.from({ length: AT_ONCE }, worker));
+  if (errors.length > 0) throw errors[0];
+}
+
+/** Runs pieces of work one after the other. */
+export class Turns {
+  #last: Promise<unknown> = Promise.resolve();
+
+  /** Runs work after all earlier work has ended. */
+  take<T>(work: () => Promise<T>): Promise<T> {
+    const result = this.#last.then(work);
+    this.#last = result.catch(() => {});
+    return result;
+  }
+}

@@ -8,6 +8,23 @@ export const MIGRATION_STEPS = ["copy", "front", "switch", "back", "finish"] as 
 /** One of `MIGRATION_STEPS`. */
 export type MigrationStep = (typeof MIGRATION_STEPS)[number];
 
+/** The safety checks of the steps. An operator can override each by its name. */
+export const MIGRATION_CHECKS = [
+  "own-data",
+  "lost-keys",
+  "index",
+  "node-names",
+  "settings",
+  "machines",
+  "records",
+  "datacenters",
+  "stray-writes",
+  "earlier-restore",
+  "last-copy",
+] as const;
+/** One of `MIGRATION_CHECKS`. */
+export type MigrationCheck = (typeof MIGRATION_CHECKS)[number];
+
 /** The replicated state of a migration. Times are epoch milliseconds. */
 export interface Migration {
   Phase: MigrationPhase;
@@ -52,6 +69,8 @@ export interface MigrationStatus extends Pick<Migration, "Phase" | "Epoch" | "Co
 export interface MigrationOutcome extends MigrationStatus {
   /** Why the step is refused unless it is forced. */
   Obstacles: string[];
+  /** For each obstacle, the name of the check that found it. A server of version 0.2.0 omits this. */
+  Checks?: string[];
   Keys: number;
   Locks: number;
   /** For how long writes were held. */

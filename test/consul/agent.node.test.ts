@@ -5,6 +5,7 @@ import { test } from "node:test";
 import { ConsulDataDir } from "../../runtimes/node/storage/consul-data-dir.ts";
 import { takeOver } from "../../src/agent/local/take-over.ts";
 import { TYPE } from "../../src/consul/records.ts";
+import { nodeServiceShape } from "../../src/endpoint/shape.ts";
 import { MemoryBlobs } from "../../src/host/memory-store.ts";
 import { packArchive, unpackArchive } from "../../src/server/snapshots/archive-file.ts";
 import { readConsulArchive } from "../../src/server/snapshots/consul-archive.ts";
@@ -96,6 +97,65 @@ test("migrate check reports what moves and what does not", async () => {
   assert.deepEqual([denied.code, /management token/.test(denied.err)], [1, true]);
 });
 
+test("migrate check compares the settings that change answers, and tells of the history", async () => {
+  const DebugConfig = {
+    Datacenter: "dc1",
+    ConnectEnabled: true,
+    DNSOnlyPassing: true,
+    KVMaxValueSize: 1_000_000,
+    ACLResolverSettings: { ACLsEnabled: true, ACLDefaultPolicy: "deny" },
+    // These are other spellings of the defaults.
+    SessionTTLMin: "0s",
+    RPCRateLimit: Number.MAX_VALUE,
+    PrimaryDatacenter: "",
+    DNSServiceTTL: null,
+  };
+  const routes = { "GET /v1/snapshot": { body: recordedFile }, "GET /v1/agent/self": { body: { DebugConfig } } };
+  const names = (out: string) => JSON.parse(out).Settings.map(({ Name }: { Name: string }) => Name);
+  const { out } = await run("migrate check", routes);
+  assert.match(out, /connect\.enabled is false here and true in Consul.*overwritten values for 90 days/s);
+  assert.deepEqual(names((await run("migrate check -format=json", routes)).out), [
+    "acl.enabled",
+    "acl.default_policy",
+    "connect.enabled",
+    "dns_config.only_passing",
+    "limits.kv_max_value_size",
+  ]);
+  const own = `connect { enabled = true } acl { enabled = true, default_policy = "deny" } journal { keep = "0" }
+    dns_config { only_passing = true } limits { kv_max_value_size = 1000000 }`;
+  const same = await run("migrate check -config=new.hcl", routes, (io) => void io.files.set("new.hcl", utf8(own)));
+  assert.match(same.out, /are the same in the files in -config\.\n$/);
+  const file = await run("migrate check -file=c.snap", {}, withFile);
+  assert.match(file.out, /connect\.enabled is false here.*Not checked: Consul's settings/s);
+  const denied = await run("migrate check", { ...routes, "GET /v1/agent/self": { status: 403, body: "denied" } });
+  assert.match(denied.out, /Not checked: Consul's settings \(.*denied/);
+});
+
+test("a dry run says which checks to ignore, and accepts those that are ignored", async () => {
+  const body = { Phase: "done", Obstacles: ["one", "two"], Checks: ["machines", "records"] };
+  const routes = { "PUT /v1/operator/migration/switch": { body } };
+  const some = await run("migrate switch -dry-run -ignore=machines", routes);
+  assert.match(some.out, /Ignored: one.\nBlocked: two.\n.*needs -ignore=machines,records/);
+  const all = await run("migrate switch -dry-run -ignore=machines -ignore=records", routes);
+  assert.deepEqual([some.code, all.code], [1, 0]);
+});
+
+test("a service with named ports has its default port, also if it was stored without one", async (t) => {
+  const { agent, ask, send } = await agentAtRecording();
+  t.after(() => agent.stop());
+  const Ports = [
+    { Name: "admin", Port: 82, Default: false },
+    { Name: "http", Port: 81, Default: true },
+  ];
+  const Service = { ID: "web", Service: "web", Port: 0, Ports };
+  const file = await packArchive(stateOf([[TYPE.Register, { Node: "n", Address: "192.0.2.1", Service }]]), 9, 0);
+  const [row] = (await readConsulArchive(file)).rows.of("services").values();
+  assert.deepEqual([row!.Port, nodeServiceShape({ ...row!, Port: 0 })["Port"]], [81, 81]);
+  assert.equal((await send("PUT", "/v1/snapshot", file)).status, 200);
+  assert.equal((await ask("GET", "/v1/health/service/web"))[0].Service.Port, 81);
+  assert.equal((await ask("GET", "/v1/catalog/service/web"))[0].ServicePort, 81);
+});
+
 const consulFiles = () => new Map(Object.entries(recorded.dataDir).map(([path, content]) => [path, utf8(content)]));
 const pathOf = (service: string) =>
   Object.keys(recorded.dataDir).find((path) => recorded.dataDir[path]!.includes(`{"ID":"${service}"`))!;
@@ -141,6 +201,27 @@ test("take-over: services, checks, their state and tokens arrive, and only Consu
   t.after(() => second.agent.stop());
   const services = await second.ask("GET", "/v1/agent/services");
   assert.deepEqual([Object.keys(services).sort(), services.db.Port], [["db", "db-sidecar-proxy", "own"], 84]);
+});
+
+test("take-over: a machine that went back to Consul gets exactly Consul's registrations", async (t) => {
+  const blobs = new MemoryBlobs();
+  const after = async (log: string) => {
+    await takeOver(consulFiles().set("serf/local.snapshot", utf8(log)), blobs);
+    const started = await agentAtRecording({ blobs, flags: ["-dev"], config: { dataDir: "data" } });
+    t.after(() => started.agent.stop());
+    return { ...started, names: Object.keys(await started.ask("GET", "/v1/agent/services")) };
+  };
+  const run1 = "alive: m 192.0.2.1:8301\nclock: 4\n";
+  const first = await after(run1);
+  await first.send("PUT", "/v1/agent/service/deregister/api-1");
+  await first.send("PUT", "/v1/agent/service/register", { Name: "own", Check: { TTL: "1h" } });
+  await first.agent.stop();
+  const restarted = await after(`${run1}leave\nclock: 5\n`);
+  assert.deepEqual([restarted.names.includes("own"), restarted.names.includes("api-1")], [true, false]);
+  await restarted.agent.stop();
+  const again = await after(`${run1}leave\nclock: 5\n${run1}leave\n`);
+  assert.deepEqual(again.names, first.names);
+  assert.equal((await again.ask("GET", "/v1/agent/checks"))["service:own"], undefined);
 });
 
 test("take-over: a wrong directory or a damaged file is refused before anything is written", async (t) => {

@@ -49,7 +49,8 @@ export class World {
       consulAcl = acl,
       steps = ["copy", "front"],
       archive,
-    }: { acl?: boolean; consulAcl?: boolean; steps?: string[]; archive?: MemoryObjects } = {},
+      hasMesh = true,
+    }: { acl?: boolean; consulAcl?: boolean; steps?: string[]; archive?: MemoryObjects; hasMesh?: boolean } = {},
   ): Promise<World> {
     const world = new World();
     const configOf = (node: Node) => {
@@ -57,12 +58,19 @@ export class World {
       const tokens = { initial_management: ROOT, agent: ROOT, ...(isConsul && { default: ROOT }) };
       const config = testConfig({
         settings: {
+          connect: { enabled: hasMesh },
           ...((isConsul ? consulAcl : acl) && { acl: { enabled: true, default_policy: "deny", tokens } }),
           migration: { consul_address: "http://consul.test", consul_token: ROOT, copy_interval: "20s" },
         },
       });
       const backup = archive === undefined || isConsul ? null : BACKUP;
-      return { backup, acl: config.acl, migration: config.migration, ...(isConsul && { retryJoin: config.retryJoin }) };
+      return {
+        backup,
+        acl: config.acl,
+        migration: config.migration,
+        ...(!hasMesh && { connect: config.connect }),
+        ...(isConsul && { retryJoin: config.retryJoin }),
+      };
     };
     const cluster = (world.cluster = await Cluster.start(3, {
       configOf,

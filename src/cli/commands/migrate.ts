@@ -45,6 +45,15 @@ function outcomeText({ Obstacles, HeldMs, Keys, Locks }: MigrationOutcome): stri
   return [...Obstacles.map((line) => `Ignored: ${line}.`), `Keys: ${Keys}. Locks: ${Locks}.${held}`].join("\n");
 }
 
+function dryRunVerdict(outcome: MigrationOutcome, ignore: readonly string[]): { text: string; isBlocked: boolean } {
+  const checks = outcome.Obstacles.map((_, at) => outcome.Checks?.[at] ?? "");
+  const lines = outcome.Obstacles.map((why, at) => `${ignore.includes(checks[at]!) ? "Ignored" : "Blocked"}: ${why}.`);
+  const isBlocked = checks.some((check) => !ignore.includes(check));
+  const flag = checks.includes("") ? "-force" : `-ignore=${[...new Set(checks)].join()}`;
+  lines.push(`This was a dry run: the step ${isBlocked ? `needs ${flag}` : "can proceed"}.`);
+  return { text: lines.join("\n"), isBlocked };
+}
+
 const status: Command = {
   name: "migrate status",
   synopsis: "Shows the phase and the progress of the migration",
@@ -70,7 +79,13 @@ function stepCommand(step: MigrationStep, synopsis: string, help: string): Comma
     help,
     flags: [
       { name: "dry-run", type: "bool", usage: "Only run the safety checks. Exit with 1 if one fails." },
-      { name: "force", type: "bool", usage: "Proceed even if a safety check fails." },
+      {
+        name: "ignore",
+        type: "strings",
+        placeholder: "check",
+        usage: "Proceed even if this safety check fails. A refusal names its checks. May be repeated.",
+      },
+      { name: "force", type: "bool", usage: "Proceed whichever safety checks fail. Prefer -ignore." },
       SHOW,
       ...(holds ? [TIMEOUT] : []),
     ],
@@ -78,7 +93,8 @@ function stepCommand(step: MigrationStep, synopsis: string, help: string): Comma
     async run(call) {
       const { flags } = call;
       const dryRun = flags.bool("dry-run");
-      const options = { dryRun, force: flags.bool("force"), timeout: holds ? flags.string("timeout") : "" };
+      const ignore = flags.strings("ignore").flatMap((names) => names.split(","));
+      const options = { dryRun, force: flags.bool("force"), ignore, timeout: holds ? flags.string("timeout") : "" };
       const { operator } = await call.client();
       const outcome = await operator.migrate(step, options).catch((error: unknown) => {
         throw new CliError(`Error in migrate ${step}: ${errorText(error)}`, { cause: error });
@@ -86,9 +102,8 @@ function stepCommand(step: MigrationStep, synopsis: string, help: string): Comma
       if (!dryRun) call.print(outcomeText(outcome));
       call.print(statusText(outcome, flags.bool("show")));
       if (!dryRun) return 0;
-      for (const obstacle of outcome.Obstacles) call.print(`Blocked: ${obstacle}.`);
-      const isBlocked = outcome.Obstacles.length > 0;
-      call.print(`This was a dry run: the step ${isBlocked ? "needs -force" : "can proceed"}.`);
+      const { text, isBlocked } = dryRunVerdict(outcome, ignore);
+      call.print(text);
       return isBlocked ? 1 : 0;
     },
   };
@@ -126,6 +141,6 @@ back and compared. If that fails, Proconsul stays the source of truth.`,
     "finish",
     "Ends the migration",
     `The servers stop contacting Consul, and "migrate back" no longer works.
-Before the switch, -force makes the last copy the source of truth.`,
+Before the switch, -ignore=last-copy makes the last copy the source of truth.`,
   ),
 ];
