@@ -9,7 +9,7 @@ import { decode, type Decoder } from "../util/decode.ts";
 import { indexOf, jsonOf } from "./consul.ts";
 import { refusal } from "./survey.ts";
 import type { Task } from "./task.ts";
-import { each, Turns } from "./waiting.ts";
+import { each, SerialWork } from "./waiting.ts";
 
 /** What a row and an item of Consul's list have in common. */
 interface Listed {
@@ -52,7 +52,7 @@ export class AclCopy {
   /** Rises with every update. A snapshot that was requested before that may have older ACLs than the store. */
   version = 0;
   readonly #task: Task;
-  readonly #turns = new Turns();
+  readonly #serial = new SerialWork();
   /** The update that has not started yet. */
   #next: Promise<void> | null = null;
 
@@ -62,7 +62,7 @@ export class AclCopy {
 
   /** Resolves when the store has the ACLs that Consul had at the time of the call. Callers share an update. */
   update(): Promise<void> {
-    return (this.#next ??= this.#turns.take(() => {
+    return (this.#next ??= this.#serial.take(() => {
       this.#next = null;
       return this.#update();
     }));
@@ -73,7 +73,7 @@ export class AclCopy {
     // No update can write in this phase, and the switch must not wait for one.
     if (task.record.Phase === "switching") return task.copy(rows, index);
     const isAcl = ([name]: CopiedRow): boolean => ACL_KINDS.some(({ table }) => table === name);
-    await this.#turns.take(() => task.copy(version === this.version ? rows.filter(isAcl) : [], index));
+    await this.#serial.take(() => task.copy(version === this.version ? rows.filter(isAcl) : [], index));
     await task.copy(
       rows.filter((row) => !isAcl(row)),
       index,

@@ -106,7 +106,7 @@ export class ConsulAdmin {
     throw new OperationalError("refused", "Consul refuses migration.consul_token: it must be a management token");
   }
 
-  /** Reads an ACL record, or returns null. Consul says 403 for a missing one, as it does for a token that it refuses. */
+  /** Reads an ACL record, or returns null. Consul may answer 403 for a missing one. */
   async getIfPresent<T>(target: string): Promise<T | null> {
     const reply = await this.#link.send({ method: "GET", target }, this.#agent.config.migration?.token ?? "");
     this.#signal.throwIfAborted();

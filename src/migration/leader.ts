@@ -7,7 +7,7 @@ import type { ConsulMembers } from "./members.ts";
 import { release, writeCopy } from "./steps.ts";
 import { checkSettings, ignoreFlag, planCopy, reasonsOf, refusal, some, type Survey, takeSurvey } from "./survey.ts";
 import type { Task } from "./task.ts";
-import { Turns, within } from "./waiting.ts";
+import { SerialWork, within } from "./waiting.ts";
 
 /** The shortest pause between two snapshots. */
 const REST_MIN_MS = 250;
@@ -28,7 +28,7 @@ export class MigrationLeader {
   /** Why the last round failed, or "". */
   error = "";
   readonly #wake: ChangeSignal;
-  readonly #turns = new Turns();
+  readonly #serial = new SerialWork();
   /** Callers that wait for the next round. */
   #waiting: (() => void)[] = [];
 
@@ -42,7 +42,7 @@ export class MigrationLeader {
 
   /** Runs work after all earlier work has ended. Whoever writes the record or a snapshot's rows goes through here. */
   alone<T>(work: () => Promise<T>): Promise<T> {
-    return this.#turns.take(work);
+    return this.#serial.take(work);
   }
 
   /** Ends the hold of this task's epoch, unless the running step does. */

@@ -65,7 +65,7 @@ export class ConsulMembers {
     return !signal.aborted;
   }
 
-  /** Returns a function that lists the folded names of the nodes that are fully copied now, and still unchanged then. */
+  /** The result lists the folded names of the nodes that are fully copied now, and unchanged when it is called. */
   settled(): () => Set<string> {
     const { server } = this.#task.agent;
     const copied = [...this.#copied];

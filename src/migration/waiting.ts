@@ -40,7 +40,7 @@ export async function each<T>(items: readonly T[], work: (item: T) => Promise<vo
 }
 
 /** Runs pieces of work one after the other. */
-export class Turns {
+export class SerialWork {
   #last: Promise<unknown> = Promise.resolve();
 
   /** Runs work after all earlier work has ended. */

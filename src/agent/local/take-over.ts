@@ -20,7 +20,7 @@ const TOKENS = "acl-tokens.json";
 export const CONSUL_FILES: readonly string[] = [NODE_ID, TOKENS];
 /** Consul's log of its pool. It is not taken over, but shows whether the agent has run. */
 export const CONSUL_POOL_LOG = "serf/local.snapshot";
-/** Has a line for each blob that was taken over: its name, and the digest of Consul's file. One more is for the pool's log. */
+/** Has a line for the pool's log and for each blob that was taken over: a name, and the digest of Consul's file. */
 const RECORD = "taken-over";
 
 interface Converted {

@@ -1,4 +1,4 @@
-// `migrate check`: reports what would move from a Consul, what would not, and which settings differ. It changes nothing.
+// `migrate check`: reports what would move from a Consul, what would not, and which settings differ.
 import { createClient } from "../../client/client.ts";
 import { ClientError } from "../../client/transport.ts";
 import { buildConfig } from "../../config/agent-config.ts";
