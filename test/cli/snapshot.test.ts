@@ -96,7 +96,7 @@ test("a file is restored as it is", async () => {
   const put = { "PUT /v1/snapshot": {} };
   const { code, out, io } = await run("snapshot restore s.snap", put, (fake) => void fake.files.set("s.snap", good));
   assert.deepEqual([code, out], [0, "Restored snapshot\n"]);
-  assert.ok(equal(io.agent.asked[0]?.bytes ?? new Uint8Array(0), good));
+  assert.ok(equal(io.agent.asked.at(-1)?.bytes ?? new Uint8Array(0), good));
   const absent = await run("snapshot restore s.snap", put);
   assert.deepEqual([absent.code, absent.lines], [1, []]);
   assert.match(absent.err, /Error opening snapshot file: .*no such file/);
@@ -239,7 +239,7 @@ test("a snapshot goes to the place that a URL names, and is inspected and restor
   assert.match(inspected.out, /Index +13/);
   const restored = await run(`snapshot restore ${url}`, { "PUT /v1/snapshot": "" }, withPlaces(places));
   assert.equal(restored.code, 0, restored.err);
-  assert.ok(equal(restored.io.agent.asked[0]?.bytes ?? new Uint8Array(0), good));
+  assert.ok(equal(restored.io.agent.asked.at(-1)?.bytes ?? new Uint8Array(0), good));
 });
 
 test("a place that loses bytes, has none, or is not there is an error", async () => {

@@ -1,21 +1,10 @@
 // Two of three servers are lost. One command turns the survivor into a new group, and the lost servers are refused if
 // they return (docs/operating/cluster.md).
 import assert from "node:assert/strict";
-import { execFile } from "node:child_process";
 import { test } from "node:test";
-import { promisify } from "node:util";
-import { childEnvironment, toolCommand } from "../conformance/agent-process.ts";
 import { eventually } from "../support/process.ts";
 import { GroupProcesses, type ServerProcess } from "./group.ts";
-
-const run = promisify(execFile);
-
-/** Runs a command against one server and returns its output. @throws if it fails. */
-async function cli(server: ServerProcess, ...words: string[]): Promise<string> {
-  const [program, ...before] = toolCommand("node");
-  const env = childEnvironment({ CONSUL_HTTP_ADDR: server.base });
-  return (await run(program as string, [...before, ...words], { env })).stdout;
-}
+import { runTool } from "./tool.ts";
 
 async function valueOf(server: ServerProcess, key: string): Promise<string> {
   return (await server.send("GET", `/v1/kv/${key}?raw`)).text;
@@ -37,11 +26,11 @@ test(
       for (const server of lost) await server.signal("SIGKILL");
       await eventually("nobody leads", async () => (await survivor.send("GET", "/v1/status/leader")).text === '""');
 
-      const dry = await cli(survivor, "operator", "raft", "recover", "-dry-run");
+      const dry = await runTool(survivor, "operator", "raft", "recover", "-dry-run");
       assert.match(dry, /1 voter is left; 2 would be a quorum/);
       assert.match(dry, /This was a dry run: nothing was changed/);
       for (const { name } of lost) assert.match(dry, new RegExp(`^${name} .* gone .* left out$`, "m"));
-      assert.match(await cli(survivor, "operator", "raft", "recover"), /leads/);
+      assert.match(await runTool(survivor, "operator", "raft", "recover"), /leads/);
 
       await group.leader([survivor]);
       assert.equal(await valueOf(survivor, "before"), "kept");

@@ -6,6 +6,7 @@ import type { Client } from "../../client/client.ts";
 import type { Command, Invocation } from "../command.ts";
 import { CliError, UsageError } from "../command.ts";
 import { errorText } from "../error-text.ts";
+import { adviseAfterRestore, warnOfReplication } from "../restore-warning.ts";
 import { fetchSnapshot, openSnapshot, recordsOf, restoreErrorText, verifying, warnLeftOut } from "../snapshot-file.ts";
 import { isPlace, localPath, writePlace } from "../snapshot-place.ts";
 import { snapshotInspect } from "./snapshot-inspect.ts";
@@ -111,17 +112,27 @@ const restore: Command = {
 a new cluster after a disaster. FILE may also be a snapshot of Consul. The
 command then lists anything that it could not restore.
 
-    $ proconsul snapshot restore backup.snap`,
+    $ proconsul snapshot restore backup.snap
+
+Data that is replicated from another datacenter comes back from there. The
+command says which, and what to do. -dry-run shows that beforehand.`,
+  flags: [{ name: "dry-run", type: "bool", usage: "Only says what replication would undo. Nothing is restored." }],
   http: true,
   async run(call) {
     const bytes = await openSnapshot(call, call.operand("FILE"));
-    const { snapshot } = await call.client();
+    const client = await call.client();
+    const shared = await warnOfReplication(call, client);
+    if (call.flags.bool("dry-run")) {
+      call.print("This was a dry run: nothing was changed.");
+      return 0;
+    }
     try {
-      warnLeftOut(call, await snapshot.restore(bytes));
+      warnLeftOut(call, await client.snapshot.restore(bytes));
     } catch (error) {
       throw new CliError(`Error restoring snapshot: ${restoreErrorText(error)}`, { cause: error });
     }
     call.print("Restored snapshot");
+    await adviseAfterRestore(call, client, shared);
     return 0;
   },
 };

@@ -8,6 +8,7 @@ import { openArchive } from "../../archive.ts";
 import { CliError, type Invocation } from "../../command.ts";
 import { errorText } from "../../error-text.ts";
 import { localTime } from "../../moment.ts";
+import { adviseAfterRestore, warnOfReplication } from "../../restore-warning.ts";
 import { fetchSnapshot, recordsOf, restoreErrorText } from "../../snapshot-file.ts";
 import { printChanges } from "./changes.ts";
 import { confirmHash, replayAsked } from "./replay.ts";
@@ -28,6 +29,7 @@ export async function restoreBackup(call: Invocation): Promise<number> {
   const view = replayed.store.snapshot();
   await confirmHash(call, replayed);
   await printChanges(call, client, view);
+  const shared = await warnOfReplication(call, client);
   if (!call.flags.bool("yes") && !(await call.io.confirm?.(`Replace the state of ${archive.datacenter}?`)))
     throw new CliError("Nothing was restored. Pass -yes to restore without being asked.");
 
@@ -35,6 +37,7 @@ export async function restoreBackup(call: Invocation): Promise<number> {
   const file = await packArchive(stateToRestore(view, index), index, call.io.wall());
   await send(call, client, file);
   call.print(`Restored ${archive.datacenter} to ${reached}. New writes get indexes above ${index}.`);
+  await adviseAfterRestore(call, client, shared);
   return 0;
 }
 

@@ -5,6 +5,7 @@ import { CliError, type Invocation, UsageError } from "../../command.ts";
 import { confirm } from "../../confirm.ts";
 import { localTime } from "../../moment.ts";
 import { printableLine } from "../../printable.ts";
+import { adviseAfterRestore, warnOfReplication } from "../../restore-warning.ts";
 import { differences, entryItems, keyItems, readKeyValues } from "./diff.ts";
 import { rowsTable } from "./rows.ts";
 import { entryName, historyOf, type Subject, subjectOf } from "./subject.ts";
@@ -22,18 +23,21 @@ interface Plan {
 /** Runs the command. */
 export async function undoChange(call: Invocation): Promise<number> {
   const subject = subjectOf(call, Object.keys(PLANNERS));
-  const plan = await PLANNERS[subject.area]!(call, await call.client(), subject);
+  const client = await call.client();
+  const plan = await PLANNERS[subject.area]!(call, client, subject);
   if (plan.changes.length === 0) {
     call.print("Nothing to undo: it is the same now as it was then. Choose another moment with -at.");
     return 0;
   }
   call.print([plan.title, ...plan.changes].join("\n"));
+  const shared = subject.area === "restore" ? await warnOfReplication(call, client) : [];
   await confirm(call, "Write it?");
   if (!(await plan.write()))
     throw new CliError(
       "Nothing was written, because the data has changed in the meantime. Check the history, and try again.",
     );
   call.print("Written.");
+  await adviseAfterRestore(call, client, shared);
   return 0;
 }
 

@@ -1,0 +1,74 @@
+// What replication will do to a restore. A restore replaces the state of one datacenter, and must not overwrite what the
+// others hold: one that is rebuilt from a backup needs their newer data. So replicated data comes back from them.
+import type { Client } from "../client/client.ts";
+import { ClientError } from "../client/transport.ts";
+import type { ReplicationLinkStatus } from "../client/types.ts";
+import type { Invocation } from "./command.ts";
+import { errorText } from "./error-text.ts";
+import { printableLine } from "./printable.ts";
+
+/** The prefixes under two-way rules. */
+export type SharedPrefixes = readonly string[];
+
+/** Warns about the parts of a restore that will not hold, and says what to do. Call it before the question. */
+export async function warnOfReplication(call: Invocation, { operator }: Client): Promise<SharedPrefixes> {
+  let links: readonly ReplicationLinkStatus[];
+  try {
+    links = (await operator.replication()).Links;
+  } catch (error) {
+    if (!(error instanceof ClientError)) throw error;
+    // Consul has no such route.
+    if (error.status !== 404)
+      call.warn(`Could not check whether another datacenter will undo part of this restore: ${errorText(error)}`);
+    return [];
+  }
+  const shared = [...new Set(links.flatMap(({ Mode, Prefix = "" }) => (Mode === "two-way" ? [Prefix] : [])))];
+  const lines = [...links.flatMap(copiedLine), ...shared.flatMap((prefix) => sharedLines(prefix, links))];
+  if (lines.length > 0)
+    call.warn(["Part of this restore will not hold, because of replication:", ...lines].join("\n  "));
+  return shared;
+}
+
+/** Prints the commands that carry the restored keys to the other datacenters. Call it after the restore. */
+export async function adviseAfterRestore(call: Invocation, { history }: Client, shared: SharedPrefixes): Promise<void> {
+  if (shared.length === 0) return;
+  let index: number | undefined;
+  try {
+    index = (await history.all({ kinds: ["restore"], limit: 1 })).value.Rows[0]?.Index;
+  } catch (error) {
+    if (!(error instanceof ClientError)) throw error;
+  }
+  const lines =
+    index === undefined
+      ? [
+          'The journal does not show this restore, so write the keys again yourself. "snapshot decode" prints those of a file.',
+        ]
+      : [
+          'To keep the restored keys in all datacenters, wait until "operator replication" shows "following", and run:',
+          ...shared.map((prefix) => `  ${undoCommand(prefix, String(index))}`),
+        ];
+  call.warn(["Replication now brings back the newer versions of two-way keys.", ...lines].join("\n"));
+}
+
+function copiedLine({ ReplicationType, SourceDatacenter, Mode, ToPrefix = "" }: ReplicationLinkStatus): string[] {
+  const line = (what: string): string[] => [
+    `${what} are copied from ${SourceDatacenter} again. To restore them, restore or change them there.`,
+  ];
+  if (ReplicationType === "config-entries") return line("Configuration entries");
+  if (ReplicationType === "acl") return line("Policies, roles and global tokens");
+  return Mode === "one-way" ? line(`The keys under ${word(ToPrefix)}`) : [];
+}
+
+function sharedLines(prefix: string, links: readonly ReplicationLinkStatus[]): string[] {
+  const from = links.filter(({ Mode, Prefix }) => Mode === "two-way" && Prefix === prefix);
+  return [
+    `The keys under ${word(prefix)} get their newer versions back from ${from.map((link) => link.SourceDatacenter).join(" and ")}.`,
+    `  To restore them in all datacenters, run this afterwards: ${undoCommand(prefix, "<index of the restore>")}`,
+  ];
+}
+
+const undoCommand = (prefix: string, at: string): string => `proconsul undo -at=${at} -recurse kv ${word(prefix)}`;
+
+/** A prefix as one word of a shell. */
+const word = (text: string): string =>
+  /^[\w./-]+$/.test(text) ? text : `'${printableLine(text).replaceAll("'", String.raw`'\''`)}'`;
