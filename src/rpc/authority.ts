@@ -37,6 +37,14 @@ export interface Authority {
   /** This server is the only one in its group. */
   readonly alone: boolean;
   readonly reads: {
+    /** Until `isDone`, the store may lack writes from before this server's start, and must answer nobody. */
+    readonly catchUp: {
+      readonly isDone: boolean;
+      /** Resolves once it is done, or after `timeoutMs`. */
+      until(timeoutMs: number): Promise<void>;
+      /** Reports the index of an answer that a stale read got from the leader. */
+      served(index: number): void;
+    };
     /** Milliseconds since this server heard from the leader, or 0 if it leads. */
     readonly lastContactMs: number;
     /** Whether the store here can answer a read of this consistency. It may ask the leader. Never rejects. */

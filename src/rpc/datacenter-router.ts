@@ -7,7 +7,7 @@ import type { Random } from "../util/random.ts";
 import type { Topology } from "./authority.ts";
 import { PING_PATH } from "./call.ts";
 import { DatacenterServers, type KnownServer } from "./datacenter-servers.ts";
-import { noPath } from "./errors.ts";
+import { isNotCaughtUp, noPath } from "./errors.ts";
 import type { Peer, PeerClient } from "./peer-door.ts";
 import { type Delivery, retry, type RetryLink, unlessLost } from "./retry.ts";
 
@@ -82,6 +82,12 @@ export class DatacenterRouter implements Topology {
   deliver<T>(datacenter: string, delivery: Delivery<T>): Promise<T> {
     const { now } = this.#options;
     let asked: Asked | null = null;
+    /** A server there has replied that it has not caught up, so the link is not at fault. */
+    let isStarting = false;
+    const giveUp = (cause: OperationalError | null): OperationalError =>
+      isStarting || cause?.code === "no-leader"
+        ? new OperationalError("no-leader", `No cluster leader in datacenter '${datacenter}'`, { cause })
+        : this.#unreachable(datacenter, cause);
     const link: RetryLink<T> = {
       waitsForLeader: true,
       attempt: async () => {
@@ -95,13 +101,11 @@ export class DatacenterRouter implements Topology {
         return answer;
       },
       failed: (error) => {
-        if (asked === null) throw this.#unreachable(datacenter, error);
+        if (asked === null) throw giveUp(error);
+        isStarting ||= isNotCaughtUp(error);
         this.#judge(asked, error);
       },
-      exhausted: (cause) =>
-        cause?.code === "no-leader"
-          ? new OperationalError("no-leader", `No cluster leader in datacenter '${datacenter}'`, { cause })
-          : this.#unreachable(datacenter, cause),
+      exhausted: giveUp,
     };
     return retry(link, delivery, now);
   }

@@ -24,6 +24,8 @@ export interface RightsResolver {
   load(asker: Asker, use: RightsUse): Promise<void> | null;
   /** Returns the same object while it is current. @throws OperationalError `permission-denied` for an invalid token. */
   rightsOf(asker: Asker): Rights;
+  /** False for rights that stand for a token which cannot be checked yet. Every decision with them throws. */
+  isKnown?(rights: Rights): boolean;
   /** The asker's rights if they are cached and current, or else null. */
   peek(asker: Asker): Rights | null;
   /** Calls `changed` once when these rights stop being current. Returns a function that cancels this. */
@@ -59,7 +61,10 @@ export class Gate {
   identify(asker: Asker): Rights | null | Promise<Rights | null> {
     const resolver = this.#resolver;
     if (resolver === null) return ALL_RIGHTS;
-    const loaded = (): Rights => resolver.rightsOf(asker);
+    const loaded = (): Rights | null => {
+      const rights = resolver.rightsOf(asker);
+      return resolver.isKnown?.(rights) === false ? null : rights;
+    };
     try {
       return (
         resolver

@@ -56,6 +56,12 @@ export const READ_NOW: QueryOptions = { consistency: "default", index: 0, waitMs
 /** A stale read that does not block. */
 export const READ_STALE: QueryOptions = { consistency: "stale", index: 0, waitMs: 0 };
 
+/** A blocking query that was held for `heldMs` has that much less left to wait. */
+export const afterHold = <A, R>(request: QueryRequest<A, R>, heldMs: number): QueryRequest<A, R> =>
+  request.read.index === 0
+    ? request
+    : { ...request, read: { ...request.read, waitMs: Math.max(0, request.read.waitMs - heldMs) } };
+
 /** The origin of a request to the agent's own datacenter. */
 export const askedBy = (asker: Asker): Origin => ({ asker, datacenter: "" });
 

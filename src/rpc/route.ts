@@ -10,6 +10,7 @@ import type { Counter } from "../util/instrument.ts";
 import { AnswerCache } from "./answer-cache.ts";
 import type { Answer, Consistency, SharedRead } from "./answer.ts";
 import type { Authority, Topology } from "./authority.ts";
+import { untilCaughtUp } from "./before-catch-up.ts";
 import { callAction, callCommand, callQuery, type CallTarget } from "./call.ts";
 import type { DatacenterRouter } from "./datacenter-router.ts";
 import { isMigrating } from "./errors.ts";
@@ -17,7 +18,15 @@ import type { Gate } from "./gate.ts";
 import { isSilence, type Question } from "./kept-answer.ts";
 import type { Peer, PeerClient } from "./peer-door.ts";
 import type { RequestLimits } from "./request-limits.ts";
-import type { ActionRequest, AnyRequest, CommandRequest, Origin, QueryRequest, Source } from "./request.ts";
+import {
+  type ActionRequest,
+  afterHold,
+  type AnyRequest,
+  type CommandRequest,
+  type Origin,
+  type QueryRequest,
+  type Source,
+} from "./request.ts";
 import { retry } from "./retry.ts";
 import { type UpstreamHost, UpstreamLink, whileUpstream } from "./upstream-link.ts";
 import { WriteBatcher } from "./write-batcher.ts";
@@ -160,6 +169,8 @@ export class Route {
       const answer = await question.ask({ ...options, consistency: "stale" });
       return { ...answer, consistency: "stale", ageMs: answer.lastContactMs };
     };
+    // Before the server has caught up, there is no older answer to fall back on.
+    if (!this.#server.reads.catchUp.isDone) return question.ask(options);
     if (!this.#server.leading && this.#options.upstream.peer === null) return stale();
     const answer = question.ask(options);
     if (!(answer instanceof Promise)) return answer;
@@ -173,10 +184,27 @@ export class Route {
     const server = this.#server;
     const { consistency, index } = request.read;
     if (server !== null && !this.#isRemote(request)) {
-      if (consistency === "stale") return server.query(request);
+      if (consistency === "stale")
+        return server.reads.catchUp.isDone ? server.query(request) : this.#beforeCatchUp(server, request);
       if (server.readable && (server.alone || (index === 0 && consistency === "default"))) return server.query(request);
     }
     return index > 0 ? this.#inSlices(request) : this.#read(request);
+  }
+
+  /** A stale read at a server that is still starting. The leader answers a plain one, and the others wait. */
+  async #beforeCatchUp<A, R>(server: Authority, request: QueryRequest<A, R>): Promise<Answer<R>> {
+    const { now, holdMs } = this.#options;
+    const { catchUp } = server.reads;
+    const { endpoint, read, isReceived } = request;
+    const startedMs = now();
+    if (read.index > 0 || isReceived === true) await untilCaughtUp(server, request, holdMs);
+    else {
+      const answer = await this.#read({ ...request, read: { ...read, consistency: "default" } });
+      // The index of an ACL query may be the primary datacenter's.
+      if (endpoint.acl === undefined) catchUp.served(answer.index);
+      if (!catchUp.isDone) return answer;
+    }
+    return await server.query(afterHold(request, now() - startedMs));
   }
 
   #unlessTooStale<A, R>(request: QueryRequest<A, R>, answer: Answer<R>): Answer<R> | Promise<Answer<R>> {
@@ -243,9 +271,12 @@ export class Route {
     const { endpoint, args } = request;
     const { at, isWrite } = endpoint;
     const run = (): R | Promise<R> => gate.run(request, agent, () => endpoint.run(agent, args, request), !isWrite);
+    const server = this.#server;
     const here = (): R | Promise<R> =>
-      this.#server?.aclDuties?.settingUp?.then(here) ?? gate.load(request)?.then(run) ?? run();
-    const canRun = at === "datacenter" || (at === "server" && this.#server !== null);
+      endpoint.readsStore && server?.reads.catchUp.isDone === false
+        ? untilCaughtUp(server, request, this.#options.holdMs).then(here)
+        : (server?.aclDuties?.settingUp?.then(here) ?? gate.load(request)?.then(run) ?? run());
+    const canRun = at === "datacenter" || (at === "server" && server !== null);
     if (at === "agent" || (canRun && !this.#isRemote(request))) return here();
     this.#count(request);
     return this.#deliver(request, { isWrite, here, call: callAction<A, R> });

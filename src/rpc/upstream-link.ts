@@ -2,7 +2,7 @@
 import type { Timer, Timers } from "../host/timers.ts";
 import { type ErrorCode, OperationalError } from "../types/error.ts";
 import type { Authority, Upstream } from "./authority.ts";
-import { noLeader, noServers } from "./errors.ts";
+import { isNotCaughtUp, noLeader, noServers } from "./errors.ts";
 import type { Peer } from "./peer-door.ts";
 import { type Delivery, NO_SERVER, type RetryLink, unlessLost } from "./retry.ts";
 
@@ -41,6 +41,8 @@ export class UpstreamLink<T> implements RetryLink<T> {
   readonly #here: (leader: Authority) => T | Promise<T>;
   #peer: Peer | null = null;
   #backoffMs = BACKOFF_MIN_MS;
+  /** A server has replied that it has not caught up. That says more than the silence of the others. */
+  #isStarting = false;
 
   /** @param here runs the request if this server is the leader. */
   constructor(host: UpstreamHost, delivery: Delivery<T>, here: (leader: Authority) => T | Promise<T>) {
@@ -60,6 +62,7 @@ export class UpstreamLink<T> implements RetryLink<T> {
     const { server, upstream } = this.#host;
     const { code, isAnswer } = error;
     const isSilent = SILENT.has(code);
+    this.#isStarting ||= isNotCaughtUp(error);
     // A server that reports an unknown outcome from another datacenter is not at fault.
     if (this.#peer !== null && isSilent && !(isAnswer && code === "outcome-unknown")) upstream.failed(this.#peer);
     const isUndone = (server === null ? UNDONE_BY_SERVER : UNDONE_BY_LEADER).has(code);
@@ -75,6 +78,7 @@ export class UpstreamLink<T> implements RetryLink<T> {
   }
 
   exhausted(failure: OperationalError | null): OperationalError {
+    if (this.#isStarting) return noLeader();
     if (failure !== null && failure.code !== "not-leader" && failure.code !== "no-leader") return failure;
     const { server } = this.#host;
     return server === null ? noServers() : noLeader(server.group?.recovery.advice);

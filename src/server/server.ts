@@ -192,7 +192,7 @@ export class Server implements Authority, BlockingHost {
 
   query<A, R>(request: QueryRequest<A, R>): Answer<R> | Promise<Answer<R>> {
     const { settingUp } = this.aclDuties;
-    if (settingUp !== null) return settingUp.then(() => this.query(request));
+    if (settingUp !== null) return this.reads.after(settingUp, request, (rest) => this.query(rest));
     const ofPrimary = request.endpoint.acl === undefined ? null : this.#acl.query(request);
     if (ofPrimary !== null) return ofPrimary;
     this.#instruments.requests.add(1);
@@ -200,7 +200,7 @@ export class Server implements Authority, BlockingHost {
     if (request.read.at !== undefined || request.endpoint.search !== undefined)
       return this.#history.reads.query(request);
     const loading = this.gate.load(this.gate.effective(request, this.state));
-    return loading?.then(() => this.#query(request)) ?? this.#query(request);
+    return loading === null ? this.#query(request) : this.reads.after(loading, request, (rest) => this.#query(rest));
   }
 
   #query<A, R>(request: QueryRequest<A, R>): Answer<R> | Promise<Answer<R>> {
@@ -411,6 +411,7 @@ export class Server implements Authority, BlockingHost {
       server: this,
       instruments: this.#instruments,
       gained: () => {
+        this.reads.catchUp.check();
         if (this.writes.isReadOnly) return;
         this.#duties.start();
         this.aclDuties.start();

@@ -60,6 +60,7 @@ class Follower {
       electionTimeoutMs: 500,
       leaderPeer: () => this.leader,
       appliedIndex: () => this.applied,
+      named: () => {},
       readIndex: () => assert.fail("it does not lead"),
     });
   }

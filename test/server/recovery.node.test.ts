@@ -147,6 +147,7 @@ test("recover: is refused while there is a leader or a quorum, and when the plan
     await leader.crash();
     await cluster.until(() => others.every((node) => node.server.raft.leader !== leader.id), "the leader is missed");
     assert.match((await plan(cluster, others[0])).Refusal, /a quorum exists|has a leader/);
+    await cluster.untilLeader(others);
     await others[1].crash();
     await leaderless(cluster, [others[0]]);
     const found = await plan(cluster, others[0]);

@@ -21,6 +21,7 @@ import { INACTIVE_ACCESSOR, RemoteRights } from "./remote-rights.ts";
 import { isSameSecret } from "./secret-cache.ts";
 import { StoreRights } from "./store-rights.ts";
 import { type ResolvedToken, type RightsClock, TokenRights } from "./token-rights.ts";
+import { UnloadedRights } from "./unloaded-rights.ts";
 import { AclWarnings } from "./warnings.ts";
 
 /** Consul's names for its built-in rule sets. They are never tokens. */
@@ -28,6 +29,8 @@ const ROOT_NAMES: readonly string[] = ["allow", "deny", "manage"];
 /** The minimum time to live for cached reads. Without it, `role_ttl = 0` would make every such read cost a call. */
 const CACHED_TTL_MIN_MS = 1000;
 const OPERATOR_RULE = 'operator = "write"';
+/** What it takes to see why a server has no leader: its members, metrics and log. */
+const INSPECTION_RULE = 'agent_prefix "" { policy = "read" } node_prefix "" { policy = "read" }';
 
 /** What the resolver needs from its agent. */
 export interface ResolverAgent extends RightsClock {
@@ -61,6 +64,10 @@ export class TokenResolver implements RightsResolver {
    * that keeps the group's level from rising.
    */
   #operator: TokenRights | null = null;
+  /** The rights of `initial_management` before the server has caught up, for a recovery. */
+  #rescuer: TokenRights | null = null;
+  /** Set once a token was asked about before the server had caught up. */
+  #unloaded: TokenRights | null = null;
 
   constructor(agent: ResolverAgent, fetch: FetchToken) {
     const { config, platform, timers, metrics, tokens, logs } = agent;
@@ -90,6 +97,11 @@ export class TokenResolver implements RightsResolver {
 
   /** Resolves from this server's store from now on. @param changed called when refused tokens may have become valid. */
   useServer(server: Server, changed: () => void): void {
+    const endInterim = (): void => {
+      for (const rights of [this.#uninitialized, this.#operator, this.#rescuer, this.#unloaded]) rights?.end();
+      this.#uninitialized = this.#operator = this.#rescuer = this.#unloaded = null;
+      changed();
+    };
     this.#server = server;
     this.#store = new StoreRights({
       server,
@@ -98,11 +110,11 @@ export class TokenResolver implements RightsResolver {
       compile: (token) => this.#compile(token),
       sourceChanged: () => {
         this.#remote.clear();
-        this.#uninitialized?.end();
-        this.#operator?.end();
-        this.#uninitialized = this.#operator = null;
-        changed();
+        endInterim();
       },
+    });
+    server.reads.catchUp.onDone(() => {
+      if (this.#unloaded !== null) endInterim();
     });
   }
 
@@ -129,6 +141,8 @@ export class TokenResolver implements RightsResolver {
     if (this.#fromStore(secret) !== null) return null;
     if (store === null || store.primary !== null)
       return this.#remote.load(secret, use === "cached" ? CACHED_TTL_MIN_MS : 0);
+    if (!store.isCaughtUp && !(use === "linearizable" && store.isInitialized))
+      return store.untilCaughtUp()?.then(() => (store.isCaughtUp && this.load(asker, use)) || undefined) ?? null;
     const initializing = store.isInitialized ? null : store.untilInitialized();
     if (initializing !== null) return initializing.then(() => this.load(asker, use) ?? undefined);
     return use === "linearizable" && store.isInitialized ? null : store.untilCurrent();
@@ -141,6 +155,7 @@ export class TokenResolver implements RightsResolver {
     if (ROOT_NAMES.includes(secret)) throw new OperationalError("refused", "Cannot resolve root ACL");
     const store = this.#store;
     if (store === null || store.primary !== null) return this.#remote.rightsOf(secret);
+    if (!store.isCaughtUp) return this.#beforeCatchUp(secret, store);
     if (store.isInitialized) throw store.awaitsBootstrap ? aclNotBootstrapped() : aclNotFound();
     if (this.#server?.leader) this.warnings.uninitialized(this.#server.state.level);
     const agent = this.#agent;
@@ -167,9 +182,13 @@ export class TokenResolver implements RightsResolver {
       if (rights.accessorId === INACTIVE_ACCESSOR) return null;
       throw new OperationalError("datacenter-unreachable", "The primary datacenter cannot be asked for the ACL token");
     }
-    // A restarted server has an empty store until it finds a leader.
+    // Without a leader, nobody knows whether the tokens are about to be created.
     if (this.#server?.leader === null) throw noLeader();
     return null;
+  }
+
+  isKnown(rights: Rights): boolean {
+    return !(rights instanceof UnloadedRights);
   }
 
   watch(rights: Rights, changed: () => void): () => void {
@@ -178,6 +197,19 @@ export class TokenResolver implements RightsResolver {
 
   storeReplaced(): void {
     this.#store?.storeReplaced();
+  }
+
+  /** The rights for this agent's own routes. Whatever reads the store waits until the server has caught up. */
+  #beforeCatchUp(secret: string, store: StoreRights): TokenRights {
+    const agent = this.#agent;
+    const { acl } = agent.config;
+    this.#unloaded ??= new UnloadedRights(agent);
+    if (isSameSecret(secret, acl.tokens.initialManagement)) {
+      const rules = [OPERATOR_RULE, INSPECTION_RULE];
+      return (this.#rescuer ??= new TokenRights(agent, this.#rules.compile(rules, acl), "initial-management"));
+    }
+    if (store.isInitialized || acl.defaultPolicy !== "allow") return this.#unloaded;
+    return (this.#uninitialized ??= new TokenRights(agent, defaultRules(acl), ANONYMOUS_ACCESSOR_ID));
   }
 
   #cached(secret: string): TokenRights | null {

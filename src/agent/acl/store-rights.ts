@@ -11,6 +11,7 @@ import type { AclGrants, AclLink, AclToken } from "../../types/acl.ts";
 import { OperationalError } from "../../types/error.ts";
 import { SecretCache } from "./secret-cache.ts";
 import type { ResolvedToken, TokenRights } from "./token-rights.ts";
+import { mayRevoke } from "./unloaded-rights.ts";
 
 const TOKENS_MAX = 16_384;
 /** How long a request with an unknown token waits for a lagging follower. */
@@ -36,6 +37,8 @@ export class StoreRights {
   #isInitialized = false;
   #primary: string | null = null;
   #initializeByMs: number | null = null;
+  /** Whether the log that this server started with may take rights away. Null until that is needed. */
+  #mayRevoke: boolean | null = null;
 
   constructor(host: StoreRightsHost) {
     this.#host = host;
@@ -48,6 +51,11 @@ export class StoreRights {
   /** True once the store has the built-in tokens. */
   get isInitialized(): boolean {
     return this.#isInitialized;
+  }
+
+  /** False while the store may lack changes from before this server's start. */
+  get isCaughtUp(): boolean {
+    return this.#host.server.reads.catchUp.isDone;
   }
 
   /** True in a primary datacenter that has not been bootstrapped. */
@@ -67,12 +75,13 @@ export class StoreRights {
     return rights?.isCurrent === true ? rights : null;
   }
 
-  /** Reads a token's rights from the store and caches them. Null if it is unknown or expired. */
+  /** Reads a token's rights from the store and caches them. Null if it is unknown, expired or in doubt. */
   resolve(secret: string): TokenRights | null {
     const { state, watches } = this.#host.server;
     const token = state.aclTokenBySecret(secret).value;
     // Without replication, a global token in this store is a leftover that the primary may have deleted.
     if (token === null || (this.#primary !== null && !token.Local)) return null;
+    if (!this.isCaughtUp && (this.#mayRevoke ??= mayRevoke(this.#host.server))) return null;
     const topics = [aclTokenTopic(token.AccessorID)];
     const rights = this.#host.compile(resolvedToken(state, token, topics));
     if (rights.isExpired) return null;
@@ -80,6 +89,12 @@ export class StoreRights {
     rights.onEnd = () => handle.cancel();
     this.#cache.set(secret, rights);
     return rights;
+  }
+
+  /** Waits a while for the server to catch up. Null if it has, or if there is no leader to catch up with. */
+  untilCaughtUp(): Promise<void> | null {
+    const { leader, alone, reads } = this.#host.server;
+    return this.isCaughtUp || (leader === null && !alone) ? null : reads.catchUp.until(CATCH_UP_MS);
   }
 
   /** Waits for the built-in tokens. Null if they are overdue, or if there is no leader to create them. */

@@ -35,6 +35,7 @@ export const nodeMaintenance: AgentAction<Maintenance, void> = {
   name: "node.maintenance",
   at: "server",
   isWrite: true,
+  readsStore: true,
   needs: (args, agent) => [needOf(checked(args), agent)],
   async run(agent, args, { asker }) {
     const { node } = checked(args);

@@ -18,7 +18,7 @@ import type { AgentAction } from "./action.ts";
 const RESOLVE_HOLD_MS = 1000;
 const RESOLVE_TIMEOUT_MS = 3000;
 
-const AT_SERVER = { kind: "action", at: "server", isWrite: false } as const;
+const AT_SERVER = { kind: "action", at: "server", isWrite: false, readsStore: true } as const;
 
 function resolverOf({ resolver }: Agent): TokenResolver {
   if (resolver === null) throw aclsDisabled();
@@ -60,6 +60,7 @@ export const rightsCheck: AgentAction<readonly Need[], boolean[]> = {
   kind: "action",
   at: "datacenter",
   isWrite: false,
+  readsStore: true,
   name: "acl.authorize",
   needs: anyToken,
   run(agent, needs, { asker }) {

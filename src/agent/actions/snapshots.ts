@@ -17,6 +17,7 @@ export const snapshotSave: AgentAction<{ stale: boolean }, OpenBackup> = {
   kind: "action",
   at: "server",
   isWrite: false,
+  readsStore: true,
   name: "snapshot.save",
   needs: () => [toWrite("acl")],
   timeoutMs: BACKUP_TIMEOUT_MS,

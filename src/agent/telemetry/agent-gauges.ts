@@ -86,6 +86,8 @@ function serverGauges(server: Server, datacenter: Labels, gauge: Parameters<Gaug
     "Tracks how many servers have diverged from the leader's state at the same index",
   );
   replicationGauges(server, gauge);
+  // An empty store that is still loading must not be graphed as a loss of all data.
+  if (!server.reads.catchUp.isDone) return;
   const usage = server.state.usage().value;
   gauge("state.nodes", usage.nodes, "Measures the current number of nodes registered", datacenter);
   gauge("state.services", usage.services, "Measures the current number of unique services registered", datacenter);

@@ -38,6 +38,8 @@ export interface FollowerReadsHost {
   leaderPeer(): Peer | null;
   /** The log index that was applied last. */
   appliedIndex(): number;
+  /** Told of each read index that the leader has named. */
+  named(index: number): void;
   /** On the leader: the index that makes a read linearizable. @throws OperationalError `not-leader`. */
   readIndex(consistent: boolean): number | Promise<number>;
 }
@@ -54,8 +56,10 @@ export class FollowerReads {
 
   constructor(host: FollowerReadsHost) {
     this.#host = host;
-    const reached = (index: number): boolean | Promise<boolean> =>
-      host.appliedIndex() >= index || this.#applied.until(index, host.timers);
+    const reached = (index: number): boolean | Promise<boolean> => {
+      host.named(index);
+      return host.appliedIndex() >= index || this.#applied.until(index, host.timers);
+    };
     this.#indexes = {
       default: new ReadIndexes(host, false, reached),
       consistent: new ReadIndexes(host, true, reached),

@@ -1,20 +1,22 @@
-// Answers queries with the requested consistency. A stale read uses the store as it is. The leader relies on its lease,
-// or confirms its leadership with a quorum (Raft thesis §6.4). A follower uses follower-reads.ts.
+// Answers queries with the requested consistency. A stale read uses the store as it is, once the server has caught up
+// (catch-up.ts). The leader relies on its lease, or confirms its leadership with a quorum (Raft thesis §6.4). A follower
+// uses follower-reads.ts.
 import type { Platform } from "../../platform.ts";
 import type { Answer, Consistency, SharedRead } from "../../rpc/answer.ts";
-import { notLeader } from "../../rpc/errors.ts";
+import { noLeader, notLeader } from "../../rpc/errors.ts";
 import type { PeerDoor } from "../../rpc/peer-door.ts";
-import type { QueryRequest } from "../../rpc/request.ts";
+import { afterHold, type QueryRequest } from "../../rpc/request.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { Consensus } from "../consensus/consensus.ts";
 import { confirmAfterWait } from "./blocking.ts";
+import { CatchUp } from "./catch-up.ts";
 import { FollowerReads, type FollowerReadsHost } from "./follower-reads.ts";
 
 /** Consul's last contact for a server that has never heard from a leader: Go's longest duration. */
 const NEVER_MS = 9_223_372_036_854;
 
 /** What reads need from the server. */
-export interface ReadsHost extends Omit<FollowerReadsHost, "leaderPeer" | "appliedIndex" | "readIndex"> {
+export interface ReadsHost extends Omit<FollowerReadsHost, "leaderPeer" | "appliedIndex" | "named" | "readIndex"> {
   readonly server: {
     /** It leads and has applied everything from earlier terms. */
     readonly leading: boolean;
@@ -26,6 +28,7 @@ export interface ReadsHost extends Omit<FollowerReadsHost, "leaderPeer" | "appli
     readonly leader: string | null;
     readonly leaderPeer: ReturnType<FollowerReadsHost["leaderPeer"]>;
     readonly appliedIndex: number;
+    readonly state: { readonly lastIndex: number };
     readonly aclDuties: { readonly settingUp: Promise<void> | null };
     untilChange(timeoutMs: number): Promise<void>;
   };
@@ -36,6 +39,7 @@ export interface ReadsHost extends Omit<FollowerReadsHost, "leaderPeer" | "appli
 
 /** The reads of one server. */
 export class Reads {
+  readonly catchUp: CatchUp;
   readonly #host: ReadsHost;
   readonly #follower: FollowerReads;
   #stopped = false;
@@ -50,8 +54,10 @@ export class Reads {
       electionTimeoutMs,
       leaderPeer: () => server.leaderPeer,
       appliedIndex: () => server.appliedIndex,
+      named: (index) => this.catchUp.aim(index),
       readIndex: (consistent) => this.#readIndex(consistent),
     });
+    this.catchUp = new CatchUp({ timers, server, ask: () => this.#follower.isCurrent("default") });
   }
 
   /** Serves the other servers' read index calls. */
@@ -61,24 +67,39 @@ export class Reads {
 
   /** Called for every applied entry and snapshot, so it must be cheap. */
   applied(index: number): void {
+    this.catchUp.check();
     this.#follower.applied(index);
   }
 
   /** @param isKnown there is a leader, which may be this server. */
   leaderChanged(isKnown: boolean): void {
     this.#follower.leaderChanged(isKnown);
+    this.catchUp.start();
   }
 
   /** From now on, waiting queries are answered without confirmation. */
   stop(): void {
     this.#stopped = true;
+    this.catchUp.stop();
     this.#follower.stop();
+  }
+
+  /** Runs a query after something that it must wait for. That time counts toward the wait of a blocking query. */
+  after<A, R>(
+    hold: Promise<void>,
+    request: QueryRequest<A, R>,
+    query: (request: QueryRequest<A, R>) => Answer<R> | Promise<Answer<R>>,
+  ): Promise<Answer<R>> {
+    const { platform } = this.#host;
+    const startedMs = platform.now();
+    return hold.then(() => query(afterHold(request, platform.now() - startedMs)));
   }
 
   /** @throws OperationalError as `Authority.query`. */
   query<A, R>(request: QueryRequest<A, R>): Answer<R> | Promise<Answer<R>> {
     const { server, blocking } = this.#host;
     const isStale = request.read.consistency === "stale";
+    if (isStale && !this.catchUp.isDone) throw noLeader();
     if (!isStale && !server.leading) return this.#follower.query(request);
     if (!isStale && (request.read.consistency === "consistent" || !server.sure)) return this.#consistent(request);
     const shared = blocking.query(request);
@@ -113,7 +134,7 @@ export class Reads {
   isCurrent(consistency: Consistency): boolean | Promise<boolean> {
     const { server, platform } = this.#host;
     // Without a leader, a stale answer needs different headers, so it cannot be reused.
-    if (consistency === "stale") return server.leader !== null;
+    if (consistency === "stale") return server.leader !== null && this.catchUp.isDone;
     if (!server.readable || (consistency === "consistent" && !server.alone)) return this.#becomesCurrent(consistency);
     if (consistency === "consistent") platform.barrier?.();
     return true;
