@@ -15,7 +15,7 @@ export function parties(
   { opsPerSecond, workloads, faults, upgradeTo, acl, backup }: Scenario,
   worlds: readonly World[],
 ): Parties {
-  const options = { opsPerSecond, ...(workloads === undefined ? {} : { workloads }) };
+  const options = { opsPerSecond, isMixed: upgradeTo !== undefined, ...(workloads === undefined ? {} : { workloads }) };
   if (worlds.length > 1) return createFederationSuite(worlds, options);
   const suite = createSuite(options);
   if (backup !== undefined) {

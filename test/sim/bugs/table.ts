@@ -7,10 +7,12 @@ import { FEDERATION_BUGS } from "./federation-bugs.ts";
 import { JOURNAL_BUGS } from "./journal-bugs.ts";
 import { RAFT_BUGS } from "./raft-bugs.ts";
 import { SERVER_BUGS } from "./server-bugs.ts";
+import { START_BUGS } from "./start-bugs.ts";
 
 export const BUGS: readonly Bug[] = [
   ...RAFT_BUGS,
   ...SERVER_BUGS,
+  ...START_BUGS,
   ...AGENT_BUGS,
   ...FEDERATION_BUGS,
   ...ACL_BUGS,

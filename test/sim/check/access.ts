@@ -2,16 +2,17 @@
 // - Nothing is allowed that the token never had.
 // - Writes and reads that are not stale are refused one second after a revocation commits, at every agent.
 // - A server decides stale reads and its own /v1/agent routes from its store, and refuses as soon as it has applied the
-//   revocation. There is no time limit while it is cut off. After a restart it can fall back to its last snapshot.
+//   revocation. There is no time limit while it is cut off. A restart brings back nothing that its log revokes.
 // - A client agent is at most its time to live behind the slowest server. `extend-cache` lifts that limit during faults.
 // In calm times, grants and revocations hold at every server within a second, and at client agents one time to live later.
+import type { Server } from "../../../src/server/server.ts";
 import type { StateStore } from "../../../src/state/store.ts";
 import type { AclToken } from "../../../src/types/acl.ts";
 import type { AclSettings } from "../acl-settings.ts";
 import type { SimAgent } from "../sim-agent.ts";
 import type { Checker } from "../types.ts";
 import type { World } from "../world.ts";
-import type { Committed, Reference } from "./reference.ts";
+import { type Committed, raftOf, type Reference } from "./reference.ts";
 
 const SPREAD_MS = 1000;
 /** It is calm when no fault has been active for this long. */
@@ -46,6 +47,9 @@ export class Access implements Checker {
   readonly #periods = new Map<string, Period[]>();
   /** The lowest index of any running server's store, per time slot. */
   readonly #lowest: number[] = [];
+  readonly #reference: Reference;
+  /** How much of the committed log each run of a server began with. */
+  readonly #held = new WeakMap<Server, number>();
   #lastLowest = 0;
   #lives = 0;
   #disturbedMs = 0;
@@ -55,6 +59,7 @@ export class Access implements Checker {
   constructor(world: World, reference: Reference, settings: AclSettings) {
     this.#world = world;
     this.#settings = settings;
+    this.#reference = reference;
     reference.onCommitted((committed) => this.#committed(committed, reference.state));
   }
 
@@ -65,6 +70,7 @@ export class Access implements Checker {
     for (const { server, life, up, retired } of nodes) {
       lowest = Math.min(lowest, server?.state.lastIndex ?? Infinity);
       lives += life;
+      if (server !== null && !this.#held.has(server)) this.#noteStart(server);
       if (!up || retired) this.#disturbedMs = now;
     }
     if (lives !== this.#lives) this.#disturbedMs = now;
@@ -85,7 +91,7 @@ export class Access implements Checker {
     const world = this.#world;
     const { ttlMs, downPolicy } = this.#settings;
     const { server } = node;
-    const ownIndex = server?.state.lastIndex ?? 0;
+    const ownIndex = server === null ? 0 : Math.max(server.state.lastIndex, this.#held.get(server) ?? 0);
     const isCached = node.kind === "client" && decider === "agent";
     const sentMs = world.now;
     const sinceMs = sentMs - SPREAD_MS - (isCached ? ttlMs : 0);
@@ -109,6 +115,14 @@ export class Access implements Checker {
       if (isLate || (!mayExtend && untilIndex <= knownIndex))
         world.fail("revoked rights end", `${what}, but index ${untilIndex} revoked it at ${Math.round(untilMs)} ms`);
     };
+  }
+
+  #noteStart(server: Server): void {
+    const raft = raftOf(server);
+    if (raft === null) return;
+    let index = Math.min(raft.lastIndex, this.#reference.logIndex);
+    while (index > raft.baseIndex && raft.termAt(index) !== this.#reference.termAt(index)) index -= 1;
+    this.#held.set(server, index);
   }
 
   #lowestSince(ms: number): number {

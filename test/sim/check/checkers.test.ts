@@ -270,7 +270,7 @@ test("reads: what is older than what was committed at the call is found, and wha
 test("reads: a stale one may be old, but not older than what the same server has shown", () => {
   const a = new FakeServer().with(null, set("register/1", "a"), set("register/2", "b"), set("register/1", "c"));
   const reference = new Reference();
-  const reads = new Reads(reference);
+  const reads = new Reads(reference, false);
   const sim = world(a);
   passes(sim, reference, reads);
   const node = sim.nodes[0] as SimNode;
@@ -280,6 +280,23 @@ test("reads: a stale one may be old, but not older than what the same server has
   passes(sim, reads);
   reads.stale(sim, reads.begin(sim, "register/2", node), 0, null, 1);
   fails(sim, /prefix of stale reads/, reads);
+});
+
+test("reads: a server may lag, but after a restart it shows no less than was committed before", () => {
+  const [a, b] = [new FakeServer().with(null), new FakeServer().with(null)];
+  const reference = new Reference();
+  const reads = new Reads(reference);
+  const sim = world(a, b);
+  passes(sim, reference, reads);
+  a.with(set("register/1", "a"));
+  passes(sim, reference, reads);
+  const showsNothing = (): void => reads.stale(sim, reads.begin(sim, "register/1", sim.nodes[1]!), 0, null, 1);
+  showsNothing();
+  passes(sim, reads);
+  sim.nodes[1] = world(a, new FakeServer()).nodes[1]!;
+  passes(sim, reads);
+  showsNothing();
+  fails(sim, /no read shows less/, reads);
 });
 
 /** A server with one key, watched. */

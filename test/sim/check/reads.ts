@@ -1,10 +1,11 @@
 // Checks single-key reads against the committed log. A default or consistent read must reflect everything that any
 // server had committed when it began. The lease and the read index guarantee this, which is stricter than
 // linearizability. A stale read must return a value that the key once had, and must never go back in time within one
-// run of a server.
+// run of a server, or below its floor (floors.ts).
 import { text } from "../../../src/util/bytes.ts";
 import type { Checker, Sim, SimNode } from "../types.ts";
 import type { Server } from "../../../src/server/server.ts";
+import { Floors } from "./floors.ts";
 import type { Reference } from "./reference.ts";
 
 /** Keys under this prefix are tracked. */
@@ -24,6 +25,7 @@ export interface Read {
   /** The highest index committed anywhere, and a lower bound on this server's state from its earlier answers. */
   readonly committed: number;
   readonly shown: number;
+  readonly floor: number;
   /** For a read that any server may answer: the running servers, and the lowest `shown` among them. */
   readonly all: { readonly servers: readonly Server[]; readonly least: number } | null;
 }
@@ -40,6 +42,7 @@ interface Answer {
 export class Reads implements Checker {
   readonly name = "reads";
   readonly #reference: Reference;
+  readonly #floors: Floors | null;
   readonly #versions = new Map<string, Version[]>();
   readonly #shown = new WeakMap<Server, number>();
   #answers: Answer[] = [];
@@ -47,7 +50,9 @@ export class Reads implements Checker {
   /** The number of reads checked. */
   judged = 0;
 
-  constructor(reference: Reference) {
+  /** @param hasFloors false if servers may run version 0.1.0, which answers before it has caught up. */
+  constructor(reference: Reference, hasFloors: boolean = true) {
+    this.#floors = hasFloors ? new Floors(reference) : null;
     this.#reference = reference;
     reference.onCommitted(({ changes, index }) => {
       for (const change of changes) {
@@ -63,7 +68,8 @@ export class Reads implements Checker {
   begin(sim: Sim, key: string, node: SimNode): Read {
     const { server } = node;
     const all = node.isFar === true ? everyServer(sim) : null;
-    return { key, node, server, committed: this.#reference.index, shown: this.#shownBy(server), all };
+    const floor = this.#floors?.of(sim, node) ?? 0;
+    return { key, node, server, committed: this.#reference.index, shown: this.#shownBy(server), floor, all };
   }
 
   #shownBy(server: Server | null): number {
@@ -88,6 +94,7 @@ export class Reads implements Checker {
 
   /** Must run after the reference has seen the entries that the answers may reflect. */
   step(sim: Sim): void {
+    this.#floors?.step(sim);
     if (this.#answers.length === 0) return;
     const answers = this.#answers;
     this.#answers = [];
@@ -124,13 +131,19 @@ export class Reads implements Checker {
         "stale reads elsewhere",
         `${what}, but the key changed at ${since}, and every server there had ${read.all.least} when it was asked`,
       );
-    if (server === null || read.node.server !== server) return;
     if (!isStale) return;
-    if (since <= read.shown)
+    const isSameRun = server !== null && read.node.server === server;
+    if (isSameRun && since <= read.shown)
       sim.fail(
         "prefix of stale reads",
         `${what}, but this server has shown the state of ${read.shown} before, and the key changed at ${since}`,
       );
+    if (this.#floors !== null && since <= read.floor)
+      sim.fail(
+        this.#floors.name,
+        `${what}, but the key changed at ${since}, and no answer may be older than ${read.floor}`,
+      );
+    if (!isSameRun) return;
     const shown = Math.max(modified, at >= 0 ? versions[at]!.index : 0);
     this.#shown.set(server, Math.max(this.#shownBy(server), shown));
   }
