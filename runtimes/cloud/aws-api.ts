@@ -1,6 +1,7 @@
-// Endpoints of AWS services, signed requests to them, and the instance metadata service.
+// Signed requests to AWS services, and the instance metadata service.
 // https://docs.aws.amazon.com/sdkref/latest/guide/settings-reference.html
 import { createHash } from "node:crypto";
+import { awsEndpoint, isTrue } from "./aws-endpoints.ts";
 import { type CloudHost, fail, readRequired } from "./host.ts";
 import { fetchText } from "./requests.ts";
 import { signedHeaders, type SigningKeys } from "./signature-v4.ts";
@@ -14,8 +15,6 @@ export interface AwsService {
   readonly endpoint?: string | undefined;
 }
 
-const isTrue = (value: string | undefined): boolean => value?.toLowerCase() === "true";
-
 /** Posts a request, and returns the reply's body. */
 export async function callAws(
   host: CloudHost,
@@ -24,26 +23,13 @@ export async function callAws(
   body: string,
 ): Promise<string> {
   const { service, region, keys } = to;
-  const url = to.endpoint || endpointOf(host, to);
+  const url = to.endpoint || awsEndpoint(host.env, service, region);
   if (!URL.canParse(url)) fail(`the endpoint of ${service} is not a URL`);
   const bodyHash = createHash("sha256").update(body).digest("hex");
   const unsigned = { method: "POST", url: new URL(url), bodyHash, region, service, headers, atMs: host.wall() };
   const bundle = host.env["AWS_CA_BUNDLE"];
   const tls = bundle ? { ca: await readRequired(host, bundle) } : {};
   return fetchText(host, { url, body, tls, headers: keys === null ? headers : signedHeaders(keys, unsigned) });
-}
-
-function endpointOf({ env }: CloudHost, { service, region }: AwsService): string {
-  const given = env[`AWS_ENDPOINT_URL_${service.toUpperCase()}`] || env["AWS_ENDPOINT_URL"];
-  if (given) return given;
-  if (!/^[a-z\d-]+$/.test(region)) fail("the AWS region must be a name such as eu-west-1");
-  const [classic, dualStack] = region.startsWith("cn-")
-    ? ["amazonaws.com.cn", "api.amazonwebservices.com.cn"]
-    : ["amazonaws.com", "api.aws"];
-  // In GovCloud, the regular endpoints of EC2 and STS are the FIPS ones.
-  const hasFipsName = isTrue(env["AWS_USE_FIPS_ENDPOINT"]) && (service === "ecs" || !region.startsWith("us-gov-"));
-  const domain = isTrue(env["AWS_USE_DUALSTACK_ENDPOINT"]) ? dualStack : classic;
-  return `https://${service}${hasFipsName ? "-fips" : ""}.${region}.${domain}/`;
 }
 
 /** Opens a session with the instance metadata service. Returns a reader for paths below `/latest/`. */

@@ -2,15 +2,18 @@
 import type { ClientStorage } from "../../src/client/storage.ts";
 import { withEscaped } from "../storage/escaped-names.ts";
 import { openStorage } from "../storage/unstorage.ts";
+import { bucketStore, webStore } from "../storage/web-store.ts";
 import { redisObjects } from "./backup/redis-objects.ts";
-import { verifiedFetchWithRedirects } from "./tls/deno-fetch.ts";
+import { processBucket, processSender } from "./backup/store-access.ts";
 
 const PREFIX = "base64:";
 
 /** Opens the storage at a URL. In Redis, keys and values have the format that 0.1.0 wrote through unstorage. */
-export async function snapshotStorage(url: string): Promise<ClientStorage> {
+export async function snapshotStorage(url: string, env: NodeJS.ProcessEnv = process.env): Promise<ClientStorage> {
   if (url.startsWith("memory:")) throw new Error("a snapshot in memory would be lost: use a file or another URL");
-  if (!/^rediss?:/.test(url)) return openStorage(url, process.env, verifiedFetchWithRedirects);
+  if (/^https?:/.test(url)) return webStore(url, processSender(env, {}));
+  if (/^(?:s3|r2):/.test(url)) return bucketStore(url, await processBucket(new URL(url), env, {}));
+  if (!/^rediss?:/.test(url)) return openStorage(url, env);
   const redis = redisObjects(new URL(url));
   const keyOf = (name: string): string =>
     name

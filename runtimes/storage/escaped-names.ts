@@ -1,6 +1,5 @@
 // Escapes names so that unstorage does not rewrite them.
 import type { ClientStorage } from "../../src/client/index.ts";
-import { withOlder } from "./web-store.ts";
 
 /** Hex-escapes everything except letters, digits, dots and hyphens. */
 export function escapeName(name: string): string {
@@ -17,4 +16,21 @@ export function withEscaped(store: ClientStorage, before: ClientStorage = store)
     const escaped = escapeName(name.replace(/^\/+/, ""));
     return before === store && escaped === name ? null : before.get(escaped);
   });
+}
+
+/** Makes reads fall back to `older`, which finds data that an earlier version wrote elsewhere. */
+function withOlder(store: ClientStorage, older: ClientStorage["get"]): ClientStorage {
+  return {
+    async get(name) {
+      try {
+        return (await store.get(name)) ?? (await older(name));
+      } catch (error) {
+        // S3 returns 403 for a missing key if the caller may not list the bucket.
+        const found = await older(name).catch(() => null);
+        if (found) return found;
+        throw error;
+      }
+    },
+    set: (name, value) => store.set(name, value),
+  };
 }

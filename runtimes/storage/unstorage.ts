@@ -4,9 +4,10 @@
 // in several types. So this file escapes names, stores only bytes and normalizes the results. Web servers and object
 // stores bypass unstorage and use unescaped names (web-store.ts).
 import type { ClientStorage } from "../../src/client/index.ts";
-import type { SigningKeys } from "../cloud/signature-v4.ts";
+import { openBucket } from "./bucket.ts";
 import { escapeName, withEscaped } from "./escaped-names.ts";
-import { bucketStore, type StoreFetch, webStore } from "./web-store.ts";
+import type { StoreFetch } from "./requests.ts";
+import { bucketStore, webStore } from "./web-store.ts";
 
 /** The part of an unstorage `Storage` that is used here. */
 export interface UnstorageLike {
@@ -87,66 +88,8 @@ const drivers: Readonly<Record<string, Driver>> = {
   "rediss:": { name: "redis", peer: "ioredis", options: redis },
 };
 
-/** Stores reached over HTTP. `place` is the original text of the URL, because `URL` rewrites paths. */
-const servers: Readonly<Record<string, (place: string, url: URL, env: Env, fetch: StoreFetch) => ClientStorage>> = {
-  "http:": webPlace,
-  "https:": webPlace,
-  "s3:"(place, url, env, fetch) {
-    const region = url.searchParams.get("region") ?? env.AWS_REGION ?? env.AWS_DEFAULT_REGION ?? "us-east-1";
-    const endpoint = url.searchParams.get("endpoint") ?? env.AWS_ENDPOINT_URL_S3 ?? env.AWS_ENDPOINT_URL;
-    return bucketPlace(fetch, place, url, endpoint ?? `https://s3.${region}.amazonaws.com`, region, {
-      accessKeyId: need(env, "AWS_ACCESS_KEY_ID"),
-      secretAccessKey: need(env, "AWS_SECRET_ACCESS_KEY"),
-      sessionToken: env.AWS_SESSION_TOKEN,
-    });
-  },
-  "r2:"(place, url, env, fetch) {
-    const endpoint = url.searchParams.get("endpoint");
-    return bucketPlace(
-      fetch,
-      place,
-      url,
-      endpoint ?? `https://${need(env, "CLOUDFLARE_ACCOUNT_ID")}.r2.cloudflarestorage.com`,
-      "auto",
-      {
-        accessKeyId: need(env, "R2_ACCESS_KEY_ID"),
-        secretAccessKey: need(env, "R2_SECRET_ACCESS_KEY"),
-        sessionToken: env.R2_SESSION_TOKEN,
-      },
-    );
-  },
-};
-
-function webPlace(place: string, _url: URL, _env: Env, fetch: StoreFetch): ClientStorage {
-  const [, base = "", query = ""] = /^([^?]*?)\/*(\?.*)?$/s.exec(place) ?? [];
-  const store = webStore(base, query, fetch);
-  // 0.1.0 wrote nothing to URLs with a query string.
-  return query === "" ? withEscaped(store) : store;
-}
-
-/** S3 has no folders, so the path is prefixed to each name verbatim. */
-function bucketPlace(
-  fetch: StoreFetch,
-  place: string,
-  url: URL,
-  endpoint: string,
-  region: string,
-  keys: SigningKeys,
-): ClientStorage {
-  const folder = (/^[^:]+:\/\/[^/?]*\/?([^?]*?)\/*(?:\?.*)?$/s.exec(place) ?? [])[1] ?? "";
-  const bucket = { endpoint, region, name: url.hostname, keys };
-  const before = unescaped(url.pathname).replaceAll(/^\/|\/+$/g, "");
-  const store = bucketStore({ ...bucket, folder }, fetch);
-  return withEscaped(store, before === folder ? store : bucketStore({ ...bucket, folder: before }, fetch));
-}
-
-function unescaped(path: string): string {
-  try {
-    return decodeURIComponent(path);
-  } catch {
-    return path;
-  }
-}
+/** A cache must fail soon. */
+const ATTEMPTS = 3;
 
 function redis(url: URL): Record<string, unknown> {
   const [, database = "", ...path] = url.pathname.split("/");
@@ -155,12 +98,6 @@ function redis(url: URL): Record<string, unknown> {
   const base = path.filter(Boolean).join(":") || "proconsul";
   // Fail fast: ten seconds of retries is too long for a cache.
   return { url: `${protocol}//${user}${host}/${database}`, base, maxRetriesPerRequest: 3 };
-}
-
-function need(env: Env, name: string): string {
-  const value = env[name];
-  if (value === undefined || value === "") throw new Error(`${name} is not set`);
-  return value;
 }
 
 /** The schemes that `openStorage` knows, without colons. */
@@ -178,8 +115,10 @@ export async function openStorage(
   fetch: StoreFetch = (url, init) => globalThis.fetch(url, init),
 ): Promise<ClientStorage> {
   const url = new URL(place);
-  const server = servers[url.protocol];
-  if (server !== undefined) return server(place, url, env, fetch);
+  const sender = { fetch, attempts: ATTEMPTS };
+  // These get the original text of the URL, because `URL` rewrites paths.
+  if (/^https?:/.test(url.protocol)) return webStore(place, sender);
+  if (/^(?:s3|r2):/.test(url.protocol)) return bucketStore(place, await openBucket(url, env, sender));
   const driver = drivers[url.protocol];
   if (driver === undefined) throw new Error(`no storage for "${url.protocol}": one of ${storageSchemes.join(", ")}`);
   const options = driver.options(url, env);

@@ -8,6 +8,8 @@ const REMOVED =
 const KEPT = /^npm_config_(?:registry|userconfig|cache|cafile)$/i;
 
 for (const name of Object.keys(process.env)) if (REMOVED.test(name) && !KEPT.test(name)) delete process.env[name];
+// Without credentials, a program would ask the metadata service of the machine's cloud for some.
+process.env.AWS_EC2_METADATA_DISABLED = "true";
 // Without this, Node's test runner sets FORCE_COLOR for test files when it runs in a terminal.
 process.env.NO_COLOR = "1";
 

@@ -8,18 +8,19 @@ import { hidePasswords } from "../../../src/config/definitions/definition-displa
 import type { ArchivePlace } from "../../../src/platform.ts";
 import { OperationalError } from "../../../src/types/error.ts";
 import { reasonOf } from "../../../src/util/reason-of.ts";
-import { awsCredentials, configuredRegion } from "../../cloud/aws-credentials.ts";
-import { processHost } from "../../cloud/process-host.ts";
 import { gzip } from "../../storage/gzip.ts";
+import { decodedFolder } from "../../storage/web-store.ts";
 import { runProgram } from "../checks/run-program.ts";
 import { cipher } from "../cipher.ts";
 import { readableError } from "../file-error.ts";
 import { fileObjects } from "./file-objects.ts";
 import { bucketObjects, webObjects } from "./http-objects.ts";
 import { redisObjects } from "./redis-objects.ts";
+import { processBucket, processSender } from "./store-access.ts";
 
 type Env = Readonly<Record<string, string | undefined>>;
 
+const LIMITS = { timeoutMs: 50_000 };
 const PROOF_TIMEOUT_MS = 6 * 3_600_000;
 
 /** Opens an archive for a command. @throws OperationalError */
@@ -72,7 +73,7 @@ function readKeys(path: string): ArchiveKey[] {
 async function openObjects(url: string, env: Env): Promise<ObjectStorage> {
   const failed = (error: unknown): never => {
     // The runtime or the storage may quote the request's URL.
-    const reason = hidePasswords(reasonOf(error)).replaceAll(/\?[^\s=?]+=\S+/g, "");
+    const reason = hidePasswords(reasonOf(error)).replaceAll(/(?<=\S)\?[^\s=?]+=\S+/g, "");
     throw new OperationalError("storage-failed", `${shownUrl(url)}: ${reason}`);
   };
   const objects = await objectsAt(url, env).catch(failed);
@@ -91,30 +92,9 @@ async function objectsAt(written: string, env: Env): Promise<ObjectStorage> {
     archiveUrlFlaw(written) ?? (URL.canParse(written) ? null : "is invalid: percent-encode special characters");
   if (flaw !== null) throw new Error(`the URL ${flaw}`);
   const url = new URL(written);
-  const { protocol, searchParams } = url;
+  const { protocol } = url;
   if (protocol === "file:") return fileObjects(fileURLToPath(url));
   if (protocol.startsWith("redis")) return redisObjects(url);
-  if (protocol.startsWith("http")) return webObjects(url);
-  const path = url.hostname + decodeURIComponent(url.pathname).replace(/\/+$/, "");
-  if (protocol === "s3:") {
-    const host = processHost(env);
-    const region = searchParams.get("region") || (await configuredRegion(host)) || "us-east-1";
-    const endpoint =
-      searchParams.get("endpoint") ||
-      env.AWS_ENDPOINT_URL_S3 ||
-      env.AWS_ENDPOINT_URL ||
-      `https://s3.${region}.amazonaws.com`;
-    return bucketObjects({ endpoint, region, path, keys: awsCredentials(host, region) });
-  }
-  const need = (name: string): string => {
-    if (!env[name]) throw new Error(`${name} is not set`);
-    return env[name];
-  };
-  const endpoint = searchParams.get("endpoint") || `https://${need("CLOUDFLARE_ACCOUNT_ID")}.r2.cloudflarestorage.com`;
-  const keys = {
-    accessKeyId: need("R2_ACCESS_KEY_ID"),
-    secretAccessKey: need("R2_SECRET_ACCESS_KEY"),
-    sessionToken: env.R2_SESSION_TOKEN,
-  };
-  return bucketObjects({ endpoint, region: "auto", path, keys: async () => keys });
+  if (protocol.startsWith("http")) return webObjects(url, processSender(env, LIMITS));
+  return bucketObjects(await processBucket(url, env, LIMITS), decodedFolder(url));
 }

@@ -5,12 +5,13 @@ import type { IncomingMessage } from "node:http";
 import { Agent, request as httpsRequest } from "node:https";
 import nodeTls, { createSecureContext } from "node:tls";
 import { checkTlsOptions } from "../checks/check-tls.ts";
-import { requestByTunnel } from "../checks/http-proxy.ts";
+import { requestByProxy, requestByTunnel } from "../checks/http-proxy.ts";
 import { type Environment, proxyFor } from "../checks/proxy-environment.ts";
 import { readBody } from "../peers.ts";
 import { IS_DENO, withChainCheck } from "./deno-chain.ts";
 
 type Fetch = (request: Request) => Promise<Response>;
+type UrlFetch = (url: URL, init: RequestInit) => Promise<Response>;
 
 /** Shorter than the idle timeout of common servers, so that a call does not meet a closing connection. */
 const IDLE_MS = 4000;
@@ -27,14 +28,22 @@ export function verifiedFetch(request: Request): Promise<Response> {
 /** Like `verifiedFetch`, but follows redirects on Deno too. Headers are not sent to another origin. */
 export async function verifiedFetchWithRedirects(url: URL, init: RequestInit): Promise<Response> {
   if (!IS_DENO) return fetch(url, init);
-  for (let at = url, left = REDIRECTS_MAX; ; left--) {
-    const headers = at.origin === url.origin ? init.headers : {};
-    const response = await verifiedFetch(new Request(at, { ...init, headers, redirect: "manual" }));
-    const location = response.headers.get("location");
-    if (left === 0 || location === null || ![301, 302, 307, 308].includes(response.status)) return response;
-    await response.body?.cancel();
-    at = new URL(location, at);
-  }
+  return withRedirects((at, each) => verifiedFetch(new Request(at, each)))(url, init);
+}
+
+/** Makes a `fetch` follow redirects that it would not follow by itself. */
+export function withRedirects(once: UrlFetch): UrlFetch {
+  return async (url, init) => {
+    for (let at = url, left = REDIRECTS_MAX; ; left--) {
+      const headers = at.origin === url.origin ? init.headers : {};
+      const response = await once(at, { ...init, headers, redirect: "manual" });
+      const location = response.headers.get("location");
+      const isRedirect = [301, 302, 307, 308].includes(response.status) || (response.status === 303 && !init.body);
+      if (left === 0 || location === null || !isRedirect) return response;
+      await response.body?.cancel();
+      at = new URL(location, at);
+    }
+  };
 }
 
 /** Deno's `fetch` also trusts the file in `DENO_CERT`, which `node:tls` ignores. */
@@ -43,8 +52,12 @@ export function denoAuthorities(): string[] {
   return [...nodeTls.getCACertificates(), ...(file ? [readFileSync(file, "utf8")] : [])];
 }
 
-/** A `fetch` for `https:` that trusts these authorities. It buffers both bodies and follows no redirects. */
-export function httpsFetch(authorities: string[], environment: Environment): Fetch {
+/**
+ * A `fetch` that trusts these authorities, for `https:` or for a URL that has a proxy. It buffers both bodies and
+ * follows no redirects.
+ * @param read the default limits the size of a reply.
+ */
+export function httpsFetch(authorities: string[], environment: Environment, read: typeof readBody = readBody): Fetch {
   const { ca, ...check } = withChainCheck({ ca: authorities });
   const trust = { ...check, secureContext: createSecureContext({ ca }) };
   const agent = new Agent({ keepAlive: true, timeout: IDLE_MS });
@@ -62,13 +75,15 @@ export function httpsFetch(authorities: string[], environment: Environment): Fet
     const sent =
       proxy === null
         ? httpsRequest(url, { ...options, ...tls, agent })
-        : await requestByTunnel(proxy, url, tls, options);
+        : url.protocol === "http:"
+          ? requestByProxy(proxy, url, options)
+          : await requestByTunnel(proxy, url, tls, options);
     const reply = await new Promise<IncomingMessage>((resolve, reject) => {
       // On a reused connection, Deno aborts the request without emitting an error.
       signal.addEventListener("abort", () => reject(signal.reason as Error), { once: true });
       sent.once("response", resolve).on("error", reject).end(body);
     });
-    const bytes = (await readBody(reply)) as Uint8Array<ArrayBuffer>;
+    const bytes = (await read(reply)) as Uint8Array<ArrayBuffer>;
     // Using `request` here also keeps it from being garbage-collected, which would disconnect its signal.
     request.signal.throwIfAborted();
     const headers = Object.entries(reply.headers).map(([name, value]): [string, string] => [name, String(value)]);

@@ -1,0 +1,113 @@
+// Sends a request to a web server or an object store, and repeats it after a passing failure. AWS says that some 500s
+// and 503s are normal: https://docs.aws.amazon.com/AmazonS3/latest/userguide/ErrorBestPractices.html
+import { reasonOf } from "../../src/util/reason-of.ts";
+
+/** Sends the requests of a store. */
+export type StoreFetch = (url: URL, init: RequestInit) => Promise<Response>;
+
+/** How requests reach a store. */
+export interface Sender {
+  readonly fetch: StoreFetch;
+  /** How often a request is sent at most. */
+  readonly attempts: number;
+  /** For one attempt. Absent for objects of any size. */
+  readonly timeoutMs?: number;
+}
+
+/** A request that can safely be repeated. */
+export interface StoreRequest {
+  readonly method: string;
+  /** What an error calls the object. The default is the URL without its query. */
+  readonly name?: string;
+  readonly headers?: Readonly<Record<string, string>>;
+  readonly body?: Uint8Array | undefined;
+  /** The statuses besides 2xx that are no error. */
+  readonly outcomes?: readonly number[];
+}
+
+/** A whole reply. */
+export interface StoreReply {
+  readonly status: number;
+  readonly bytes: Uint8Array;
+  /** An earlier attempt failed, and may still have been carried out. */
+  readonly isRepeated: boolean;
+}
+
+/** Where a request goes. */
+export interface Target {
+  readonly url: URL;
+  readonly followsRedirects: boolean;
+  /** Called for each attempt, because credentials and signatures expire. */
+  headers?(): Promise<Readonly<Record<string, string>>>;
+}
+
+const FIRST_PAUSE_MS = 100;
+const PAUSE_MS_MAX = 10_000;
+/** No attempt begins later than this. A late write could replace a newer one, so writes give up sooner. */
+const READ_RETRY_MS = 120_000;
+const WRITE_RETRY_MS = 20_000;
+const PASSING_STATUSES = new Set([408, 429, 500, 502, 503, 504]);
+/** S3 gives these with status 400 or 409. */
+const PASSING_CODES = /<Code>(?:RequestTimeout|BadDigest|IncompleteBody|ConditionalRequestConflict|OperationAborted)</;
+
+/** @throws Error with the server's message. */
+export async function send(sender: Sender, target: Target, request: StoreRequest): Promise<StoreReply> {
+  const { method, name = target.url.origin + target.url.pathname, outcomes = [] } = request;
+  const untilMs = performance.now() + (method === "GET" || method === "HEAD" ? READ_RETRY_MS : WRITE_RETRY_MS);
+  for (let attempt = 1; ; attempt++) {
+    const headers = { ...request.headers, ...(await target.headers?.()) };
+    let failure: { reason: string; isPassing: boolean; pauseMs?: number };
+    try {
+      const { response, bytes } = await exchange(sender, target, { ...request, headers });
+      const { ok, status } = response;
+      const said = ok ? "" : new TextDecoder().decode(bytes);
+      if (ok || (outcomes.includes(status) && !said.includes("NoSuchBucket")))
+        return { status, bytes, isRepeated: attempt > 1 };
+      failure = {
+        reason: `${status} ${refusalOf(response, said)}`,
+        // Cloudflare uses the statuses from 520 for an origin that failed.
+        isPassing: PASSING_STATUSES.has(status) || status >= 520 || PASSING_CODES.test(said),
+        pauseMs: Number(response.headers.get("retry-after")) * 1000 || 0,
+      };
+    } catch (error) {
+      const reason = reasonOf(error);
+      failure = { reason, isPassing: !/certificate/i.test(reason) };
+    }
+    const backoffMs = FIRST_PAUSE_MS * 2 ** (attempt - 1) * (0.5 + Math.random() / 2);
+    const pauseMs = Math.min(PAUSE_MS_MAX, Math.max(backoffMs, failure.pauseMs ?? 0));
+    if (!failure.isPassing || attempt >= sender.attempts || performance.now() + pauseMs > untilMs)
+      throw new Error(`${method} ${name}: ${failure.reason}`);
+    await new Promise((resolve) => setTimeout(resolve, pauseMs));
+  }
+}
+
+async function exchange(
+  { fetch, timeoutMs }: Sender,
+  { url, followsRedirects }: Target,
+  { method, headers, body }: StoreRequest,
+): Promise<{ response: Response; bytes: Uint8Array }> {
+  const abort = new AbortController();
+  const late = (): void => abort.abort(new Error(`no reply within ${timeoutMs! / 1000}s`));
+  const timer = timeoutMs === undefined ? undefined : setTimeout(late, timeoutMs);
+  try {
+    const response = await fetch(url, {
+      method,
+      headers: { ...headers, ...(body && { "content-type": "application/octet-stream" }) },
+      ...(body && { body: body as Uint8Array<ArrayBuffer> }),
+      ...(!followsRedirects && { redirect: "manual" }),
+      ...(timer !== undefined && { signal: abort.signal }),
+    });
+    return { response, bytes: new Uint8Array(await response.arrayBuffer()) };
+  } finally {
+    clearTimeout(timer);
+  }
+}
+
+/** Extracts the code and message from an S3 XML error. */
+function refusalOf({ headers, statusText }: Response, said: string): string {
+  const [code, message] = ["Code", "Message"].map((tag) => new RegExp(`<${tag}>([^<]*)`).exec(said)?.[1]);
+  const region = headers.get("x-amz-bucket-region") ?? /<Region>([^<]*)/.exec(said)?.[1];
+  // AWS_REGION would also move cloud auto-join to that region.
+  const hint = region ? ` (the bucket is in ${region}: use ?region=${region} in the URL)` : "";
+  return (code === undefined ? said.trim().slice(0, 200) || statusText : `${code}: ${message ?? ""}`) + hint;
+}
