@@ -62,7 +62,8 @@ groups:
         annotations:
           summary: "Replication from {{ $labels.source }} is failing. Run `proconsul operator replication`."
       - alert: ProconsulBackupBehind
-        expr: consul_backup_lag_ms > 60 * 1000
+        # Version 0.2.0 does not report its limit.
+        expr: consul_backup_lag_ms > 60 * 1000 unless consul_backup_lag_ms <= consul_backup_lag_limit_ms
         for: 2m
         labels: { severity: critical }
         annotations:

@@ -32,6 +32,7 @@ interface Running {
 interface Scenario {
   servers: number;
   hasClient?: boolean;
+  backupEveryMs?: number;
   settings?: Record<string, unknown>;
   /** Happens once, after the first scrape. */
   fault?(running: Running): unknown;
@@ -56,6 +57,7 @@ const SCENARIOS: Record<string, Scenario> = {
     fault: ({ platform }) => expireIn(platform, "", { cert: 3, ca: 365 }),
     alerts: [],
   },
+  unhurried: { servers: 3, backupEveryMs: 300_000, alerts: [] },
   diverged: {
     servers: 3,
     fault({ followers }) {
@@ -133,14 +135,14 @@ before(async () => {
   for (const [dc, scenario] of Object.entries(SCENARIOS)) await record(dc, scenario);
 });
 
-async function start(dc: string, { servers, hasClient, settings }: Scenario): Promise<Running> {
+async function start(dc: string, { servers, hasClient, settings, backupEveryMs = 10_000 }: Scenario): Promise<Running> {
   const archive = new MemoryObjects();
   const { telemetry, limits, remoteDatacenters, kvReplication } = testConfig({
     settings: { telemetry: { enable_host_metrics: true }, ...settings },
   });
   const cluster = await Cluster.start(servers, {
     config: { telemetry, limits, remoteDatacenters, kvReplication },
-    configOf: ({ kind }) => (kind === "server" ? { backup: { ...BACKUP, everyMs: 10_000 } } : {}),
+    configOf: ({ kind }) => (kind === "server" ? { backup: { ...BACKUP, everyMs: backupEveryMs } } : {}),
     platformOf: (node) => ({
       host: fakeHost(dc === "full" ? 0 : undefined),
       openArchive: async () => archive.place(() => node.running!.agent.platform.wall()),

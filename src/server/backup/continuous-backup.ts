@@ -154,6 +154,7 @@ export class ContinuousBackup {
       Math.round(this.#lagMs(tenure)),
       "Age of the oldest write that is not in the backup archive",
     );
+    gauge("backup.lag_limit_ms", this.#lagMsMax, "The lag above which the backup is unhealthy");
     gauge("backup.proven_age_ms", Math.round(provenAgeMs), "Age of the newest proven snapshot in the backup archive");
   }
 
