@@ -378,3 +378,26 @@ test("http: against a real server", async () => {
   assert.equal(gone.status, "critical");
   assert.ok(gone.output.startsWith(`Get "${base}/ok": `), gone.output);
 });
+
+test("no kind of check shows a password in its output", async () => {
+  const answers = { http: { request: async () => ({ status: 200, reason: "OK", body: null }) } };
+  const outputOf = async (given: CheckSpec, platform = {}) => (await run(given, platform)).output;
+  assert.equal(
+    await outputOf(http({ url: "http://me:hush@svc/a@b" }), answers),
+    "HTTP GET http://me:***@svc/a@b: 200 OK Output: ",
+  );
+  for (const url of ["http://svc:80/a@b", "http://[::1]/a@b", "http://svc?to=a:b@c"])
+    assert.equal(await outputOf(http({ url }), answers), `HTTP GET ${url}: 200 OK Output: `);
+  const printed = utf8("cannot reach postgres://me:hush@db/app");
+  const exec = { run: async () => ({ exitCode: 2, output: printed, outputTotal: printed.length, timedOut: false }) };
+  const outputs = [
+    await outputOf(script(), { exec }),
+    await outputOf(tcp("redis://me:hush@db:6379"), { tcp: {} }),
+    await outputOf(grpc({ address: "me:hush@a:1" })),
+    await outputOf(grpc({ kind: "h2ping", address: "me:hush@a:1" })),
+  ];
+  // The runtime's own errors quote these.
+  for (const login of ["me:hush", "hush", "me:p@hush", "me:p/hush", 'me:p" \\hush', "me:é$&hush"])
+    for (const platform of [answers, {}]) outputs.push(await outputOf(http({ url: `http://${login}@svc/` }), platform));
+  for (const output of outputs) assert.ok(output.includes("***@") && !output.includes("hush"), output);
+});

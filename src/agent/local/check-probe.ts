@@ -12,6 +12,7 @@ import {
   tcpFailure,
   tcpSuccess,
 } from "../../check/outcome.ts";
+import { withoutPasswords } from "../../check/passwords.ts";
 import type { CheckSpec, SystemCheckSpec } from "../../check/spec.ts";
 import type { Timers } from "../../host/timers.ts";
 import type { Platform } from "../../platform.ts";
@@ -38,6 +39,11 @@ type Http2Spec = CheckSpec & { kind: "grpc" | "h2ping" };
 
 /** Runs a check once. Aborting `signal` ends it early, and the result is then meaningless. */
 export async function probe(spec: CheckSpec, means: ProbeMeans, signal: AbortSignal): Promise<ProbeOutcome> {
+  const outcome = await probeKind(spec, means, signal);
+  return { ...outcome, output: withoutPasswords(outcome.output, spec) };
+}
+
+async function probeKind(spec: CheckSpec, means: ProbeMeans, signal: AbortSignal): Promise<ProbeOutcome> {
   switch (spec.kind) {
     case "http":
       return { ...(await probeHttp(spec, means, signal)), bypass: false };
