@@ -219,6 +219,8 @@ export interface Blobs {
   open(name: string): Promise<AsyncIterable<Uint8Array> | null>;
   /** Writes a large blob in chunks. Nothing is visible before `commit`. */
   create(name: string): Promise<BlobWriter>;
+  /** How many more bytes fit on the storage. Null or absent if that is not known. */
+  freeBytes?(): Promise<number | null>;
 }
 
 export interface BlobWriter {

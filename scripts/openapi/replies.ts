@@ -11,7 +11,7 @@ import type { ServiceSummary } from "../../src/endpoint/ui-summary.ts";
 import type { CatalogOverview, ListedService } from "../../src/endpoint/ui.ts";
 import type { CaConfiguration, CaRoots, LeafCertificate } from "../../src/types/ca.ts";
 import type { Intention } from "../../src/types/intention.ts";
-import type { History } from "../../src/types/journal.ts";
+import type { History, UndoPreview } from "../../src/types/journal.ts";
 import type { LeftOut } from "../../src/types/left-out.ts";
 import type { MigrationOutcome, MigrationStatus } from "../../src/types/migration.ts";
 import type { PreparedQuery, UserMap } from "../../src/types/records.ts";
@@ -224,6 +224,7 @@ export interface Replies {
   "GET /v1/history/config/{entry}": History;
   "GET /v1/history/session/{session}": History;
   "DELETE /v1/history/kv/{key}": true;
+  "GET /v1/history/undo/kv/{key}": UndoPreview;
   "PUT /v1/history/undo/kv/{key}": boolean;
   "PUT /v1/history/undo/restore": boolean;
   "GET /v1/watch/changes": Events;

@@ -284,6 +284,7 @@ export const keyEffects: Record<string, Record<string, string>> = {
     "acl.tokens.dns": "The token for DNS queries.",
     "journal.keep": 'How long a server keeps its [history](../history.md). "0" turns it off.',
     "journal.max_size": "The disk space for the history: 256MB by default, or 16MB of memory with `-dev`.",
+    "journal.old_values": 'The access to a key that its deleted and overwritten values need: "read" or "write".',
     "journal.exclude": "Prefixes of keys that have no history.",
     "audit.enabled": "Writes the [audit log](../operating/acl.md#audit-log).",
     "audit.sink": "The audit log's files and their rotation.",

@@ -32,7 +32,7 @@ export interface HistoryArea {
   /**
    * Puts keys back as they were at the moment `to`. `cas` is the `index` of a read of the same key or prefix. Returns
    * false, and writes nothing, if they have changed since that read. Skips keys that another session has locked
-   * since `to`.
+   * since `to`, and keys of a folder whose old values the journal lacks.
    */
   undo(key: string, options: Recursive<RequestOptions> & { to: string | number; cas: Uint64 }): Promise<boolean>;
   /** Undoes the restore at an index. Returns false if a key or a configuration entry has changed after `cas`. */

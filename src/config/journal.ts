@@ -10,6 +10,8 @@ export interface JournalConfig {
   bytesMax: number;
   /** Prefixes of keys that the journal leaves out. */
   exclude: string[];
+  /** The access to a key that its deleted and overwritten values need. */
+  oldValues: "read" | "write";
 }
 
 /** Reads the block, and adds any errors to the reader. A development agent's journal is in memory, so it is smaller. */
@@ -26,5 +28,8 @@ export function journalConfig(reader: SettingReader, isDev: boolean): JournalCon
   for (const prefix of exclude)
     if (prefix.startsWith("/") || prefix.endsWith("*"))
       reader.errors.push(`journal.exclude: use a plain prefix of keys, such as "locks/", not ${quote(prefix)}`);
-  return { keepMs, bytesMax, exclude };
+  const access = reader.string("journal.old_values");
+  if (access !== "read" && access !== "write")
+    reader.errors.push(`journal.old_values: use "read" or "write", not ${quote(access)}`);
+  return { keepMs, bytesMax, exclude, oldValues: access === "read" ? "read" : "write" };
 }

@@ -303,7 +303,7 @@ add(acl, "acl.tokens.", "string", {
   initial_management: {},
   ...names("default agent agent_recovery replication config_file_service_registration dns", { reload }),
 });
-add("supported", "journal.", "string", { keep: { default: "90d" }, max_size: {} });
+add("supported", "journal.", "string", { keep: { default: "90d" }, max_size: {}, old_values: { default: "read" } });
 add("supported", "journal.", "strings", { exclude: {} });
 add("supported", "audit.", "bool", { enabled: {} });
 add("supported", "audit.", "any-maps", { sink: {} });

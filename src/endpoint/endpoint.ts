@@ -58,6 +58,8 @@ export interface QueryEndpoint<A, R> extends Guarded<A, R, StateStore> {
     after?(args: A): number;
     /** @param rights only for deciding where a page ends. `visible` still filters the result. */
     run(journal: JournalView, args: A, state: StateStore, rights: Rights): Promise<R>;
+    /** The result without the deleted and overwritten values of keys that the asker may not write. */
+    withoutOldValues(value: R, rights: Rights, state: StateStore): R;
   };
 }
 

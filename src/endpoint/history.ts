@@ -9,7 +9,7 @@ import type { HistorySubject, JournalKind, JournalRow } from "../types/journal.t
 import type { Uint64 } from "../types/records.ts";
 import { bytes, flag, integer, list, nullable, record, text, uint64 } from "../util/shape-check.ts";
 import { type CommandEndpoint, onlySearches, type QueryEndpoint } from "./endpoint.ts";
-import { kindOf, RowCollector, rowOf, visibleRow } from "./journal-rows.ts";
+import { kindOf, RowCollector, rowOf, visibleRow, withoutOldValues } from "./journal-rows.ts";
 import { copyProblem } from "./kv.ts";
 import { keyRange } from "./past.ts";
 import { redactEach, withFields } from "./visible.ts";
@@ -134,6 +134,7 @@ export const historyRead: QueryEndpoint<HistoryArgs, HistoryPage> = {
   isFiltered: (shown, whole) => shown.rows.length < whole.rows.length,
   ...onlySearches,
   search: {
+    withoutOldValues,
     async run(journal, args, state, rights) {
       checkForm(historyForm(args));
       const { start } = journal;

@@ -6,7 +6,8 @@ import type { JournalEntry } from "../state/journal.ts";
 import type { StateStore } from "../state/store.ts";
 import type { JournalAuthor, JournalKind, JournalRow } from "../types/journal.ts";
 import type { ConfigEntry, HealthCheck, KVEntry, Node, NodeService, Session } from "../types/records.ts";
-import { encodeBase64 } from "../util/base64.ts";
+import { decodeBase64, encodeBase64 } from "../util/base64.ts";
+import { equal } from "../util/bytes.ts";
 import { entryNeeds } from "./config-entry/needs.ts";
 import { seesCheck, seesKey, seesNode, seesService, withFields } from "./visible.ts";
 
@@ -37,7 +38,7 @@ export const timeOf = (ms: number): string => new Date(ms).toISOString();
 
 /** Returns null for an entry that is not shown. Values above `valueBytesMax` are withheld. */
 export function rowOf(
-  { index, atMs, by, table, before, after }: JournalEntry,
+  { index, atMs, by, table, before, after, isThinned }: JournalEntry,
   valueBytesMax: number,
 ): JournalRow | null {
   const [Kind, names = [], omitted] = SHOWN.get(table) ?? [];
@@ -57,6 +58,7 @@ export function rowOf(
     Key: names.map((name) => ((after ?? before) as Record<string, string>)[name]).join("/"),
     Before: (before && shown(before)) as JournalRow["Before"],
     After: (after && shown(after)) as JournalRow["After"],
+    ...(isThinned && { Thinned: true }),
   };
 }
 
@@ -150,6 +152,31 @@ export function visibleRow<R extends JournalRow>(
     After,
     ...(row.By !== undefined && { By: visibleAuthor(row.By, rights, state) }),
   }) as R;
+}
+
+/** True if the asker must not have this value under `journal.old_values = "write"`. */
+export function isGuarded(key: string, value: Uint8Array, rights: Rights, present: StateStore): boolean {
+  if (rights.allows("key", key, "write")) return false;
+  const entry = present.kvGet(key).value;
+  return entry === null || !equal(entry.Value, value);
+}
+
+/** A page without the values that `isGuarded` names. */
+export function withoutOldValues<P extends { readonly rows: readonly JournalRow[] }>(
+  page: P,
+  rights: Rights,
+  present: StateStore,
+): P {
+  const shown = (key: string, side: JournalRow["After"]): JournalRow["After"] => {
+    if (side === null || !("Value" in side)) return side;
+    const value = decodeBase64((side["Value"] as string | null) ?? "");
+    if (!isGuarded(key, value, rights, present)) return side;
+    return { ...without(side, ["Value"]), Size: value.length, Withheld: "permission" };
+  };
+  const rows = page.rows.map((row) =>
+    row.Kind === "kv" ? { ...row, Before: shown(row.Key, row.Before), After: shown(row.Key, row.After) } : row,
+  );
+  return { ...page, rows };
 }
 
 function visibleAuthor(by: JournalAuthor, rights: Rights, state: StateStore): JournalAuthor {

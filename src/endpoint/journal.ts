@@ -5,7 +5,7 @@ import type { StateStore } from "../state/store.ts";
 import { OperationalError } from "../types/error.ts";
 import type { FailingCheck, JournalRow } from "../types/journal.ts";
 import { anyToken, keyOf, onlySearches, type QueryEndpoint } from "./endpoint.ts";
-import { kindOf, RowCollector, rowOf, timeOf, visibleRow } from "./journal-rows.ts";
+import { kindOf, RowCollector, rowOf, timeOf, visibleRow, withoutOldValues } from "./journal-rows.ts";
 import { keep, redactEach, seesCheck, withFields } from "./visible.ts";
 
 const VALUE_BYTES_MAX = 4096;
@@ -44,6 +44,7 @@ export const journalPage: QueryEndpoint<{ after: number; until: number }, Journa
       throw new OperationalError("invalid-request", "a page of the journal needs two indexes");
     },
     run: readPage,
+    withoutOldValues,
   },
 };
 
@@ -61,8 +62,13 @@ async function readPage(
     after: args.after,
     until,
     wants: ({ table, index }) => kindOf(table) !== undefined && table !== "forget" && !page.isCutShort(index),
+    // A stream must not skip rows, so it does not reach into a file that has dropped some.
+    thinned(_span, end) {
+      if (end.index > start.index) from = start = { index: end.index, atMs: end.atMs };
+    },
     take(entry, bytes) {
       const { table, index, atMs } = entry;
+      if (index <= start.index) return false;
       // A stream follows one store, so it does not reach past a restore.
       if (table === "restore") start = { index, atMs };
       if (table === "restore" || (page.bytes >= PAGE_BYTES && page.startsWrite(index))) {

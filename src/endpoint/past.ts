@@ -4,6 +4,7 @@ import { inRange } from "../state/journal.ts";
 import type { PastScope } from "../state/past-store.ts";
 import { OperationalError } from "../types/error.ts";
 import { journalSince } from "./journal.ts";
+import { keptKeys } from "./kept-keys.ts";
 import { kvGet, kvKeys, type KvKeysArgs, kvList } from "./kv.ts";
 import { operatorUsage } from "./operator.ts";
 import { checkTxnLength } from "./txn-needs.ts";
@@ -32,6 +33,7 @@ export function pastReadOf(
   });
   if (name === kvGet.name) return ofKeys(args, false, true);
   if (name === kvList.name) return ofKeys(args, true, true);
+  if (name === keptKeys.name) return { ...ofKeys(args, true, false), allowsGaps: true };
   if (name === kvKeys.name) return ofKeys((args as KvKeysArgs | null)?.prefix, true, false);
   if ([operatorUsage.name, uiKeyCounts.name, uiLocks.name].includes(name))
     return { ...ofKeys("", true, false), tables: true };

@@ -15,6 +15,7 @@ import * as federation from "./federation.ts";
 import * as gateways from "./gateways.ts";
 import * as health from "./health.ts";
 import * as history from "./history.ts";
+import * as keptKeys from "./kept-keys.ts";
 import * as intention from "./intention.ts";
 import * as intentionWrite from "./intention-write.ts";
 import * as journal from "./journal.ts";
@@ -58,6 +59,7 @@ const areas: readonly object[] = [
   gateways,
   health,
   history,
+  keptKeys,
   intention,
   intentionWrite,
   journal,

@@ -2,13 +2,15 @@
 import { restoreUndo } from "../agent/actions/history.ts";
 import { hasNewHolder, historyForget, historyRead, historyUndo, type KeyWrite } from "../endpoint/history.ts";
 import { timeOf } from "../endpoint/journal-rows.ts";
+import { type KeptKeys, keptKeys, skipTest } from "../endpoint/kept-keys.ts";
 import { kvGet, kvList } from "../endpoint/kv.ts";
 import type { QueryOptions } from "../rpc/answer.ts";
 import { READ_NOW } from "../rpc/request.ts";
 import type { KeyRange } from "../state/command.ts";
 import { OperationalError } from "../types/error.ts";
-import type { History, HistorySubject } from "../types/journal.ts";
+import type { History, HistorySubject, UndoPreview } from "../types/journal.ts";
 import type { KVEntry } from "../types/records.ts";
+import { encodeBase64 } from "../util/base64.ts";
 import { equal } from "../util/bytes.ts";
 import type { Context } from "./context.ts";
 import { explainOldServer } from "./errors.ts";
@@ -51,6 +53,14 @@ export const historyRoutes: readonly RouteRow[] = [
     params: ["recurse"],
     summary: "Forgets the old values of a key or a folder",
     handle: explained(forget),
+  },
+  {
+    method: "GET",
+    path: "/v1/history/undo/kv/*",
+    tail: "key",
+    params: ["to"],
+    summary: "Lists what an undo of a folder would bring back, and the keys that it must skip",
+    handle: explained(previewUndo),
   },
   {
     method: "PUT",
@@ -106,17 +116,53 @@ async function forget(c: Context): Promise<Reply> {
   return TRUE;
 }
 
-async function undoKeys(c: Context): Promise<Reply> {
-  const range = rangeOf(c);
+/** How to read the range at the moment of an undo. */
+function undoRead(c: Context, range: KeyRange): QueryOptions {
   refuseBlocked(blockedPaths(c), `/v1/kv/${range.key}`, range.recurse);
   const at = c.query.get("to");
   if (!at) throw new OperationalError("invalid-request", "Set ?to= to the moment to go back to");
+  return { ...READ_NOW, at };
+}
+
+async function previewUndo(c: Context): Promise<Reply> {
+  const { index, shared } = await c.ask(keptKeys, c.tail, undoRead(c, { key: c.tail, recurse: true }));
+  const { entries, skipped } = shared.read.value;
+  return c.reply({
+    Index: index,
+    Entries: entries.map((entry) => ({ ...entry, Value: entry.Value.length === 0 ? null : encodeBase64(entry.Value) })),
+    Skipped: skipped.map(({ key, recurse }) => ({ Key: key, Recurse: recurse })),
+  } satisfies UndoPreview);
+}
+
+/** The range as it was. A folder may lack the keys in `skipped`. */
+async function pastEntries(
+  c: Context,
+  range: KeyRange,
+  options: QueryOptions,
+): Promise<{ entries: Map<string, KVEntry>; skipped: KeptKeys["skipped"] }> {
+  try {
+    return { entries: (await entriesOf(c, range, options)).entries, skipped: [] };
+  } catch (error) {
+    if (!range.recurse || (error as OperationalError).status !== 410) throw error;
+    // Servers of version 0.2.0 lack this query, so it comes second.
+    const { shared } = await Promise.resolve(c.ask(keptKeys, range.key, options)).catch((other: unknown) => {
+      throw (other as OperationalError).code === "unsupported" ? error : other;
+    });
+    const { entries, skipped } = shared.read.value;
+    return { entries: new Map(entries.map((entry) => [entry.Key, entry])), skipped };
+  }
+}
+
+async function undoKeys(c: Context): Promise<Reply> {
+  const range = rangeOf(c);
+  const past = undoRead(c, range);
   const cas = indexIn(c, "cas", "the X-Consul-Index of a read of the same key or folder");
-  const then = await entriesOf(c, range, { ...READ_NOW, at });
+  const then = await pastEntries(c, range, past);
   const now = await entriesOf(c, range, READ_NOW);
   if (now.index !== cas) return c.reply(false);
+  const isSkipped = skipTest(then.skipped);
   for (const [key, { Session }] of now.entries)
-    if (hasNewHolder(Session, then.entries.get(key)?.Session))
+    if (isSkipped(key) || hasNewHolder(Session, then.entries.get(key)?.Session))
       for (const { entries } of [now, then]) entries.delete(key);
   const writes: KeyWrite[] = [];
   for (const key of now.entries.keys()) if (!then.entries.has(key)) writes.push({ key, value: null, flags: 0 });
@@ -130,7 +176,8 @@ async function undoKeys(c: Context): Promise<Reply> {
       "payload-too-large",
       `This undo would write ${writes.length} keys and ${bytes} bytes, but the limits are ${UNDO_KEYS_MAX} and ${UNDO_BYTES_MAX}: undo one subfolder at a time`,
     );
-  return c.reply(await c.command(historyUndo, { ...range, cas, writes }));
+  const headers = then.skipped.length === 0 ? [] : ["X-Proconsul-Skipped", String(then.skipped.length)];
+  return c.reply(await c.command(historyUndo, { ...range, cas, writes }), 200, headers);
 }
 
 async function entriesOf(

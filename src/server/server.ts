@@ -280,6 +280,7 @@ export class Server implements Authority, BlockingHost {
         install: (point) => this.#install(point),
         snapshotRefused: (index) => transport.refused(index),
         ...reports,
+        spaceWanted: () => this.journal.giveWay(),
         failed: (error) => this.#fail(error),
       },
       { id, seed: seedOf(platform.random(4)), loaded, snapshot, timings, limits: { trailingEntries } },
@@ -474,7 +475,7 @@ export class Server implements Authority, BlockingHost {
       state: () => this.state,
       isStored: this.#store.isStored,
       isRestoring: () => this.#store.isRestoring,
-      flushJournal: () => this.journal.flush(),
+      journal: this.journal,
       taken: (point) => this.#transport.snapshotTaken(point),
     });
   }

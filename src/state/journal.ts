@@ -27,6 +27,14 @@ export interface JournalHead extends JournalPoint, Pick<KeptChange, "table" | "k
 /** One row of the journal. */
 export interface JournalEntry extends JournalHead, KeptChange {
   readonly by: Author | undefined;
+  /** Changes to this record just before or after this one were dropped. */
+  readonly isThinned?: true;
+}
+
+/** A record that changed so often that its rows between two indexes were dropped. The rows at both ends remain. */
+export interface Thinned extends Pick<KeptChange, "table" | "key"> {
+  readonly first: number;
+  readonly last: number;
 }
 
 /** A walk over the rows with an index above `after` and up to `until`, newest first. */
@@ -38,6 +46,8 @@ export interface JournalScan {
   take(entry: JournalEntry, bytes: number): boolean;
   /** Keys under this prefix changed after `after`, but have no rows. */
   skipped?(prefix: string): void;
+  /** Rows after `after` may have been dropped. It is called before the rows of the file that ends at `end`. */
+  thinned?(span: Thinned, end: JournalPoint): void;
 }
 
 /** The journal as it was at one index. */

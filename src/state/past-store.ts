@@ -17,6 +17,8 @@ export interface PastScope {
   readonly keys: readonly KeyRange[];
   /** It also needs the tables other than `kv`. */
   readonly tables: boolean;
+  /** Keys whose past is not known are listed in `unknown`, instead of failing the read. */
+  readonly allowsGaps?: boolean;
 }
 
 /** What a store of the past is built from. `present` and `journal` must be at the same index. */
@@ -35,6 +37,10 @@ type OldRecords = Map<string, Map<string, { record: object | null; bytes: number
 export class PastStore extends StateStore {
   /** The keys that existed, but whose values are forgotten. */
   readonly forgotten: string[] = [];
+  /** The keys that existed, and have been written or deleted since. */
+  readonly changed: string[] = [];
+  /** With `allowsGaps`: keys for which this store may be wrong. */
+  readonly unknown: KeyRange[] = [];
 
   /** @throws OperationalError with status 410 if the journal cannot tell what the scope held. */
   static async build(source: PastSource, index: number, scope: PastScope): Promise<PastStore> {
@@ -49,7 +55,7 @@ export class PastStore extends StateStore {
     const past = new PastStore();
     past.appliedIndex = index;
     past.tables.level = present.level;
-    const old = await oldRecords(source, index, scope);
+    const old = await oldRecords(source, index, scope, past.unknown);
     let count = 0;
     for (const [name, rows] of parts)
       for (const [key, record] of rows) {
@@ -59,6 +65,7 @@ export class PastStore extends StateStore {
     for (const [name, rows] of old)
       for (const [key, { record }] of rows) {
         if (record !== null) past.#add(name, key, record);
+        if (record !== null && name === "kv") past.changed.push(key);
         if (++count % SLICE_RECORDS === 0) await source.pause();
       }
     for (const name of names) past.tables.open(TABLE_BY_NAME.get(name)!).loaded?.();
@@ -88,18 +95,26 @@ const noTable = (name: string): OperationalError =>
   new OperationalError("invalid-request", `This read cannot take ?at=, because it needs the table "${name}"`);
 
 /** Takes back the changes after `index`, newest first, so that the oldest `before` of each record remains. */
-async function oldRecords({ journal, bytesMax }: PastSource, index: number, scope: PastScope): Promise<OldRecords> {
+async function oldRecords(
+  { journal, bytesMax }: PastSource,
+  index: number,
+  scope: PastScope,
+  unknown: KeyRange[],
+): Promise<OldRecords> {
   const old: OldRecords = new Map();
   let changes = 0;
   let total = 0;
+  const isNeeded = (table: string, key: string): boolean =>
+    table === "kv"
+      ? scope.keys.some((range) => inRange(range, key))
+      : scope.tables && PAST_TABLES.includes(table as TableName);
   await journal.scan({
     after: index,
     until: journal.index,
     wants({ table, key, index: rowIndex }) {
-      if (table === "kv") return scope.keys.some((range) => inRange(range, key));
       // The index just below a write always means the state before it, even if that index was skipped.
       if (table === "jump") return Number(key) < index && index < rowIndex - 1;
-      return scope.tables && PAST_TABLES.includes(table as TableName);
+      return isNeeded(table, key);
     },
     take({ table, key, before, index: rowIndex }, size) {
       if (table === "jump")
@@ -116,9 +131,20 @@ async function oldRecords({ journal, bytesMax }: PastSource, index: number, scop
     },
     skipped(prefix) {
       if (!scope.keys.some((range) => range.key.startsWith(prefix) || inRange(range, prefix))) return;
+      if (scope.allowsGaps === true && !scope.keys.some((range) => range.key.startsWith(prefix)))
+        return void unknown.push({ key: prefix, recurse: true });
       throw notKept(
         `Some of these keys have changed since index ${index}, and the journal has left that out. ` +
           "They are in journal.exclude, or one write was too large. Ask for other keys, or for a later moment.",
+      );
+    },
+    thinned({ table, key, first, last }) {
+      // Before that span, its first row still says what the record was.
+      if (index < first || !isNeeded(table, key)) return;
+      if (scope.allowsGaps === true) return void unknown.push({ key, recurse: false });
+      throw notKept(
+        `One of these ${table === "kv" ? "keys" : "records"} changed so often that the journal dropped its changes between the indexes ` +
+          `${first} and ${last}. The server's log names it. Ask for less, or for another moment. ${ARCHIVE_HINT}`,
       );
     },
   });

@@ -1,5 +1,5 @@
 // The journal of changes as the API shows it. See docs/history.md.
-import type { HealthCheck } from "./records.ts";
+import type { HealthCheck, KVEntry } from "./records.ts";
 
 /** The kinds of record that the journal covers, and two events. */
 export type JournalKind =
@@ -43,6 +43,8 @@ export interface JournalRow {
   After: Record<string, unknown> | null;
   /** The write changed more records than a reply shows per write. */
   Incomplete?: true;
+  /** The record changed so often that the journal dropped its changes just before or after this one. */
+  Thinned?: true;
 }
 
 /** A check that does not pass. */
@@ -62,4 +64,14 @@ export interface History {
   Begins: { Index: number; Time: string };
   /** The `until` of the next page, or null if this is the last. */
   Next: number | null;
+}
+
+/** What an undo of a folder would bring back. */
+export interface UndoPreview {
+  /** The index of the moment. */
+  Index: number;
+  /** The keys as they were, with values in base64. */
+  Entries: (Omit<KVEntry, "Value"> & { Value: string | null })[];
+  /** The keys and prefixes whose old values the journal lacks. The undo leaves them as they are. */
+  Skipped: { Key: string; Recurse: boolean }[];
 }

@@ -238,7 +238,7 @@ test("undo puts back a key, a large folder and an entry, unless they changed aft
     assert.doesNotMatch(await cli(agent, `undo -yes -at=${at} kv f/`), /hunter2/);
     assert.deepEqual([await cli(agent, "kv export f/"), indexOf(agent)], [exported, at + 3]);
     assert.match(await cli(agent, "history forget -yes kv f/password"), /^0 Forgotten/);
-    assert.match(await cli(agent, `undo -yes -at=${at} kv f/`), /^1 .*"f\/password".*forgotten/);
+    assert.match(await cli(agent, `undo -yes -at=${at} kv f/`), /^1 Skipping f\/password: .*\nNothing was written/);
 
     const entry = (Protocol: string) =>
       manage(agent, "PUT", "config", { Kind: "service-defaults", Name: "web", Protocol });
@@ -309,4 +309,67 @@ test("block_endpoints also covers the history and the undo of its keys", () =>
       await assert.rejects(history.undo("a/", { recurse: true, to: 1, cas: indexOf(agent) }), { status: 403 });
     },
     { settings: { http_config: { block_endpoints: ["/v1/kv/a/x", "/v1/history/undo/restore"] } } },
+  ));
+
+test('with old_values = "write", no way to an old value is open to a token that may only read', () =>
+  withServer(
+    async (agent) => {
+      for (const key of ["same", "deleted", "replaced"])
+        await put(agent, `app/${key}`, key === "same" ? "open" : "hunter2");
+      const at = indexOf(agent);
+      await manage(agent, "DELETE", "kv/app/deleted");
+      await put(agent, "app/replaced", "new");
+      const ways = async (token: string) => {
+        const txn = (Verb: string, Key: string) =>
+          agent.fetch("PUT", `/v1/txn?at=${at}`, [{ KV: { Verb, Key } }], as(token));
+        const paths = ["kv/app/deleted?", "kv/app/replaced?", "kv/app/?recurse&"].map((path) => `${path}at=${at}`);
+        paths.push(`history/undo/kv/app/?to=${at}`, "history", "history/kv/app/deleted", "history/kv/app/?recurse");
+        const replies = await Promise.all([
+          ...paths.map((path) => get(agent, path, token)),
+          txn("get", "app/deleted"),
+          txn("get-tree", "app/"),
+        ]);
+        const streamed = { status: 200, text: JSON.stringify(await clientOf(agent, token).changes.recent()) };
+        return [...replies, streamed].map(({ status, text }) => (text.includes(btoa("hunter2")) ? "shown" : status));
+      };
+      const reader = await newToken(agent, readKeys("app/"));
+      assert.deepEqual(await ways(reader.secret), [403, 403, 403, 403, 200, 200, 200, 403, 403, 200]);
+      assert.equal((await get(agent, `kv/app/same?raw&at=${at}`, reader.secret)).text, "open");
+      assert.equal((await get(agent, `kv/app/?keys&at=${at}`, reader.secret)).json().length, 3);
+      const [row] = (await get(agent, "history/kv/app/replaced", reader.secret)).json().Rows;
+      assert.deepEqual([row.Before.Withheld, row.After.Value], ["permission", btoa("new")]);
+      await reader.setRules('key_prefix "app/" { policy = "write" }');
+      assert.deepEqual(await ways(reader.secret), Array(10).fill("shown"));
+      assert.throws(() => testConfig({ settings: { journal: { old_values: "list" } } }), /use "read" or "write"/);
+    },
+    { settings: { journal: { old_values: "write" } } },
+  ));
+
+test("an undo of a folder skips forgotten and excluded keys, and says so", () =>
+  withServer(
+    async (agent) => {
+      const keys = ["app/a", "app/gone", "app/key", "app/beat/1"];
+      for (const key of keys) await put(agent, key, "old");
+      const at = indexOf(agent);
+      for (const key of [...keys, "app/later"]) await put(agent, key, "new");
+      for (const path of ["kv/app/gone", "history/kv/app/gone", "history/kv/app/key"])
+        await manage(agent, "DELETE", path);
+      const said = await cli(agent, `undo -yes -at=${at} kv app/`);
+      assert.match(said, /^0 [^]*app\/a: changed[^]*app\/later: deleted\n[^:]*\nWritten/);
+      assert.deepEqual(said.match(/(?<=Skipping ).*(?=:)/g)?.sort(), [
+        "app/gone",
+        "app/key",
+        "the keys under app/beat/",
+      ]);
+      assert.deepEqual(
+        (await get(agent, "kv/app/?recurse"))
+          .json()
+          .map(({ Key, Value }: Record<string, string>) => `${Key}=${atob(Value!)}`),
+        ["app/a=old", "app/beat/1=new", "app/key=new"],
+      );
+      assert.match(await cli(agent, `undo -yes -at=${at} kv app/`), /^1 [^]*Nothing was written/);
+      for (const name of ["app/key", "app/beat/"])
+        assert.match(await cli(agent, `undo -yes -at=${at} kv ${name}`), /^1 .*journal/);
+    },
+    { settings: { journal: { exclude: ["app/beat/"] } } },
   ));

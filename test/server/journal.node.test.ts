@@ -1,43 +1,15 @@
 // The journal on disk and on table storage: taking changes back, restarts, restores, bounds, failures and transfers.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { createTables } from "../../runtimes/cloudflare/storage/schema.ts";
-import { SqlTables } from "../../runtimes/cloudflare/storage/tables.ts";
-import { MemoryBlobs, MemoryLogStore } from "../../src/host/memory-store.ts";
 import { keptRecord, PAST_TABLES } from "../../src/state/journal-records.ts";
 import { PastStore } from "../../src/state/past-store.ts";
 import type { StateStore } from "../../src/state/store.ts";
-import type { History } from "../../src/types/journal.ts";
 import { type Api, manage } from "../agent/acl/fixture.ts";
-import { FakeStorage } from "../runtimes/cloudflare/fake-storage.ts";
 import { canonical, random } from "../state/fixtures.ts";
 import { Generator } from "../state/generator.ts";
-import { startTestAgent, type TestAgentOptions, testConfig } from "../support/agent.ts";
+import { startTestAgent } from "../support/agent.ts";
 import { Cluster, type Node } from "./cluster.ts";
-
-const raft = { ...testConfig({}).raft, snapshotThreshold: 4, trailingLogs: 2 };
-const disk = () => ({ log: new MemoryLogStore(), blobs: new MemoryBlobs(), config: { raft } });
-const history = async (api: Api, rest = ""): Promise<History> => (await manage(api, "GET", `history${rest}`)).json();
-
-function onTables(): TestAgentOptions {
-  const storage = new FakeStorage();
-  createTables(storage.sql);
-  return { ...disk(), platform: { tables: new SqlTables(storage) } };
-}
-
-async function put(api: Api, key: string, value: string): Promise<number> {
-  await manage(api, "PUT", `kv/${key}`, value);
-  return Number((await manage(api, "GET", `kv/${key}?raw`)).header("x-consul-index"));
-}
-
-async function valueAt(api: Api, key: string, at: number): Promise<string | number> {
-  const { status, text } = await api.fetch("GET", `/v1/kv/${key}?raw&at=${at}`);
-  return status === 200 ? text : status;
-}
-
-async function stored(blobs: MemoryBlobs, prefix = "journal/"): Promise<Buffer> {
-  return Buffer.concat(await Promise.all((await blobs.list(prefix)).map(async (name) => (await blobs.read(name))!)));
-}
+import { disk, history, onTables, put, stored, valueAt } from "./journal-fixture.ts";
 
 /** Everything that has a past. A passing check counts without its output. */
 function contents(store: StateStore): string {
@@ -107,15 +79,18 @@ test("max_size and keep drop the oldest files", async () => {
   const options = disk();
   const agent = await startTestAgent({ ...options, settings: { journal: { keep: "1m", max_size: "1MB" } } });
   const indexes: number[] = [];
-  for (let count = 10; count < 30; count++) indexes.push(await put(agent, "a", `${count}`.repeat(25_000)));
+  for (let count = 10; count < 30; count++) indexes.push(await put(agent, `a${count}`, `${count}`.repeat(45_000)));
   await agent.settle();
   assert.ok((await stored(options.blobs)).length <= 1024 * 1024);
-  assert.match((await agent.fetch("GET", `/v1/kv/a?at=${indexes[0]}`)).text, /^The journal begins at index \d+, 2030/);
+  assert.match(
+    (await agent.fetch("GET", `/v1/kv/a10?at=${indexes[0]}`)).text,
+    /^The journal begins at index \d+, 2030/,
+  );
   assert.equal((await agent.fetch("GET", `/v1/history?until=${indexes[0]}`)).status, 410);
   await agent.advance(55_000);
-  assert.equal(await valueAt(agent, "a", indexes[15]!), "25".repeat(25_000));
+  assert.equal(await valueAt(agent, "a25", indexes[15]!), "25".repeat(45_000));
   await agent.advance(20_000);
-  assert.deepEqual([(await history(agent)).Rows, await valueAt(agent, "a", indexes[18]!)], [[], 410]);
+  assert.deepEqual([(await history(agent)).Rows, await valueAt(agent, "a28", indexes[18]!)], [[], 410]);
   await agent.stop();
 });
 

@@ -43,3 +43,23 @@ test("Worker: the journal follows writes across a sleep, and keeps the earlier o
   await worker.evict();
   await assert.rejects(kv.get("large", { at }), { status: 410 });
 });
+
+test("Worker: a hot key does not push out the history of other keys", async (t) => {
+  const worker = await LocalWorker.start({
+    code: await bundle(HARNESS),
+    bindings: { CONFIG: 'journal { max_size = "4MB" }' },
+  });
+  t.after(() => worker.stop());
+  const indexOf = async (key: string) =>
+    (await worker.json<{ ModifyIndex: number }[]>(`/v1/kv/${key}`))[0]!.ModifyIndex;
+  await worker.put("/v1/kv/cold", "old");
+  const cold = await indexOf("cold");
+  await worker.put("/v1/kv/cold", "new");
+  for (let count = 100; count < 250; count++) {
+    await worker.put("/v1/kv/hot", `${count}`.repeat(10_000));
+    if (count % 40 === 0) await worker.evict();
+  }
+  assert.equal(await worker.text(`/v1/kv/cold?raw&at=${cold}`), "old");
+  assert.equal((await worker.fetch(`/v1/kv/hot?at=${cold + 20}`)).status, 410);
+  assert.equal(await worker.text(`/v1/kv/hot?raw&at=${(await indexOf("hot")) - 1}`), "248".repeat(10_000));
+});

@@ -11,6 +11,8 @@ type Storage = Pick<ObjectStorage, "sql" | "transactionSync">;
 
 /** The chunk size for streaming reads. */
 const PIECE_BYTES = 64 * 1024;
+/** https://developers.cloudflare.com/durable-objects/platform/limits/ */
+const DATABASE_BYTES_MAX = 10_000_000_000;
 const SET =
   "INSERT INTO blob (name, data, parts) VALUES (?, ?, ?) " +
   "ON CONFLICT (name) DO UPDATE SET data = excluded.data, parts = excluded.parts";
@@ -46,6 +48,10 @@ export class SqlBlobs implements Blobs {
       return;
     }
     this.#storage.transactionSync(() => setBlob(this.#sql, name, bytes, null));
+  }
+
+  async freeBytes(): Promise<number> {
+    return Math.max(0, DATABASE_BYTES_MAX - this.#sql.databaseSize);
   }
 
   async list(prefix: string): Promise<string[]> {

@@ -3,6 +3,7 @@
 //
 // `/` in a name becomes `%2F`, so `a` and `a/b` can coexist and only one directory needs syncing. Names are
 // case-insensitive if the file system is.
+import { statfs } from "node:fs/promises";
 import type { BlobWriter, Blobs } from "../../../src/platform.ts";
 import { assertBlobName } from "../../../src/host/memory-store.ts";
 import { assert } from "../../../src/util/assert.ts";
@@ -131,6 +132,13 @@ class FileBlobs implements Blobs {
       await this.#change(name, () => this.#publish(temporary, path));
     };
     return new FileBlobWriter(file, path, publish, discard);
+  }
+
+  async freeBytes(): Promise<number | null> {
+    if (this.#fs !== nodeFileSystem) return null;
+    const { bsize, blocks, bavail } = await statfs(this.#dir);
+    // Some file systems have no fixed size, and report zeros.
+    return blocks > 0 ? bsize * bavail : null;
   }
 
   #path(name: string): string {

@@ -31,6 +31,8 @@ export interface ConsensusHost {
   snapshotRefused(index: number): void;
   /** The disk became full, or has space again (null). The server keeps running. */
   spaceChanged(error: OperationalError | null): void;
+  /** The log was refused a write for lack of space. It is called for each refusal. */
+  spaceWanted?(): void;
   /** A peer has lost its data, which needs an operator. */
   peerLostData(id: string): void;
   /** The server must stop: an invariant is broken, or the disk is in an unknown state. */

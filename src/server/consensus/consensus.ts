@@ -444,6 +444,7 @@ export class Consensus {
   #writeFailed(error: unknown, refused: (() => void) | undefined): void {
     if (refused !== undefined && error instanceof OperationalError && error.code === "disk-full") {
       this.#spaceChanged(error);
+      this.#host.spaceWanted?.();
       refused();
     } else this.#stopped(error);
   }

@@ -4,6 +4,7 @@ import { Decoder, Encoder } from "../../codec/value.ts";
 import type { Author } from "../../state/command.ts";
 import type { JournalEntry, JournalHead, KeptChange } from "../../state/journal.ts";
 import type { KVEntry } from "../../types/records.ts";
+import { concat } from "../../util/bytes.ts";
 
 /** Encoded rows, oldest first. */
 export type Block = readonly [heads: Uint8Array, bodies: Uint8Array];
@@ -27,7 +28,6 @@ export class BlockWriter {
   }
 
   add(index: number, atMs: number, by: Author | undefined, { table, key, before, after }: KeptChange): void {
-    const heads = this.#heads;
     const bodies = this.#bodies;
     const offset = bodies.length;
     bodies.write(by);
@@ -38,11 +38,7 @@ export class BlockWriter {
       bodies.write(before);
       bodies.write(after);
     }
-    heads.write(index);
-    heads.write(atMs);
-    heads.write(table);
-    heads.write(key);
-    heads.write(bodies.length - offset);
+    writeHead(this.#heads, index, atMs, table, key, bodies.length - offset);
   }
 
   /** Returns the rows, and starts a new block. */
@@ -52,6 +48,21 @@ export class BlockWriter {
     this.#bodies.reset();
     return block;
   }
+}
+
+function writeHead(heads: Encoder, index: number, atMs: number, table: string, key: string, bytes: number): void {
+  heads.write(index);
+  heads.write(atMs);
+  heads.write(table);
+  heads.write(key);
+  heads.write(bytes);
+}
+
+/** A block with some of another block's rows, which are not decoded. */
+export function copyRows(rows: readonly PlacedHead[], bodies: Uint8Array): Block {
+  const heads = new Encoder();
+  for (const { index, atMs, table, key, bytes } of rows) writeHead(heads, index, atMs, table, key, bytes);
+  return [heads.copy(), concat(rows.map(({ offset, bytes }) => bodies.subarray(offset, offset + bytes)))];
 }
 
 function writeKey(bodies: Encoder, entry: KVEntry | null): void {

@@ -1,7 +1,10 @@
 // The journal's finished segments: writes them to files, finds them again, and deletes the oldest. Changes to the files
 // run one at a time. A failure is logged, and never reaches the server.
 import { notKept } from "../../state/journal.ts";
+import { OperationalError } from "../../types/error.ts";
+import { JournalClock } from "./clock.ts";
 import { heldBytesMax, type JournalHost } from "./host.ts";
+import { JournalRoom } from "./room.ts";
 import {
   type Boundary,
   decodeSegment,
@@ -20,11 +23,27 @@ const FILE_BYTES_MIN = 4096;
 
 const keyOf = ({ index, hash }: Boundary): string => `${index} ${hash}`;
 const isUnsaved = ({ source }: Segment): boolean => typeof source !== "string";
+const isDiskFull = (error: unknown): boolean => error instanceof OperationalError && error.code === "disk-full";
+
+function ignoreDiskFull(error: unknown): void {
+  if (!isDiskFull(error)) throw error;
+}
+
+/** What a segment takes of the disk. That is not known until it is compressed. */
+export const bytesOf = (segment: Segment): number => (isUnsaved(segment) ? 0 : Math.max(FILE_BYTES_MIN, segment.bytes));
+
+interface FileEvents {
+  /** A segment is lost, which leaves a gap. */
+  lost(): void;
+  diskFull(): void;
+}
 
 /** The segments of one server. */
 export class JournalFiles {
+  readonly clock: JournalClock;
+  readonly room: JournalRoom;
   readonly #host: JournalHost;
-  readonly #lost: () => void;
+  readonly #events: FileEvents;
   /** By the boundary at which they end. */
   readonly #segments = new Map<string, Segment>();
   #queue: Promise<unknown> = Promise.resolve();
@@ -32,10 +51,11 @@ export class JournalFiles {
   #isFailing = false;
   isStopped = false;
 
-  /** @param lost called when a segment is lost, which leaves a gap. */
-  constructor(host: JournalHost, lost: () => void) {
+  constructor(host: JournalHost, events: FileEvents) {
     this.#host = host;
-    this.#lost = lost;
+    this.#events = events;
+    this.clock = new JournalClock(host);
+    this.room = new JournalRoom(host);
   }
 
   /** Lists the files, once. @throws OperationalError if that fails. The next call then tries again. */
@@ -97,6 +117,7 @@ export class JournalFiles {
       if (!this.#isFailing)
         this.#host.log("warn", "failed to write the journal; its newest part stays in memory", { error });
       this.#isFailing = true;
+      if (isDiskFull(error)) this.#events.diskFull();
     });
   }
 
@@ -119,6 +140,7 @@ export class JournalFiles {
     if (typeof source !== "string") return await source;
     const content = await this.#open(source);
     if (content !== null) return content;
+    if (segment.replacedBy !== undefined) return await this.read(segment.replacedBy);
     if (this.has(segment)) {
       void this.inTurn(() => this.#host.platform.blobs.delete(source)).catch(() => {});
       this.#lose(segment, "a file of the journal is damaged or missing");
@@ -126,22 +148,48 @@ export class JournalFiles {
     throw notKept(`This server no longer has the journal up to index ${segment.to.index}: try again`);
   }
 
-  /** The newest part of a chain that is within `keep` and `max_size`. */
+  /** The newest part of a chain that is within `keep`, `max_size` and the room on the disk. */
   withinBounds(chain: readonly Segment[]): Segment[] {
-    const { journal, platform } = this.#host;
-    const oldestMs = platform.wall() - journal.keepMs;
-    let room = journal.keepMs === 0 ? -1 : journal.bytesMax;
-    const beyond = chain.findIndex((segment) => {
-      // The size of a segment is not known until it is compressed.
-      room -= isUnsaved(segment) ? 0 : Math.max(FILE_BYTES_MIN, segment.bytes);
-      return room < 0 || segment.to.atMs < oldestMs;
-    });
-    return chain.slice(0, beyond < 0 ? chain.length : beyond);
+    let room = this.#host.journal.keepMs === 0 ? -1 : this.room.bytesMax;
+    return chain.slice(0, this.clock.countKept(chain)).filter((segment) => (room -= bytesOf(segment)) >= 0);
   }
 
-  /** Deletes what is beyond the bounds. @param mayJoin whether to keep the segments behind a gap. */
-  trim(end: () => Boundary, mayJoin: () => boolean): Promise<void> {
+  /** Puts one file in place of neighbouring ones, oldest first. Call it from `inTurn`. */
+  async replace(old: readonly Segment[], content: SegmentContent): Promise<void> {
+    const { compression } = this.#host.platform;
+    const from = { ...old[0]!.from, atMs: Math.min(...old.map((each) => each.from.atMs)) };
+    const source = Promise.resolve(content);
+    const joined: Segment = { from, to: old.at(-1)!.to, bytes: 0, forgets: content.forgets, source };
+    const file = await encodeSegment(content, compression);
+    if (this.isStopped) return;
+    // On a full disk, the old files must go first.
+    await this.write(joined, file).catch(ignoreDiskFull);
+    for (const segment of old) {
+      segment.replacedBy = joined;
+      this.#segments.delete(keyOf(segment.to));
+    }
+    this.#segments.set(keyOf(joined.to), joined);
+    await this.#delete(old.filter((segment) => segment.source !== joined.source));
+    if (isUnsaved(joined)) await this.write(joined, file).catch(ignoreDiskFull);
+  }
+
+  /**
+   * Deletes what is beyond the bounds.
+   * @param mayJoin whether to keep the segments behind a gap.
+   * @param thin makes room in other ways first. No file is added between that and the deletion.
+   */
+  trim(
+    end: () => Boundary,
+    mayJoin: () => boolean,
+    thin: (chain: () => Segment[], bytesMax: number) => Promise<void>,
+  ): Promise<void> {
     return this.inTurn(async () => {
+      if (this.#host.journal.keepMs > 0) {
+        await this.clock.read(this.chain(end()));
+        await this.room.measure([...this.#segments.values()].reduce((sum, each) => sum + bytesOf(each), 0));
+        const young = (chain = this.chain(end())): Segment[] => chain.slice(0, this.clock.countKept(chain));
+        await thin(young, this.room.bytesMax);
+      }
       const chain = this.chain(end());
       const start = chain.at(-1)?.from ?? end();
       const all = [...this.#segments.values()].sort((a, b) => a.to.index - b.to.index);
@@ -149,15 +197,18 @@ export class JournalFiles {
       const kept = new Set(this.withinBounds([...chain, ...waiting]));
       const dropped = all.filter((segment) => !kept.has(segment));
       for (const { to } of dropped) this.#segments.delete(keyOf(to));
-      try {
-        for (const { source } of dropped)
-          if (typeof source === "string") await this.#host.platform.blobs.delete(source);
-      } catch (error) {
-        // List the files again, so that the next attempt finds those that are left.
-        this.#loading = null;
-        throw error;
-      }
+      await this.#delete(dropped);
     });
+  }
+
+  async #delete(segments: readonly Segment[]): Promise<void> {
+    try {
+      for (const { source } of segments) if (typeof source === "string") await this.#host.platform.blobs.delete(source);
+    } catch (error) {
+      // List the files again, so that the next attempt finds those that are left.
+      this.#loading = null;
+      throw error;
+    }
   }
 
   /** Runs a change to the files after all earlier ones. */
@@ -179,6 +230,6 @@ export class JournalFiles {
   #lose({ from, to }: Segment, message: string): void {
     this.#segments.delete(keyOf(to));
     this.#host.log("warn", message, { from: from.index, to: to.index });
-    this.#lost();
+    this.#events.lost();
   }
 }

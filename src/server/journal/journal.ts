@@ -9,19 +9,15 @@ import type { JournalView, KeptChange } from "../../state/journal.ts";
 import { storeDifference } from "../../state/store-difference.ts";
 import type { StateStore } from "../../state/store.ts";
 import { JournalFiles } from "./files.ts";
-import { heldBytesMax, type JournalHost, pause } from "./host.ts";
+import { heldBytesMax, type JournalHost, pause, SEGMENT_SHARE, segmentBytes } from "./host.ts";
 import { JournalReader } from "./reader.ts";
 import { expireReplaced, forgetReplaced, readReplaced, saveReplaced } from "./replaced-store.ts";
 import { Scrubber } from "./scrub.ts";
 import type { Boundary, Segment, SegmentContent } from "./segment.ts";
 import { JournalTail, type TailMark } from "./tail.ts";
+import { Thinner } from "./thin.ts";
 
-const SEGMENT_BYTES = 4 * 1024 * 1024;
-/** On table storage, a read of the journal may fetch every row of the tail, so the tail is kept short. */
-const STORED_SEGMENT_BYTES = 512 * 1024;
 const STORED_BLOCKS_MAX = 1024;
-/** A segment takes at most this share of `keep` and `max_size`, because it is deleted as a whole. */
-const SEGMENT_SHARE = 1 / 8;
 const UPKEEP_MS = 3_600_000;
 /** How long a snapshot waits for the journal's file. */
 const SAVE_WAIT_MS = 30_000;
@@ -43,6 +39,7 @@ export class Journal {
   readonly #state: () => StateStore;
   readonly #filler: () => GapFiller | null;
   readonly #tail: JournalTail;
+  readonly #thinner: Thinner;
   readonly #isStored: boolean;
   readonly #segmentBytes: number;
   readonly #writeBytes: number;
@@ -56,14 +53,12 @@ export class Journal {
     this.#host = host;
     this.#state = state;
     this.#filler = filler;
-    this.files = new JournalFiles(host, () => filler()?.search());
+    this.files = new JournalFiles(host, { lost: () => filler()?.search(), diskFull: () => this.giveWay() });
+    this.#thinner = new Thinner(host, this.files);
     this.scrubber = new Scrubber(host, this.files);
     this.#tail = new JournalTail(journal.exclude, platform.tables?.table("journal"));
     this.#isStored = platform.tables !== undefined;
-    this.#segmentBytes = Math.min(
-      this.#isStored ? STORED_SEGMENT_BYTES : SEGMENT_BYTES,
-      journal.bytesMax * SEGMENT_SHARE,
-    );
+    this.#segmentBytes = segmentBytes(host);
     this.#writeBytes = Math.min(heldBytesMax(host), journal.bytesMax / 2);
   }
 
@@ -94,6 +89,7 @@ export class Journal {
   /** Continues at the store's present state, without the rows that lead up to it. */
   restart(): void {
     this.#tail.restart(this.#boundary(this.#host.platform.wall()));
+    this.#thinner.mayStartAt(this.mark.from.index);
     this.#filler()?.search();
   }
 
@@ -147,6 +143,7 @@ export class Journal {
     if (!this.isOn) return;
     const { timers } = this.#host;
     this.cut();
+    this.#thinner.mayStartAt(this.mark.from.index);
     await new Promise<void>((resolve) => {
       const timer = timers.after(SAVE_WAIT_MS, resolve);
       void this.files.save().then(() => {
@@ -154,6 +151,16 @@ export class Journal {
         resolve();
       });
     });
+  }
+
+  /** The snapshot after the last `flush` is durable. */
+  snapshotTaken(): void {
+    this.#thinner.forgetOldStarts();
+  }
+
+  /** The disk refused a write for lack of space, so the journal frees half of its own. */
+  giveWay(): void {
+    if (this.isOn && this.files.room.refused()) void this.upkeep();
   }
 
   /** Records a restore as one write. Call `cut` before the store is replaced, and this afterwards. */
@@ -221,7 +228,7 @@ export class Journal {
     ]);
   }
 
-  /** Deletes what is too old, and removes forgotten values. Never rejects. */
+  /** Deletes what is too old or too much, and removes forgotten values. Never rejects. */
   upkeep(): Promise<void> {
     if (this.#isUpkeepQueued) return this.#upkeep;
     this.#isUpkeepQueued = true;
@@ -232,8 +239,9 @@ export class Journal {
         await files.trim(
           () => this.mark.from,
           () => this.isSearching,
+          (chain, bytesMax) => this.#thinner.run(chain, bytesMax),
         );
-        await files.inTurn(() => expireReplaced(this.#host));
+        await files.inTurn(() => expireReplaced(this.#host, files.clock.nowMs));
         await this.scrubber.run(files.chain(this.mark.from));
       } catch (error) {
         if (!files.isStopped) this.#host.log("warn", "failed to clean up the journal's files", { error });

@@ -1,8 +1,9 @@
 // Answers the queries that need the journal: reads at an earlier moment, and reads of its rows. An empty query first
 // takes the ordinary read path, which handles consistency and blocking. After the journal is read, the gate checks the
 // asker's rights again.
-import { ALL_RIGHTS, type Asker } from "../../acl/rights.ts";
+import { ALL_RIGHTS, type Asker, type Rights } from "../../acl/rights.ts";
 import { anyToken, everything, type QueryEndpoint } from "../../endpoint/endpoint.ts";
+import { isGuarded } from "../../endpoint/journal-rows.ts";
 import { type PastRead, pastReadOf } from "../../endpoint/past.ts";
 import { seesKey } from "../../endpoint/visible.ts";
 import type { Timer } from "../../host/timers.ts";
@@ -82,7 +83,11 @@ export class PastReads {
     const shared = server.gate.read(request, server.state, {
       run: <T>() => unshared({ value: value as unknown as T, index: answer.index, topics: [] }),
     });
-    return { ...answer, shared: { ...detached(shared), replaced: answer.shared.replaced === true } };
+    const { rights } = shared;
+    const read = this.#guardsOldValues(rights)
+      ? { ...shared.read, value: search.withoutOldValues(shared.read.value, rights, server.state) }
+      : shared.read;
+    return { ...answer, shared: { ...detached(shared, read), replaced: answer.shared.replaced === true } };
   }
 
   async #at<A, R>(request: QueryRequest<A, R>, at: string): Promise<Answer<R>> {
@@ -106,7 +111,25 @@ export class PastReads {
       throw notKept(
         `The value that ${JSON.stringify(forgotten)} had at index ${index} is not in the journal: it was forgotten, excluded or part of a very large write`,
       );
+    if (wanted.hasValues) this.#refuseOldValues(past, shared.rights);
     return { ...answer, index, shared: detached(shared) };
+  }
+
+  #guardsOldValues(rights: Rights | undefined): rights is Rights {
+    return this.#host.journal.oldValues === "write" && rights !== undefined && rights !== ALL_RIGHTS;
+  }
+
+  /** Leaving such a key out of a folder would say that it did not exist, so the whole read is refused. */
+  #refuseOldValues(past: PastStore, rights: Rights | undefined): void {
+    if (!this.#guardsOldValues(rights)) return;
+    const guarded = past.changed.find(
+      (key) => seesKey(rights, key) && isGuarded(key, past.kvGet(key).value!.Value, rights, this.#server.state),
+    );
+    if (guarded !== undefined)
+      throw new OperationalError(
+        "permission-denied",
+        `Permission denied: an old value of ${JSON.stringify(guarded)} needs write access to that key, because journal.old_values is "write"`,
+      );
   }
 
   async #storeAt(at: string, scope: PastRead): Promise<PastStore> {
@@ -174,7 +197,7 @@ export class PastReads {
 }
 
 /** A plain copy of an answer, which no cache reuses. */
-const detached = <R>({ read, isFiltered, fingerprint }: SharedRead<R>): SharedRead<R> => ({
-  ...unshared(read, isFiltered),
-  fingerprint,
+const detached = <R>(shared: SharedRead<R>, read = shared.read): SharedRead<R> => ({
+  ...unshared(read, shared.isFiltered),
+  fingerprint: shared.fingerprint,
 });

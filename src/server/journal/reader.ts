@@ -1,7 +1,7 @@
 // Reads a chain of segments, newest first. Every read of the journal passes here, so this is where forgotten values are
 // hidden until their files are rewritten.
 import { withoutValues } from "../../state/journal-records.ts";
-import type { JournalPoint, JournalScan, JournalView } from "../../state/journal.ts";
+import type { JournalHead, JournalPoint, JournalScan, JournalView, Thinned } from "../../state/journal.ts";
 import { OperationalError } from "../../types/error.ts";
 import { parseMoment } from "../../util/moment.ts";
 import { readEntry, readHeads } from "./block.ts";
@@ -20,6 +20,9 @@ export function hiddenRanges({ journal }: JournalHost, chain: readonly Pick<Segm
   const excluded = journal.exclude.map((key) => ({ key, recurse: true, index: Infinity }));
   return [...excluded, ...chain.flatMap(({ forgets }) => forgets)];
 }
+
+const isIn = ({ table, key, first, last }: Thinned, head: JournalHead): boolean =>
+  head.key === key && head.table === table && head.index >= first && head.index <= last;
 
 /** A view of the journal. */
 export class JournalReader implements JournalView {
@@ -50,6 +53,8 @@ export class JournalReader implements JournalView {
       if (until <= segment.from.index) continue;
       const content = await this.#files.read(segment);
       for (const [prefix, index] of content.skipped) if (index > scan.after) scan.skipped?.(prefix);
+      const thinned = content.thinned?.filter(({ last }) => last > Math.max(scan.after, segment.from.index)) ?? [];
+      for (const span of thinned) if (span.first <= until) scan.thinned?.(span, segment.to);
       for (const block of content.blocks) {
         const heads = await readHeads(await expand(content, block[0], compression), () => pause(host));
         let bodies: Uint8Array | undefined;
@@ -59,9 +64,10 @@ export class JournalReader implements JournalView {
             work = 0;
             await pause(host);
           }
-          if (head.index > until || !scan.wants(head)) continue;
+          if (head.index > until || head.index <= segment.from.index || !scan.wants(head)) continue;
           work += ROW_WORK;
-          const entry = readEntry(head, (bodies ??= await expand(content, block[1], compression)));
+          let entry = readEntry(head, (bodies ??= await expand(content, block[1], compression)));
+          if (thinned.some((span) => isIn(span, head))) entry = { ...entry, isThinned: true };
           if (!scan.take(isHidden(head, hidden) ? withoutValues(entry) : entry, head.bytes)) return;
         }
       }

@@ -43,9 +43,9 @@ export async function readReplaced(blobs: Blobs, index: number): Promise<Uint8Ar
 }
 
 /** Deletes the snapshot after a week, or after `journal.keep` if that is shorter. */
-export async function expireReplaced({ platform, journal }: JournalHost): Promise<void> {
+export async function expireReplaced({ platform, journal }: JournalHost, nowMs: number): Promise<void> {
   for (const { name, atMs } of await listReplaced(platform.blobs))
-    if (platform.wall() - atMs >= Math.min(KEPT_MS, journal.keepMs)) await platform.blobs.delete(name);
+    if (journal.keepMs === 0 || nowMs - atMs >= Math.min(KEPT_MS, journal.keepMs)) await platform.blobs.delete(name);
 }
 
 /** Deletes the snapshot if it has a key that was forgotten after the restore. */

@@ -2,12 +2,14 @@
 import { Decoder, encode } from "../../codec/value.ts";
 import type { Compression } from "../../platform.ts";
 import type { KeyRange } from "../../state/command.ts";
-import { inRange, type JournalHead, type JournalPoint } from "../../state/journal.ts";
+import { inRange, type JournalHead, type JournalPoint, type Thinned } from "../../state/journal.ts";
 import { concat } from "../../util/bytes.ts";
 import { crc32c } from "../../util/crc32c.ts";
 import type { Block } from "./block.ts";
 
 const FORMAT = 1;
+/** Version 0.2.0 must not read a thinned file, because it would answer as if no rows were missing. */
+const THINNED_FORMAT = 2;
 const CHECKSUM_BYTES = 4;
 
 /** The prefix of the journal's blobs. */
@@ -34,9 +36,10 @@ export interface SegmentContent {
   readonly isCompressed: boolean;
   readonly skipped: readonly Skipped[];
   readonly forgets: readonly Forgetting[];
+  readonly thinned?: readonly Thinned[];
 }
 
-/** The rows with an index above `from` and up to `to`. Its content may have later rows, which readers ignore. */
+/** The rows with an index above `from` and up to `to`. Its content may have other rows too, which readers ignore. */
 export interface Segment {
   readonly from: Boundary;
   readonly to: Boundary;
@@ -44,6 +47,8 @@ export interface Segment {
   forgets: readonly Forgetting[];
   /** The name of its file, or its content until that file is written. */
   source: string | Promise<SegmentContent>;
+  /** Set once its rows have moved to another segment, for readers that are under way. */
+  replacedBy?: Segment;
 }
 
 /** True if the row's values must be neither shown nor stored. */
@@ -75,7 +80,7 @@ export function parseSegmentName(name: string): { segment: Segment; hasForgets: 
 
 /** Encodes uncompressed content as a file: a CRC-32C of the rest, a header, and the two columns. */
 export async function encodeSegment(
-  { blocks, skipped, forgets }: SegmentContent,
+  { blocks, skipped, forgets, thinned = [] }: SegmentContent,
   compression: Compression | undefined,
 ): Promise<Uint8Array> {
   const oldestFirst = [...blocks].reverse();
@@ -85,7 +90,8 @@ export async function encodeSegment(
     block.push(compression === undefined ? bytes : await compression.compress(bytes));
   }
   const sizes = block.map(({ length }) => length);
-  const header = encode({ format: FORMAT, isCompressed: compression !== undefined, skipped, forgets, sizes });
+  const format = thinned.length === 0 ? { format: FORMAT } : { format: THINNED_FORMAT, thinned };
+  const header = encode({ ...format, isCompressed: compression !== undefined, skipped, forgets, sizes });
   const file = concat([new Uint8Array(CHECKSUM_BYTES), header, ...block]);
   new DataView(file.buffer, file.byteOffset).setUint32(0, crc32c(file.subarray(CHECKSUM_BYTES)));
   return file;
@@ -99,7 +105,8 @@ export function decodeSegment(file: Uint8Array, compression: Compression | undef
     format: number;
     sizes: [heads: number, bodies: number];
   };
-  if (format !== FORMAT || (header.isCompressed && compression === undefined)) return null;
+  if ((format !== FORMAT && format !== THINNED_FORMAT) || (header.isCompressed && compression === undefined))
+    return null;
   const bodiesAt = file.length - sizes[1];
   return { ...header, blocks: [[file.subarray(bodiesAt - sizes[0], bodiesAt), file.subarray(bodiesAt)]] };
 }

@@ -4,6 +4,8 @@ import type { Timer, Timers } from "../../host/timers.ts";
 import type { Platform } from "../../platform.ts";
 import type { SnapshotPoint } from "../../raft/types.ts";
 import type { StateStore } from "../../state/store.ts";
+import type { OperationalError } from "../../types/error.ts";
+import type { Journal } from "../journal/journal.ts";
 import type { ServerInstruments } from "../server-metrics.ts";
 import type { ServerOptions } from "../server-options.ts";
 import { saveSnapshot } from "./snapshot-store.ts";
@@ -31,8 +33,8 @@ export interface SnapshotTakerHost {
   readonly isStored: boolean;
   /** True during a restore. A snapshot taken now would lack the parts applied so far, which the rest depend on. */
   isRestoring(): boolean;
-  /** Saves the journal up to the store's current index. After the snapshot, the log can no longer rebuild it. */
-  flushJournal?(): Promise<void>;
+  /** It is flushed first, because after the snapshot the log can no longer rebuild it. */
+  readonly journal?: Pick<Journal, "flush" | "snapshotTaken" | "giveWay">;
   /** Called once a snapshot is durable. */
   taken(point: SnapshotPoint): void;
 }
@@ -96,16 +98,18 @@ export class SnapshotTaker {
       const startedMs = platform.now();
       const view = this.#host.state().snapshot();
       const createdMs = platform.now();
-      await this.#host.flushJournal?.();
+      await this.#host.journal?.flush();
       this.#snapshotBytes = await saveSnapshot(platform.blobs, timers, point, view);
       const endedMs = platform.now();
       this.#logBytes -= logBytes;
       this.#hasFailed = false;
+      this.#host.journal?.snapshotTaken();
       this.#host.taken(point);
       instruments.snapshotTaken(createdMs - startedMs, endedMs - createdMs);
       options.log("info", "snapshot complete up to index", { index: point.index, ms: Math.round(endedMs - startedMs) });
     } catch (error) {
       this.#hasFailed = true;
+      if ((error as OperationalError).code === "disk-full") this.#host.journal?.giveWay();
       options.log("error", "failed to take snapshot; the log is kept until one succeeds", { error });
     } finally {
       this.#busy = false;

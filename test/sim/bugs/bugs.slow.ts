@@ -8,6 +8,7 @@ import { stripTypeScriptTypes } from "node:module";
 import { heartbeatRace, twoWriteVote } from "./directed.ts";
 import { callComesAgain, copyBegins, hearsay } from "./federation-scripts.ts";
 import type { Hunt } from "./hunt.ts";
+import { clockAhead, historyFillsDisk, hotKey } from "./journal-scripts.ts";
 import { mutated } from "./plant.ts";
 import { type Directed, runScript } from "./script.ts";
 import { BUGS } from "./table.ts";
@@ -88,6 +89,10 @@ for (const [script, bug, checker] of [
   [hearsay, "given-up-by-hearsay", "only who needs it is hurt"],
   [copyBegins, "copy-keeps-deleted-keys", "progress"],
   [callComesAgain, "write-named-anew", "a write happens once"],
+  [clockAhead, "journal-believes-clock", "history is kept"],
+  [hotKey, "hot-key-pushes-out", "history is kept"],
+  [hotKey, "thinned-past-answered", "the past does not change"],
+  [historyFillsDisk, "journal-keeps-its-space", "progress"],
 ] as const)
   test(`bugs: ${script.name}: right, and with ${bug} it is found`, async () => {
     const { isComplete, violation } = await runScript(script, 1);

@@ -8,6 +8,7 @@ const bug = bugNamed(bugName);
 if (bug !== undefined) plant(bug);
 const { heartbeatRace, twoWriteVote } = await import("./directed.ts");
 const { callComesAgain, copyBegins, hearsay } = await import("./federation-scripts.ts");
+const { clockAhead, historyFillsDisk, hotKey } = await import("./journal-scripts.ts");
 const { runScript } = await import("./script.ts");
 const scripts: Record<string, Directed> = {
   "heartbeat-race": heartbeatRace,
@@ -15,6 +16,10 @@ const scripts: Record<string, Directed> = {
   "given-up-by-hearsay": hearsay,
   "copy-keeps-deleted-keys": copyBegins,
   "write-named-anew": callComesAgain,
+  "journal-believes-clock": clockAhead,
+  "hot-key-pushes-out": hotKey,
+  "thinned-past-answered": hotKey,
+  "journal-keeps-its-space": historyFillsDisk,
 };
 const script = scripts[bugName];
 if (script === undefined) throw new Error(`no script is for ${bugName}`);

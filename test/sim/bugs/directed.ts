@@ -4,6 +4,7 @@
 import type { SimAgent } from "../sim-agent.ts";
 import { scripts as federationScripts } from "./federation-scripts.ts";
 import { scripts as groupScripts } from "./group-scripts.ts";
+import { scripts as journalScripts } from "./journal-scripts.ts";
 import { scripts as logScripts } from "./log-scripts.ts";
 import { scripts as readScripts } from "./read-scripts.ts";
 import type { Directed } from "./script.ts";
@@ -99,6 +100,7 @@ const SCRIPTS: readonly Directed[] = [
   ...logScripts,
   ...groupScripts,
   ...federationScripts,
+  ...journalScripts,
 ];
 
 /** Selects the scripts for one datacenter, or those for several. */

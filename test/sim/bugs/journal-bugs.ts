@@ -33,7 +33,7 @@ export const JOURNAL_BUGS: readonly Bug[] = [
     "log-cut-before-journal",
     "a snapshot does not save the journal first",
     "server/snapshots/snapshot-taker.ts",
-    "await this.#host.flushJournal?.();",
+    "await this.#host.journal?.flush();",
     "",
   ),
   bug(
@@ -49,5 +49,33 @@ export const JOURNAL_BUGS: readonly Bug[] = [
     "server/journal/reader.ts",
     "isHidden(head, hidden) ? withoutValues(entry) : entry",
     "entry",
+  ),
+  bug(
+    "journal-believes-clock",
+    "one start with the clock far ahead deletes the history",
+    "server/journal/clock.ts",
+    "const isBelieved = wallMs - state.believedMs <= this.#stepMs;",
+    "const isBelieved = true;",
+  ),
+  bug(
+    "hot-key-pushes-out",
+    "one hot key pushes the history of all other keys out of the journal",
+    "server/journal/files.ts",
+    "await thin(young, this.room.bytesMax);",
+    "",
+  ),
+  bug(
+    "thinned-past-answered",
+    "?at= answers for a moment whose rows were dropped",
+    "state/past-store.ts",
+    "if (index < first || !isNeeded(table, key)) return;",
+    "return;",
+  ),
+  bug(
+    "journal-keeps-its-space",
+    "the journal frees nothing when the disk refuses writes",
+    "server/consensus/consensus.ts",
+    "this.#host.spaceWanted?.();",
+    "",
   ),
 ];

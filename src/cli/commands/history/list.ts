@@ -3,6 +3,7 @@ import type { History } from "../../../types/journal.ts";
 import { stringifyJson } from "../../../util/json.ts";
 import { type Invocation, UsageError } from "../../command.ts";
 import { localTime } from "../../moment.ts";
+import { printableLine } from "../../printable.ts";
 import { rowsTable } from "./rows.ts";
 import { historyOf, type Subject, subjectOf } from "./subject.ts";
 
@@ -29,6 +30,8 @@ export async function listHistory(call: Invocation): Promise<number> {
   );
   if (Rows.some((row) => row.Incomplete))
     call.warn("A write changed more than is shown. Ask for a subfolder, or use diff.");
+  for (const name of new Set(Rows.filter((row) => row.Thinned).map(({ Kind, Key }) => `${Kind} ${Key}`)))
+    call.warn(`${printableLine(name)} changed so often that the journal dropped some of its changes.`);
   if (Next !== null) call.warn(`There are older changes: add -until=${Next}, or raise -limit.`);
   else
     call.warn(

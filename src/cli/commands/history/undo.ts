@@ -1,6 +1,13 @@
 // `undo`: shows how it would bring back an earlier state, and then writes by compare-and-set against what it showed.
 import type { Client } from "../../../client/client.ts";
+import { decodeBase64 } from "../../../client/json.ts";
+import { segments } from "../../../client/transport.ts";
+import type { KeyValue } from "../../../client/types.ts";
 import { hasNewHolder } from "../../../endpoint/history.ts";
+import { skipTest } from "../../../endpoint/kept-keys.ts";
+import type { KeyRange } from "../../../state/command.ts";
+import type { UndoPreview } from "../../../types/journal.ts";
+import type { Uint64 } from "../../../types/records.ts";
 import { CliError, type Invocation, UsageError } from "../../command.ts";
 import { confirm } from "../../confirm.ts";
 import { localTime } from "../../moment.ts";
@@ -11,6 +18,7 @@ import { rowsTable } from "./rows.ts";
 import { entryName, historyOf, type Subject, subjectOf } from "./subject.ts";
 
 const LOST_ROWS_SHOWN = 20;
+const SKIPPED_SHOWN = 20;
 
 interface Plan {
   readonly title: string;
@@ -62,12 +70,41 @@ async function targetOf(call: Invocation, client: Client, subject: Subject): Pro
   return { at: String(last.Index - 1), title: `${name} will be as it was until ${localTime(Date.parse(last.Time))}:` };
 }
 
+/** The keys as they were. A folder may lack those in `skipped`. */
+async function pastKeys(
+  client: Client,
+  subject: Subject,
+  at: string,
+): Promise<{ index: Uint64; value: Map<string, KeyValue>; skipped: KeyRange[] }> {
+  try {
+    return { ...(await readKeyValues(client, subject, { at })), skipped: [] };
+  } catch (error) {
+    if (!subject.recurse || (error as { status?: number }).status !== 410) throw error;
+    // Version 0.2.0 lacks this route, so it comes second.
+    const { value } = await client.transport
+      .read<UndoPreview>(`history/undo/kv/${segments(subject.name)}`, {}, { to: at })
+      .catch((other: unknown) => {
+        throw (other as { status?: number }).status === 403 ? other : error;
+      });
+    const entries = value.Entries.map((entry) => ({ ...entry, Value: decodeBase64(entry.Value ?? "") }) as KeyValue);
+    return {
+      index: value.Index,
+      value: new Map(entries.map((entry) => [entry.Key, entry])),
+      skipped: value.Skipped.map(({ Key, Recurse }) => ({ key: Key, recurse: Recurse })),
+    };
+  }
+}
+
 async function planKeys(call: Invocation, client: Client, subject: Subject): Promise<Plan> {
   const { name, recurse } = subject;
   if (!call.args[1]) throw new UsageError('Missing KEY argument. For all keys, use "/".');
   const now = await readKeyValues(client, subject, {});
   const { at, title } = await targetOf(call, client, subject);
-  const then = await readKeyValues(client, subject, { at });
+  const then = await pastKeys(client, subject, at);
+  for (const { key, recurse: isPrefix } of then.skipped.slice(0, SKIPPED_SHOWN))
+    call.warn(`Skipping ${isPrefix ? "the keys under " : ""}${printableLine(key)}: the journal lacks the old value.`);
+  if (then.skipped.length > SKIPPED_SHOWN) call.warn(`Skipping ${then.skipped.length - SKIPPED_SHOWN} more such keys.`);
+  for (const key of [...now.value.keys()].filter(skipTest(then.skipped))) now.value.delete(key);
   const locked = [...now.value.values()].filter(({ Key, Session }) =>
     hasNewHolder(Session, then.value.get(Key)?.Session),
   );
@@ -78,6 +115,8 @@ async function planKeys(call: Invocation, client: Client, subject: Subject): Pro
   const changes = differences(keyItems(now.value), keyItems(then.value));
   if (changes.length === 0 && locked.length > 0)
     throw new CliError("Nothing was written. Release the lock first, or use kv put.");
+  if (changes.length === 0 && then.skipped.length > 0)
+    throw new CliError("Nothing was written. The other keys are the same now as they were then.");
   return {
     title,
     changes,
