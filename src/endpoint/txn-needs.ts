@@ -74,6 +74,24 @@ export function checkTxnLength({ length }: readonly unknown[]): void {
     );
 }
 
+/** How often the `get-tree` operations of one transaction may read the same key. */
+const OVERLAP_MAX = 4;
+
+/**
+ * Keeps a result from being many times the size of the store. It looks only at the prefixes, because a limit on rows
+ * would reveal how many hidden keys there are. @throws OperationalError `payload-too-large`
+ */
+export function checkOverlap(operations: readonly TxnOperation[]): void {
+  if (operations.length <= OVERLAP_MAX) return;
+  const prefixes = operations.flatMap((each) => (each.verb === "get-tree" ? each.key : []));
+  const repeated = prefixes.find((inner) => prefixes.filter((outer) => inner.startsWith(outer)).length > OVERLAP_MAX);
+  if (repeated !== undefined)
+    throw new OperationalError(
+      "payload-too-large",
+      `Transaction reads the keys under ${JSON.stringify(repeated)} more than ${OVERLAP_MAX} times: use one get-tree`,
+    );
+}
+
 function guard(
   needsOfGet: (operation: TxnOperation, state: StateStore) => Need[],
   visible: TxnGuard["visible"],
@@ -85,6 +103,7 @@ function guard(
   return {
     needs(operations, state) {
       checkTxnLength(operations);
+      checkOverlap(operations);
       return needsOfEach(operations, state).flat();
     },
     visible,

@@ -1,5 +1,5 @@
 // Compiles a `?filter=` expression into a predicate over a record type. Semantics and errors follow go-bexpr 0.1.2. We
-// add limits on nesting and on the size of regular expressions.
+// add limits on its length, its comparisons, its nesting and the size of its regular expressions.
 
 import { RE2JS } from "re2js";
 import { OperationalError } from "../types/error.ts";
@@ -12,29 +12,46 @@ import { checkPatterns } from "./pattern.ts";
 /** Returns true to keep a record. */
 export type Filter = (record: object) => boolean;
 
+/** Every comparison runs for every row, and parsing takes time in proportion to the text. */
+const COMPARISONS_MAX = 1024;
+const CHARS_MAX = 131_072;
+
 type Test = (value: unknown) => boolean;
 
 /**
  * Compiles `text` into a filter. An empty string keeps every record.
- * @throws OperationalError `refused` for a syntax error, an unknown field or an invalid comparison.
+ * @throws OperationalError `refused` for a syntax error, an unknown field or an invalid comparison, and
+ * `invalid-request` for an expression that is too long.
  */
 export function compileFilter(text: string, fields: FieldSet): Filter {
   if (text === "") return () => true;
-  try {
-    const expression = parseExpression(text);
-    checkPatterns(patternsOf(expression));
+  checkSize(text.length, CHARS_MAX, "characters");
+  const expression = refusing(() => parseExpression(text));
+  const comparisons = comparisonsOf(expression);
+  checkSize(comparisons.length, COMPARISONS_MAX, "comparisons");
+  return refusing(() => {
+    checkPatterns(comparisons.filter(({ operator }) => operator.endsWith("Matches")).map(({ value = "" }) => value));
     return compile(expression, { kind: "object", fields });
+  });
+}
+
+function checkSize(count: number, max: number, unit: string): void {
+  if (count > max)
+    throw new OperationalError("invalid-request", `The filter has ${count} ${unit}, and the limit is ${max}: split it`);
+}
+
+function refusing<T>(step: () => T): T {
+  try {
+    return step();
   } catch (error) {
     const message = `Failed to create boolean expression evaluator: ${(error as Error).message}`;
     throw new OperationalError("refused", message, { cause: error });
   }
 }
 
-function patternsOf(expression: Expression): string[] {
-  if (expression.type === "not") return patternsOf(expression.operand);
-  if (expression.type !== "match") return expression.operands.flatMap(patternsOf);
-  const { operator, value = "" } = expression;
-  return operator === "Matches" || operator === "Not Matches" ? [value] : [];
+function comparisonsOf(expression: Expression): Match[] {
+  if (expression.type === "not") return comparisonsOf(expression.operand);
+  return expression.type === "match" ? [expression] : expression.operands.flatMap(comparisonsOf);
 }
 
 function compile(expression: Expression, record: Field): Test {

@@ -83,15 +83,27 @@ function split(target: string): [path: string, query: QueryString] {
   return at < 0 ? [target, new QueryString("")] : [target.slice(0, at), new QueryString(target.slice(at + 1))];
 }
 
+/** A stranger chooses these texts. Without limits, a few requests would push every other line out of the log. */
+const PATH_CHARS_MAX = 1024;
+const TEXT_CHARS_MAX = 256;
+const PARAMS_MAX = 16;
+
+const cut = (text: string, max: number = TEXT_CHARS_MAX): string =>
+  text.length <= max ? text : `${text.slice(0, max)}… (${text.length} characters)`;
+
 function describe(request: HttpRequest): object {
   const [path, query] = split(redacted(request.target));
+  const params = new Map<string, string>();
+  // The first value of a repeated parameter is the one that counts.
+  for (const [name, value] of query.pairs)
+    if (params.size === PARAMS_MAX) params.set("…", `${query.pairs.length} parameters in all`);
+    else if (params.size < PARAMS_MAX && !params.has(cut(name))) params.set(cut(name), cut(value));
   return {
     operation: request.method,
-    endpoint: path.replace(TOKEN_PATH, "$1-<hidden>"),
+    endpoint: cut(path.replace(TOKEN_PATH, "$1-<hidden>"), PATH_CHARS_MAX),
     remote_addr: request.remoteAddress,
-    user_agent: request.header("user-agent") ?? "",
-    host: request.header("host") ?? "",
-    // Reversed, because the first value of a repeated parameter is the one that counts.
-    ...(query.text === "" ? {} : { query_params: Object.fromEntries([...query.pairs].reverse()) }),
+    user_agent: cut(request.header("user-agent") ?? ""),
+    host: cut(request.header("host") ?? ""),
+    ...(query.text === "" ? {} : { query_params: Object.fromEntries(params) }),
   };
 }

@@ -1,7 +1,7 @@
 // /v1/txn: https://developer.hashicorp.com/consul/api-docs/txn.
 import { storedServiceFault } from "../config/definitions/service-definition.ts";
 import { kvKeyProblem } from "../endpoint/kv.ts";
-import { checkTxnLength } from "../endpoint/txn-needs.ts";
+import { checkOverlap, checkTxnLength } from "../endpoint/txn-needs.ts";
 import { txnApply, txnFaults, txnIsRead, txnRead, txnResultShape } from "../endpoint/txn.ts";
 import type { TxnCatalogVerb, TxnError, TxnKVVerb, TxnOperation, TxnOutcome } from "../state/command.ts";
 import { OperationalError } from "../types/error.ts";
@@ -42,6 +42,7 @@ async function run(c: Context): Promise<Reply> {
   const decoded = await c.json(body, "Failed to parse body", max * BODY_FACTOR);
   checkTxnLength(decoded);
   const operations = decoded.map((operation) => operationOf(operation, kvMaxValueBytes));
+  checkOverlap(operations);
   const refused = catalogFaults(decoded);
   if (refused.length > 0) {
     const Errors = [...refused, ...txnFaults(operations)].sort((a, b) => a.OpIndex - b.OpIndex);

@@ -156,3 +156,19 @@ test("an agent beyond loopback without ACLs gets a warning, except with -dev", (
   assert.equal(warning("-client=0.0.0.0", "-dev"), null);
   assert.equal(warning("-client=0.0.0.0", "-hcl=acl { enabled = true }"), null);
 });
+
+test("audit: a stranger's long texts and many parameters are cut", () => {
+  const lines: string[] = [];
+  return withServer(
+    async (agent) => {
+      const long = "x".repeat(100_000);
+      const query = Array.from({ length: 100 }, (_, at) => `${at}${"n".repeat(1000)}=${"v".repeat(1000)}`).join("&");
+      await agent.fetch("GET", `/v1/kv/${long}?${query}`, undefined, { "user-agent": long, host: long });
+      const { request } = JSON.parse(lines.at(-1)).payload;
+      assert.match(request.user_agent, /^x{256}… \(100000 characters\)$/);
+      assert.equal(request.query_params["…"], "100 parameters in all");
+      assert.ok(lines.at(-1).length < 12_000);
+    },
+    audited((line) => lines.push(line)),
+  );
+});
