@@ -28,6 +28,8 @@ export interface Platform {
    * that no alarm is needed. Absent on platforms that never put idle agents to sleep.
    */
   alarmAt?(at: number | null): void;
+  /** How many rows one turn of the event loop handles for long requests. The default is 8,192. */
+  readonly turnRows?: number;
   /** Cryptographically random bytes. */
   random(length: number): Uint8Array<ArrayBuffer>;
   /** The transport for calls to other agents. */

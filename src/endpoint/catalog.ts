@@ -5,16 +5,20 @@ import { compileFilter } from "../filter/filter.ts";
 import type { CatalogDeregister, CatalogRegister } from "../state/command.ts";
 import type { NodeServices, Read, ServiceInstance } from "../state/read.ts";
 import type { StateStore } from "../state/store.ts";
+import { NODES_TOPIC } from "../state/tables/nodes.ts";
+import { INSTANCES_TOPIC } from "../state/tables/services.ts";
 import { OperationalError } from "../types/error.ts";
 import type { Node, NodeService } from "../types/records.ts";
 import { isUuid } from "../util/bytes.ts";
 import { userMap } from "../util/user-map.ts";
+import { sorted, type Work } from "../util/work.ts";
 import { deregisterNeeds, refuseDeregister, registerNeeds } from "./catalog-needs.ts";
 import { withCentralConfig } from "./central-config.ts";
 import { anyToken, type CommandEndpoint, keyOf, type Prepared, type QueryEndpoint } from "./endpoint.ts";
-import { hasMeta, isNarrowed, narrowed, type Narrowing, narrowingKey } from "./narrowing.ts";
+import { hasMeta, isNarrowed, narrowed, type Narrowing, narrowingKey, shownAndNarrowed } from "./narrowing.ts";
 import { nodeServiceShape, serviceNodeShape } from "./shape.ts";
-import { seesInstance, seesNode, seesService, visibleAmong, visibleInstances, withFields } from "./visible.ts";
+import { seesInstance, seesNode, seesService, visibleAmong, withFields } from "./visible.ts";
+import { type Shown, wideQuery } from "./wide.ts";
 
 /** Registers a node with a service and checks. */
 export const catalogRegister: CommandEndpoint<CatalogRegister, true> = {
@@ -86,12 +90,18 @@ export const catalogNodes: QueryEndpoint<Narrowing, readonly Node[]> = {
   kind: "query",
   name: "catalog.nodes",
   needs: anyToken,
-  visible: (nodes, rights, narrowing, state) =>
-    visibleAmong(nodes, isNarrowed(narrowing) ? state.nodes().value : null, (node) => seesNode(rights, node.Node)),
-  run(state, narrowing) {
-    const read = state.nodes();
-    return { ...read, value: narrowed(state, read.value, narrowing, nodeFields, (node) => node) };
-  },
+  ...wideQuery<Narrowing, readonly Node[]>({
+    rows: (state) => state.catalogRows("nodes"),
+    read(state, narrowing, rights) {
+      const read = state.catalogSnapshot(NODES_TOPIC);
+      const value = shownAndNarrowed(state, read.value.nodes(), narrowing, {
+        fields: nodeFields,
+        isVisible: (node) => seesNode(rights, node.Node),
+        nodeOf: (node) => node,
+      });
+      return { ...read, value };
+    },
+  }),
   key: (narrowing) => prefixed("catalog.nodes", narrowingKey(narrowing)),
 };
 
@@ -104,44 +114,54 @@ export const catalogServices: QueryEndpoint<Narrowing, ReadonlyMap<string, reado
   needs: anyToken,
   sourceFor: (rights) => (rights.meets(ALL_NODES) ? catalogServices : servicesByInstance),
   visible(services, rights, narrowing, state) {
-    if (isNarrowed(narrowing) || !rights.meets(ALL_NODES)) {
-      const all = state.serviceInstances().value;
-      const instances = visibleInstances(all, rights);
-      return instances === all ? services : matchingServices(instances, narrowing);
-    }
+    if (needsInstances(narrowing, rights)) return servicesByInstance.visible(services, rights, narrowing, state);
     const shown = new Map([...services].filter(([name]) => seesService(rights, name)));
     return shown.size === services.size ? services : shown;
   },
   run: (state, narrowing) => (isNarrowed(narrowing) ? servicesByInstance.run(state, narrowing) : state.services()),
+  wide: {
+    rows: (state, narrowing, _max, rights) => (needsInstances(narrowing, rights) ? state.catalogRows("services") : 0),
+    read: readByInstance,
+  },
   key: (narrowing) => prefixed("catalog.services", narrowingKey({ ...narrowing, near: "" })),
 };
+
+const needsInstances = (narrowing: Narrowing, rights: Rights): boolean =>
+  isNarrowed(narrowing) || !rights.meets(ALL_NODES);
 
 /** Like `catalogServices`, but also wakes when an instance moves between nodes without changing any name or tag. */
 const servicesByInstance: typeof catalogServices = {
   ...catalogServices,
-  run(state, narrowing) {
-    const read = state.serviceInstances();
-    return { ...read, value: matchingServices(read.value, narrowing) };
-  },
+  ...wideQuery(catalogServices.wide!),
   key: (narrowing) => prefixed("catalog.services-by-instance", narrowingKey({ ...narrowing, near: "" })),
 };
 
-function matchingServices(
-  instances: readonly ServiceInstance[],
+type ServiceTags = ReadonlyMap<string, readonly string[]>;
+
+function readByInstance(
+  state: StateStore,
   { nodeMeta, filter }: Narrowing,
-): Map<string, string[]> {
+  rights: Rights,
+): Read<Work<Shown<ServiceTags>>> {
   const matches = filter === "" ? null : compileFilter(filter, serviceNodeFields);
-  const tags = new Map<string, Set<string>>();
-  for (const instance of instances) {
-    if (!hasMeta(instance.Node.Meta, nodeMeta) || matches?.(serviceNodeShape(instance)) === false) continue;
-    const known = tags.get(instance.Service.Service) ?? new Set();
-    for (const tag of instance.Service.Tags) known.add(tag);
-    tags.set(instance.Service.Service, known);
+  const read = state.catalogSnapshot(INSTANCES_TOPIC, NODES_TOPIC);
+  function* work(): Work<Shown<ServiceTags>> {
+    const tags = new Map<string, Set<string>>();
+    let isFiltered = false;
+    for (const instance of read.value.instances()) {
+      const { Node: node, Service: service } = instance;
+      if (!seesInstance(rights, instance)) isFiltered = true;
+      else if (hasMeta(node.Meta, nodeMeta) && matches?.(serviceNodeShape(instance)) !== false) {
+        const known = tags.get(service.Service) ?? new Set();
+        for (const tag of service.Tags) known.add(tag);
+        tags.set(service.Service, known);
+      }
+      yield 1;
+    }
+    const names = yield* sorted([...tags.keys()], (a, b) => (a < b ? -1 : 1));
+    return { value: new Map(names.map((name) => [name, [...tags.get(name)!].sort()])), isFiltered };
   }
-  const sorted = [...tags]
-    .sort(([a], [b]) => (a < b ? -1 : 1))
-    .map(([name, known]) => [name, [...known].sort()] as const);
-  return new Map(sorted);
+  return { ...read, value: work() };
 }
 
 export interface ServiceArgs extends Narrowing {

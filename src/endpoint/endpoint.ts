@@ -9,6 +9,7 @@ import type { Session } from "../types/records.ts";
 import type { AclPlacement, AclView } from "./acl/view.ts";
 import type { FederationView } from "./federation.ts";
 import type { ServerGroup } from "./server-group.ts";
+import type { WideRead } from "./wide.ts";
 
 /** What every endpoint declares. `rpc/gate.ts` enforces it. `S` is what the endpoint works on: a store or an agent. */
 export interface Guarded<A, R, S> {
@@ -50,6 +51,8 @@ export interface QueryEndpoint<A, R> extends Guarded<A, R, StateStore> {
   storedToken?(args: A, state: StateStore): Asker;
   /** Runs on one consistent view. @throws OperationalError for invalid arguments. */
   run(state: StateStore, args: A): Read<R>;
+  /** Takes the place of `run` and `visible` if there are many rows. A query that grows with the store needs it. */
+  readonly wide?: WideRead<A, R>;
   /** The cache key: requests with equal keys share one answer. Null if the answer should not be cached. */
   key(args: A): string | null;
   /** Reads the journal, in place of `run`. See `onlySearches`. */

@@ -2,11 +2,13 @@
 import { checkFields, checkServiceNodeFields } from "../filter/fields.ts";
 import type { InstanceHealth, Read } from "../state/read.ts";
 import type { StateStore } from "../state/store.ts";
+import { CHECKS_TOPIC, checkStateTopic } from "../state/tables/checks.ts";
+import { NODES_TOPIC } from "../state/tables/nodes.ts";
 import type { HealthCheck, Node } from "../types/records.ts";
 import { connectNeeds, type ServiceArgs, serviceKey, visibleOfService } from "./catalog.ts";
 import { withCentralConfig } from "./central-config.ts";
 import { anyToken, keyOf, type QueryEndpoint } from "./endpoint.ts";
-import { isNarrowed, narrowed, type Narrowing, narrowingKey } from "./narrowing.ts";
+import { isNarrowed, narrowed, type Narrowing, narrowingKey, shownAndNarrowed } from "./narrowing.ts";
 import { nodeServiceShape } from "./shape.ts";
 import { seesCheck, visibleAmong } from "./visible.ts";
 
@@ -94,7 +96,19 @@ export const healthChecks: QueryEndpoint<ChecksArgs, readonly HealthCheck[]> = c
 );
 
 /** The checks in a state, or all of them for `any`. */
-export const healthState: QueryEndpoint<ChecksArgs, readonly HealthCheck[]> = checksEndpoint(
-  "health.state",
-  (state, of) => state.checksInState(of),
-);
+export const healthState: QueryEndpoint<ChecksArgs, readonly HealthCheck[]> = {
+  ...checksEndpoint("health.state", (state, of) => state.checksInState(of)),
+  wide: {
+    rows: (state, { of }, max) => state.countChecksInState(of, max),
+    read(state, args, rights) {
+      const topic = args.of === "any" ? CHECKS_TOPIC : checkStateTopic(args.of);
+      const read = state.catalogSnapshot(topic, ...(args.nodeMeta.length === 0 ? [] : [NODES_TOPIC]));
+      const value = shownAndNarrowed(state, state.checksSnapshot(args.of), args, {
+        fields: checkFields,
+        isVisible: (check) => seesCheck(rights, check),
+        nodeOf: (check) => read.value.node(check.Node),
+      });
+      return { ...read, value };
+    },
+  },
+};

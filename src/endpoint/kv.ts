@@ -1,12 +1,15 @@
 // The key-value store: https://developer.hashicorp.com/consul/api-docs/kv.
-import { toList, toRead, toWrite } from "../acl/rights.ts";
+import { type Rights, toList, toRead, toWrite } from "../acl/rights.ts";
 import type { Command, CommandResult, LockSeen } from "../state/command.ts";
-import { fold } from "../state/key.ts";
+import { fold, prefixEnd } from "../state/key.ts";
+import { type OrderedMapView, valuesOf } from "../state/ordered-map.ts";
 import type { StateStore } from "../state/store.ts";
 import { OperationalError } from "../types/error.ts";
 import type { KVEntry, Uint64 } from "../types/records.ts";
+import type { Work } from "../util/work.ts";
 import { type CommandEndpoint, everything, keyOf, type Prepared, type QueryEndpoint } from "./endpoint.ts";
-import { keep, seesKey } from "./visible.ts";
+import { keep, seesKey, seesTree } from "./visible.ts";
+import { type Shown, shownRows } from "./wide.ts";
 
 export interface KvKeysArgs {
   prefix: string;
@@ -31,6 +34,14 @@ export const kvList: QueryEndpoint<string, readonly KVEntry[]> = {
   needs: (prefix) => [toList(prefix)],
   visible: (entries, rights) => keep(entries, ({ Key }) => seesKey(rights, Key)),
   run: (state, prefix) => state.kvList(prefix),
+  wide: {
+    rows: (state, prefix, max) => state.kvCountInMemory(prefix, max),
+    read(state, prefix, rights) {
+      const keys = state.kvPrefixSnapshot(prefix);
+      const seesAll = seesTree(rights, prefix);
+      return { ...keys, value: shownRows(valuesOf(keys.value, prefix), ({ Key }) => seesAll || seesKey(rights, Key)) };
+    },
+  },
   key: (prefix) => `kv.list:${prefix}`,
 };
 
@@ -40,20 +51,54 @@ export const kvKeys: QueryEndpoint<KvKeysArgs, readonly string[]> = {
   name: "kv.keys",
   needs: ({ prefix }) => [toList(prefix)],
   visible(keys, rights, { prefix, separator }, state) {
-    if (rights.meets({ ...toRead("key", prefix), scope: "prefix" })) return keys;
+    if (seesTree(rights, prefix)) return keys;
     // A folder is listed if a key in it is readable, whatever the rules say about the folder's own name.
     const all = separator === "" ? keys : state.kvKeys(prefix, "").value;
     const shown = keep(all, (key) => seesKey(rights, key));
     if (shown === all) return keys;
-    const folderOf = (key: string): string => {
-      const at = key.indexOf(separator, prefix.length);
-      return at < 0 ? key : key.slice(0, at + separator.length);
-    };
-    return separator === "" ? shown : [...new Set(shown.map(folderOf))];
+    return separator === "" ? shown : [...new Set(shown.map((key) => folderOf(key, prefix, separator) ?? key))];
   },
   run: (state, { prefix, separator }) => state.kvKeys(prefix, separator),
+  wide: {
+    rows: (state, { prefix }, max) => state.kvCountInMemory(prefix, max),
+    read(state, args, rights) {
+      const keys = state.kvPrefixSnapshot(args.prefix);
+      return { ...keys, value: shownKeys(keys.value, args, rights) };
+    },
+  },
   key: ({ prefix, separator }) => keyOf("kv.keys", separator, prefix),
 };
+
+/** The folder below `prefix` that a key is in, or null. */
+function folderOf(key: string, prefix: string, separator: string): string | null {
+  const at = separator === "" ? -1 : key.indexOf(separator, prefix.length);
+  return at < 0 ? null : key.slice(0, at + separator.length);
+}
+
+/** The readable keys, and the folders that have one. */
+function* shownKeys(
+  keys: OrderedMapView<KVEntry>,
+  { prefix, separator }: KvKeysArgs,
+  rights: Rights,
+): Work<Shown<string[]>> {
+  const [seesAll, end, value] = [seesTree(rights, prefix), prefixEnd(prefix), [] as string[]];
+  let isFiltered = false;
+  let scan = keys.scan(prefix, end);
+  for (let next = scan.next(); next.done !== true; next = scan.next()) {
+    const [key] = next.value;
+    yield 1;
+    if (!seesAll && !seesKey(rights, key)) {
+      isFiltered = true;
+      continue;
+    }
+    const folder = folderOf(key, prefix, separator);
+    if ((folder ?? key) !== value.at(-1)) value.push(folder ?? key);
+    // The rest of a folder matters only if it may have a hidden key.
+    const after = folder !== null && (seesAll || isFiltered) ? prefixEnd(folder) : null;
+    if (after !== null) scan = keys.scan(after, end);
+  }
+  return { value, isFiltered };
+}
 
 export interface KvPutArgs {
   key: string;

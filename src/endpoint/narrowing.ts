@@ -1,9 +1,12 @@
 // Filtering and sorting shared by catalog and health lists: node meta, filter expressions and distance.
 import type { FieldSet } from "../filter/field.ts";
 import { compileFilter } from "../filter/filter.ts";
+import { fold } from "../state/key.ts";
 import type { StateStore } from "../state/store.ts";
-import type { Node, UserMap } from "../types/records.ts";
+import type { Node, NodeCoordinate, UserMap } from "../types/records.ts";
 import { distance } from "../util/vivaldi.ts";
+import { sorted, type Work } from "../util/work.ts";
+import { type Shown, shownRows } from "./wide.ts";
 
 /** The parameters that most lists take. */
 export interface Narrowing {
@@ -41,6 +44,45 @@ export function narrowed<T extends object>(
     list = list.filter((row) => matches(shownOf(row)));
   }
   return near === "" ? list : byDistance(state, list, near, (row) => nodeOf(row)?.Node ?? "");
+}
+
+/** What `shownAndNarrowed` needs to know about a kind of row. */
+export interface RowKind<T> {
+  readonly fields: FieldSet;
+  isVisible(row: T): boolean;
+  nodeOf(row: T): Node | null;
+}
+
+/** Like `narrowed`, in steps, and only for the rows that the asker may see. */
+export function shownAndNarrowed<T extends { Node: string }>(
+  state: StateStore,
+  rows: Iterable<T>,
+  { nodeMeta, filter, near }: Narrowing,
+  { fields, isVisible, nodeOf }: RowKind<T>,
+): Work<Shown<T[]>> {
+  const matches = filter === "" ? null : compileFilter(filter, fields);
+  const shown = shownRows(
+    rows,
+    isVisible,
+    (row) => (nodeMeta.length === 0 || hasMeta(nodeOf(row)?.Meta ?? null, nodeMeta)) && matches?.(row) !== false,
+  );
+  const from = near === "" ? undefined : state.coordinates(near).value[0];
+  return from === undefined ? shown : nearestFirst(shown, from, state.rowsOf("coordinates"));
+}
+
+function* nearestFirst<T extends { Node: string }>(
+  work: Work<Shown<T[]>>,
+  from: NodeCoordinate,
+  coordinates: Iterable<readonly [string, object]>,
+): Work<Shown<T[]>> {
+  const { value, isFiltered } = yield* work;
+  const distances = new Map<string, number>();
+  for (const [, { Node, Coord }] of coordinates as Iterable<[string, NodeCoordinate]>) {
+    if (!distances.has(fold(Node))) distances.set(fold(Node), distance(from.Coord, Coord));
+    yield 1;
+  }
+  const distanceOf = ({ Node }: T): number => distances.get(fold(Node)) ?? Number.POSITIVE_INFINITY;
+  return { value: yield* sorted(value, (a, b) => distanceOf(a) - distanceOf(b) || 0), isFiltered };
 }
 
 /** Sorts rows by network distance, nearest first. Nodes without coordinates come last. The sort is stable. */

@@ -1,8 +1,11 @@
 // What the web page needs to know about all keys, without downloading them.
-import { type Rights, toList, toRead } from "../acl/rights.ts";
+import { type Rights, toList } from "../acl/rights.ts";
+import type { OrderedMapView } from "../state/ordered-map.ts";
 import type { Lock } from "../state/reads/kv.ts";
+import type { Work } from "../util/work.ts";
 import { anyToken, type QueryEndpoint } from "./endpoint.ts";
-import { keep, seesKey } from "./visible.ts";
+import { keep, seesKey, seesTree } from "./visible.ts";
+import type { Shown } from "./wide.ts";
 
 /** A lock reveals the name of its key, so the asker must be allowed to list that name. */
 const visibleLocks = (locks: readonly Lock[], rights: Rights): readonly Lock[] =>
@@ -24,7 +27,7 @@ export const uiKeyCounts: QueryEndpoint<null, { Keys: number; Locks: number }> =
   name: "ui.key-counts",
   needs: () => [toList("")],
   visible(counts, rights, _args, state) {
-    const Keys = rights.meets({ ...toRead("key", ""), scope: "prefix" })
+    const Keys = seesTree(rights, "")
       ? counts.Keys
       : keep(state.kvKeys("", "").value, (key) => seesKey(rights, key)).length;
     const Locks = visibleLocks(state.kvLocks().value, rights).length;
@@ -34,5 +37,25 @@ export const uiKeyCounts: QueryEndpoint<null, { Keys: number; Locks: number }> =
     const locks = state.kvLocks();
     return { ...locks, value: { Keys: state.kvCount(), Locks: locks.value.length } };
   },
+  wide: {
+    rows: (state, _args, max) => state.kvCountInMemory("", max),
+    read(state, _args, rights) {
+      const locks = state.kvLocks();
+      return { ...locks, value: counted(state.kvSnapshot(), locks.value, rights) };
+    },
+  },
   key: () => "ui.key-counts",
 };
+
+function* counted(
+  keys: OrderedMapView<unknown>,
+  locks: readonly Lock[],
+  rights: Rights,
+): Work<Shown<{ Keys: number; Locks: number }>> {
+  const value = { Keys: keys.size, Locks: visibleLocks(locks, rights).length };
+  for (const [key] of seesTree(rights, "") ? [] : keys.scan()) {
+    if (!seesKey(rights, key)) value.Keys -= 1;
+    yield 1;
+  }
+  return { value, isFiltered: value.Keys < keys.size || value.Locks < locks.length };
+}

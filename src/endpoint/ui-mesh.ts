@@ -6,6 +6,7 @@ import type { Read } from "../state/read.ts";
 import type { StateStore } from "../state/store.ts";
 import type { Intention } from "../types/intention.ts";
 import type { NodeService, UserMap } from "../types/records.ts";
+import { finish } from "../util/work.ts";
 import { catalogView, type CatalogView } from "./catalog-view.ts";
 import { keyOf, type QueryEndpoint } from "./endpoint.ts";
 import { type GatewayLink, gatewayLinks } from "./gateways.ts";
@@ -46,7 +47,7 @@ function servicesBehind({ instances, links }: CatalogView, gateway: string): Gat
   const summaries = new Summaries();
   for (const service of wanted) summaries.of(service);
   for (const instance of instances) if (wanted.has(instance.Service.Service)) summaries.add(instance);
-  return { links: own, services: summaries.finish() };
+  return { links: own, services: finish(summaries.list()) };
 }
 
 /** The intentions whose destination is `*` or one of the gateway's services. */
@@ -114,7 +115,7 @@ function topologyOf(state: StateStore, service: string, rights: Rights): Read<Se
       if (name === service && target !== "") downstreams.add(target);
     }
   }
-  const all = new Map(summaries.finish().map((summary) => [summary.Name, summary]));
+  const all = new Map(finish(summaries.list()).map((summary) => [summary.Name, summary]));
   const rows = (names: Set<string>, decide: (name: string) => TopologyService["Intention"]): TopologyService[] =>
     [...names]
       .filter(view.value.sees)

@@ -2,6 +2,7 @@
 import type { InstanceHealth, Read } from "../state/read.ts";
 import type { StateStore } from "../state/store.ts";
 import type { HealthCheck, NodeService } from "../types/records.ts";
+import { sorted, type Work } from "../util/work.ts";
 
 /** Combines several reads into one, with their highest index and all of their topics. */
 export function joined<T>(value: T, ...reads: readonly Read<unknown>[]): Read<T> {
@@ -50,7 +51,7 @@ const EXTERNAL_SOURCE = "external-source";
 /** Groups instances by service. */
 export class Summaries {
   readonly #summaries = new Map<string, ServiceSummary>();
-  readonly #checks = new Map<string, Map<string, HealthCheck>>();
+  readonly #checks = new Map<string, HealthCheck[]>();
   readonly #proxies = new Map<string, boolean>();
 
   add({ Node: node, Service: service, Checks }: InstanceHealth): void {
@@ -58,7 +59,7 @@ export class Summaries {
     summary.Kind = service.Kind;
     summary.Datacenter = node.Datacenter;
     summary.InstanceCount += 1;
-    // `finish` removes duplicates. Searching for them here would take a second for a few thousand instances.
+    // `list` removes duplicates. Searching for them here would take a second for a few thousand instances.
     summary.Nodes.push(node.Node);
     for (const tag of service.Tags) summary.Tags.push(tag);
     const source = service.Meta?.[EXTERNAL_SOURCE] ?? "";
@@ -101,25 +102,26 @@ export class Summaries {
   }
 
   /** Counts the checks and returns the summaries, sorted by name. */
-  finish(): ServiceSummary[] {
-    const list = [...this.#summaries.values()].sort((a, b) => (a.Name < b.Name ? -1 : 1));
+  *list(): Work<ServiceSummary[]> {
+    const list = yield* sorted([...this.#summaries.values()], (a, b) => (a.Name < b.Name ? -1 : 1));
     for (const summary of list) {
       summary.Nodes = distinct(summary.Nodes).sort();
       summary.Tags = distinct(summary.Tags).sort();
       summary.ExternalSources = distinct(summary.ExternalSources);
-      for (const { Status } of this.#checks.get(summary.Name)?.values() ?? []) {
+      for (const { Status } of new Set(this.#checks.get(summary.Name))) {
         if (Status === "passing") summary.ChecksPassing += 1;
         else if (Status === "warning") summary.ChecksWarning += 1;
         else summary.ChecksCritical += 1;
       }
+      yield 1 + summary.InstanceCount;
     }
     return list;
   }
 
   #note(service: string, checks: readonly HealthCheck[]): void {
     let known = this.#checks.get(service);
-    if (known === undefined) this.#checks.set(service, (known = new Map()));
-    for (const check of checks) known.set(JSON.stringify([check.Node, check.CheckID]), check);
+    if (known === undefined) this.#checks.set(service, (known = []));
+    for (const check of checks) known.push(check);
   }
 }
 

@@ -2,15 +2,24 @@
 // UI: https://developer.hashicorp.com/consul/docs/fundamentals/interface/ui.
 import { permissionDenied } from "../acl/refusal.ts";
 import { type Rights, toRead } from "../acl/rights.ts";
+import type { FieldSet } from "../filter/field.ts";
 import { checkServiceNodeFields, nodeInfoFields } from "../filter/fields.ts";
 import { compileFilter } from "../filter/filter.ts";
+import type { CatalogSnapshot } from "../state/catalog-snapshot.ts";
+import type { InstanceHealth } from "../state/read.ts";
+import type { StateStore } from "../state/store.ts";
+import { CHECKS_TOPIC } from "../state/tables/checks.ts";
+import { NODES_TOPIC } from "../state/tables/nodes.ts";
+import { INSTANCES_TOPIC, SERVICES_TOPIC } from "../state/tables/services.ts";
 import type { HealthCheck, Node, NodeService } from "../types/records.ts";
-import { catalogView, type CatalogView } from "./catalog-view.ts";
+import { sorted, type Work } from "../util/work.ts";
 import { anyToken, everything, keyOf, type QueryEndpoint } from "./endpoint.ts";
+import { type GatewayLink, gatewayLinks } from "./gateways.ts";
 import { healthShape } from "./health.ts";
 import { nodeServiceShape } from "./shape.ts";
-import { allInstances, joined, type ServiceSummary, Summaries } from "./ui-summary.ts";
-import { keep, redactEach, seesNode, seesService, visibleChecks, withFields } from "./visible.ts";
+import { joined, proxied, type ServiceSummary, Summaries } from "./ui-summary.ts";
+import { keep, seesInstance, seesNode, seesService, visibleChecks, withFields } from "./visible.ts";
+import { type Shown, shownRows, wideQuery } from "./wide.ts";
 
 /** A node with its services and checks. */
 export interface NodeInfo {
@@ -36,45 +45,47 @@ function visibleInfo(info: NodeInfo | null, rights: Rights): NodeInfo | null {
   return withFields(info, { Services, Checks: visibleChecks(info.Checks, rights) });
 }
 
-function byNode<T extends { Node: string }>(records: readonly T[]): Map<string, T[]> {
-  const groups = new Map<string, T[]>();
-  for (const record of records) {
-    const group = groups.get(record.Node);
-    if (group === undefined) groups.set(record.Node, [record]);
-    else group.push(record);
-  }
-  return groups;
-}
+/** The topics of a read that joins all three tables. */
+const CATALOG = [NODES_TOPIC, INSTANCES_TOPIC, CHECKS_TOPIC];
+const catalogRows = (state: StateStore): number => state.catalogRows("nodes", "services", "checks");
 
 /** All nodes, sorted by name. @param filter an expression, "" for none. */
 export const uiNodes: QueryEndpoint<string, readonly NodeInfo[]> = {
   kind: "query",
   name: "ui.nodes",
   needs: anyToken,
-  visible(nodes, rights, filter, state) {
-    // The expression can test services and checks, so it runs again without the hidden ones.
-    const all = filter === "" ? nodes : uiNodes.run(state, "").value;
-    const shown = redactEach(all, (info) => visibleInfo(info, rights));
-    return shown === all ? nodes : matchingNodes(shown, filter);
-  },
-  run(state, filter) {
-    const [nodes, instances, checks] = [state.nodes(), state.serviceInstances(), state.checksInState("any")];
-    const services = byNode(instances.value.map(({ Service }) => Service));
-    const checksOf = byNode(checks.value);
-    const list = nodes.value.map((node) => ({
-      Node: node,
-      Services: (services.get(node.Node) ?? []).sort((a, b) => (a.ID < b.ID ? -1 : 1)),
-      Checks: checksOf.get(node.Node) ?? [],
-    }));
-    return joined(matchingNodes(list, filter), nodes, instances, checks);
-  },
+  ...wideQuery<string, readonly NodeInfo[]>({
+    rows: catalogRows,
+    read(state, filter, rights) {
+      const read = state.catalogSnapshot(...CATALOG);
+      return { ...read, value: listNodes(read.value, matcher(filter, nodeInfoFields, nodeInfoShape), rights) };
+    },
+  }),
   key: (filter) => keyOf("ui.nodes", filter),
 };
 
-function matchingNodes(nodes: readonly NodeInfo[], filter: string): readonly NodeInfo[] {
-  if (filter === "") return nodes;
-  const matches = compileFilter(filter, nodeInfoFields);
-  return nodes.filter((info) => matches(nodeInfoShape(info)));
+function matcher<T>(filter: string, fields: FieldSet, shape: (row: T) => object): (row: T) => boolean {
+  if (filter === "") return () => true;
+  const matches = compileFilter(filter, fields);
+  return (row) => matches(shape(row));
+}
+
+function* listNodes(
+  catalog: CatalogSnapshot,
+  matches: (info: NodeInfo) => boolean,
+  rights: Rights,
+): Work<Shown<NodeInfo[]>> {
+  const value: NodeInfo[] = [];
+  let isFiltered = false;
+  for (const node of catalog.nodes()) {
+    const Services = catalog.servicesOn(node.Node).sort((a, b) => (a.ID < b.ID ? -1 : 1));
+    const whole = { Node: node, Services, Checks: catalog.checksOn(node.Node) };
+    const info = visibleInfo(whole, rights);
+    isFiltered ||= info !== whole;
+    if (info !== null && matches(info)) value.push(info);
+    yield 1 + Services.length + whole.Checks.length;
+  }
+  return { value, isFiltered };
 }
 
 /** One node, or null. */
@@ -104,35 +115,50 @@ export const uiServices: QueryEndpoint<string, readonly ListedService[]> = {
   kind: "query",
   name: "ui.services",
   needs: anyToken,
-  visible(services, rights, filter, state) {
-    const view = catalogView(state, rights).value;
-    return view.isWhole ? services : listServices(view, filter);
-  },
-  run(state, filter) {
-    const view = catalogView(state);
-    return { ...view, value: listServices(view.value, filter) };
-  },
+  ...wideQuery<string, readonly ListedService[]>({
+    rows: catalogRows,
+    read(state, filter, rights) {
+      const [catalog, links] = [state.catalogSnapshot(SERVICES_TOPIC, ...CATALOG), gatewayLinks(state)];
+      const matches = matcher(filter, checkServiceNodeFields, healthShape);
+      return joined(listServices(catalog.value, links.value, matches, rights), catalog, links);
+    },
+  }),
   key: (filter) => keyOf("ui.services", filter),
 };
 
-function listServices({ instances, links, sees }: CatalogView, filter: string): ListedService[] {
-  const matches = filter === "" ? () => true : compileFilter(filter, checkServiceNodeFields);
+function* listServices(
+  catalog: CatalogSnapshot,
+  allLinks: readonly GatewayLink[],
+  matches: (instance: InstanceHealth) => boolean,
+  rights: Rights,
+): Work<Shown<ListedService[]>> {
+  const sees = (service: string): boolean => seesService(rights, service);
+  const links = yield* shownRows(allLinks, ({ gateway, service }) => sees(gateway) && sees(service));
+  let { isFiltered } = links;
   const summaries = new Summaries();
-  for (const instance of instances) if (filter === "" || matches(healthShape(instance))) summaries.add(instance);
-  return summaries
-    .finish()
-    .filter(({ Name }) => sees(Name))
-    .map((summary) => {
-      const linked = links.filter(({ gateway }) => gateway === summary.Name).length;
-      if (linked > 0) summary.GatewayConfig.AssociatedServiceCount = linked;
-      const gateways = links.filter(({ service }) => service === summary.Name).map(({ gateway }) => gateway);
-      return {
-        ...summary,
-        ConnectedWithProxy: summaries.hasProxy(summary.Name),
-        ConnectedWithGateway:
-          summary.InstanceCount > 0 && gateways.some((gateway) => summaries.of(gateway).InstanceCount > 0),
-      };
-    });
+  for (const instance of catalog.instances()) {
+    const isVisible = seesInstance(rights, instance);
+    if (isVisible && matches(instance)) summaries.add(instance);
+    // A visible proxy can name a hidden service.
+    isFiltered ||= !isVisible || !sees(proxied(instance.Service) || instance.Service.Service);
+    yield 1 + instance.Checks.length;
+  }
+  const list = yield* summaries.list();
+  const [linkCounts, behindGateway] = [new Map<string, number>(), new Set<string>()];
+  for (const { gateway, service } of links.value) {
+    linkCounts.set(gateway, (linkCounts.get(gateway) ?? 0) + 1);
+    if (summaries.of(gateway).InstanceCount > 0) behindGateway.add(service);
+    yield 1;
+  }
+  const value: ListedService[] = [];
+  for (const summary of list) {
+    const { Name, InstanceCount } = summary;
+    if (linkCounts.has(Name)) summary.GatewayConfig.AssociatedServiceCount = linkCounts.get(Name)!;
+    const ConnectedWithGateway = InstanceCount > 0 && behindGateway.has(Name);
+    if (sees(Name)) value.push({ ...summary, ConnectedWithProxy: summaries.hasProxy(Name), ConnectedWithGateway });
+    yield 1;
+  }
+  return { value, isFiltered };
 }
 
 // -------------------------------------------------------------------------------------------------------- overview
@@ -159,22 +185,36 @@ export const uiCatalogOverview: QueryEndpoint<null, CatalogOverview> = {
     // Consul names no token on this route.
     throw permissionDenied("", toRead("operator"));
   },
+  ...wideQuery<null, CatalogOverview>({
+    rows: catalogRows,
+    read(state) {
+      const read = state.catalogSnapshot(SERVICES_TOPIC, ...CATALOG);
+      return { ...read, value: overviewOf(read.value) };
+    },
+  }),
   visible: everything,
-  run(state) {
-    const [nodes, checks, instances] = [state.nodes(), state.checksInState("any"), allInstances(state)];
-    const checksOf = byNode(checks.value);
-    const ofNodes = newSummary();
-    for (const node of nodes.value)
-      addTally(ofNodes, worst((checksOf.get(node.Node) ?? []).filter(({ ServiceID }) => ServiceID === "")));
-    const services = new Map<string, HealthSummary>();
-    for (const { Service, Checks } of instances.value) addTally(summaryOf(services, Service.Service), worst(Checks));
-    const byName = new Map<string, HealthSummary>();
-    for (const check of checks.value) addTally(summaryOf(byName, check.Name), check.Status);
-    const value = { Nodes: [ofNodes], Services: sorted(services), Checks: sorted(byName) };
-    return joined(value, nodes, checks, instances);
-  },
   key: () => "ui.catalog-overview",
 };
+
+function* overviewOf(catalog: CatalogSnapshot): Work<Shown<CatalogOverview>> {
+  const [ofNodes, services, byName] = [
+    newSummary(),
+    new Map<string, HealthSummary>(),
+    new Map<string, HealthSummary>(),
+  ];
+  for (const node of catalog.nodes()) {
+    const checks = catalog.checksOn(node.Node);
+    addTally(ofNodes, worst(checks.filter(({ ServiceID }) => ServiceID === "")));
+    for (const check of checks) addTally(summaryOf(byName, check.Name), check.Status);
+    yield 1 + checks.length;
+  }
+  for (const { Service, Checks } of catalog.instances()) {
+    addTally(summaryOf(services, Service.Service), worst(Checks));
+    yield 1 + Checks.length;
+  }
+  const value = { Nodes: [ofNodes], Services: yield* byNames(services), Checks: yield* byNames(byName) };
+  return { value, isFiltered: false };
+}
 
 const newSummary = (): HealthSummary => ({ Total: 0, Passing: 0, Warning: 0, Critical: 0 });
 
@@ -184,8 +224,8 @@ function summaryOf(summaries: Map<string, HealthSummary>, name: string): HealthS
   return summary;
 }
 
-const sorted = (summaries: Map<string, HealthSummary>): HealthSummary[] =>
-  [...summaries].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, summary]) => summary);
+const byNames = (summaries: Map<string, HealthSummary>): Work<HealthSummary[]> =>
+  sorted([...summaries.values()], (a, b) => (a.Name! < b.Name! ? -1 : 1));
 
 function addTally(summary: HealthSummary, status: HealthCheck["Status"]): void {
   summary.Total += 1;

@@ -1,6 +1,6 @@
 // Filters for the `visible` of endpoints. Each returns its input unchanged if nothing is hidden, so that the answer and
 // its encodings stay shared.
-import type { Rights } from "../acl/rights.ts";
+import { type Rights, toRead } from "../acl/rights.ts";
 import type { ServiceInstance } from "../state/read.ts";
 import type { HealthCheck } from "../types/records.ts";
 
@@ -31,6 +31,10 @@ export const seesService = (rights: Rights, name: string): boolean => rights.all
 
 /** True if the asker may read the key. */
 export const seesKey = (rights: Rights, key: string): boolean => rights.allows("key", key, "read");
+
+/** True if the asker may read every key under the prefix. */
+export const seesTree = (rights: Rights, prefix: string): boolean =>
+  rights.meets({ ...toRead("key", prefix), scope: "prefix" });
 
 /** The rows whose node may be read. */
 export const visibleByNode = <T extends { Node: string }>(rows: readonly T[], rights: Rights): readonly T[] =>

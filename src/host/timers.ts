@@ -29,6 +29,8 @@ class PendingTimer implements Timer {
 }
 
 export class Timers {
+  /** The platform's `turnRows`, for `turns.ts`. */
+  readonly turnRows: number | undefined;
   readonly #platform: Pick<Platform, "now" | "wakeAt" | "alarmAt">;
   readonly #heap = new Heap<PendingTimer>();
   /** Timers that must wake a sleeping agent. Empty on platforms where agents never sleep. */
@@ -36,8 +38,9 @@ export class Timers {
   #armed: number | null = null;
   #firing = false;
 
-  constructor(platform: Pick<Platform, "now" | "wakeAt" | "alarmAt">) {
+  constructor(platform: Pick<Platform, "now" | "wakeAt" | "alarmAt" | "turnRows">) {
     this.#platform = platform;
+    this.turnRows = platform.turnRows;
   }
 
   /** Monotonic milliseconds. */

@@ -26,6 +26,7 @@ import { parseJsonBody, stringifyJson } from "../util/json.ts";
 import { cachedReply, cacheUse } from "./cache-control.ts";
 import { HttpError } from "./errors.ts";
 import { asIs, type Encoding } from "./json-encoding.ts";
+import { LongList } from "./long-list.ts";
 import type { PastRequest } from "./past.ts";
 import type { QueryString } from "./query-string.ts";
 import { readOptionsOf } from "./read-options.ts";
@@ -37,7 +38,10 @@ import { tokenOf } from "./token.ts";
 const BODY_BYTES_MAX = 512 * 1024;
 
 /** What a handler may use of the agent. It holds no data, so a route cannot bypass the endpoints' permissions. */
-export type HandlerAgent = Pick<Agent, "config" | "datacenter" | "defaultQuery" | "log" | "random" | "route"> & {
+export type HandlerAgent = Pick<
+  Agent,
+  "config" | "datacenter" | "defaultQuery" | "log" | "random" | "route" | "timers"
+> & {
   readonly platform: Pick<Platform, "anchor" | "random"> & { readonly tables?: unknown };
 };
 
@@ -254,9 +258,36 @@ export class Context implements Origin {
     return readOptionsOf(this);
   }
 
-  #encoded<R>(answer: Answer<R>, encoding: Encoding<R>, asked: QueryOptions, options: ReadOptions): Reply {
+  #encoded<R>(
+    answer: Answer<R>,
+    encoding: Encoding<R>,
+    asked: QueryOptions,
+    options: ReadOptions,
+  ): Reply | Promise<Reply> {
+    const { read, encodings } = answer.shared;
+    const wasAsked = encodings.size > 0;
+    const list = LongList.of(read.value, encoding, this);
+    if (list === null) return this.#withAge(answer, encoding, asked, options, wasAsked);
+    // A Durable Object passes its replies on as whole messages.
+    if (list.isHuge && this.agent.platform.tables === undefined) {
+      // No text is kept, but `X-Cache` must still know that the answer was asked for.
+      encodings.set("streamed", null);
+      const ending = this.query.has("pretty") ? "\n" : "";
+      const streamed: Encoding<R> = { form: "", encode: (_value, headers) => list.streamed(headers, ending) };
+      return this.#withAge(answer, streamed, asked, { ...options, shared: false }, wasAsked);
+    }
+    const whole = list.whole(options.shared === false ? new Map() : encodings);
+    return andThen(whole, (ready) => this.#withAge(answer, ready, asked, options, wasAsked));
+  }
+
+  #withAge<R>(
+    answer: Answer<R>,
+    encoding: Encoding<R>,
+    asked: QueryOptions,
+    options: ReadOptions,
+    wasAsked: boolean,
+  ): Reply {
     if (asked.cache === undefined) return this.#plain(answer, encoding, asked, options);
-    const wasAsked = answer.shared.encodings.size > 0;
     const reply = cachedReply(this.#plain(answer, encoding, asked, options), answer, wasAsked);
     // Do not cache the reply, because its `Age` header changes.
     this.kept = null;

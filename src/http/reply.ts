@@ -166,3 +166,29 @@ function pairs(headers: readonly string[]): [name: string, value: string][] {
   for (let i = 0; i < headers.length; i += 2) list.push([headers[i] as string, headers[i + 1] as string]);
   return list;
 }
+
+/** A body that takes the next chunk when its reader does. Calls `done` when it ends, fails or is cancelled. */
+export function readable(
+  chunks: AsyncGenerator<Uint8Array>,
+  done: () => void = () => {},
+): ReadableStream<Uint8Array<ArrayBuffer>> {
+  return new ReadableStream<Uint8Array<ArrayBuffer>>({
+    async pull(controller) {
+      try {
+        const next = await chunks.next();
+        if (!next.done) {
+          controller.enqueue(next.value as Uint8Array<ArrayBuffer>);
+          return;
+        }
+        controller.close();
+      } catch (error) {
+        controller.error(error);
+      }
+      done();
+    },
+    async cancel() {
+      done();
+      await chunks.return(undefined);
+    },
+  });
+}

@@ -7,7 +7,7 @@ import { checkConsulSize } from "../server/snapshots/restore-into-tables.ts";
 import { OperationalError } from "../types/error.ts";
 import type { Chunks } from "../util/chunks.ts";
 import type { Context } from "./context.ts";
-import { emptyReply, reply, type Reply } from "./reply.ts";
+import { emptyReply, readable, reply, type Reply } from "./reply.ts";
 import type { RouteRow } from "./route-table.ts";
 
 export const snapshotRoutes: readonly RouteRow[] = [
@@ -48,29 +48,6 @@ async function save(c: Context): Promise<Reply> {
     backup.discard().catch((error: unknown) => c.agent.log.error("failed to delete a staged backup", { error }));
   });
   return reply(200, headers, archive);
-}
-
-/** Wraps the chunks in a stream. Calls `done` when it ends, fails or is cancelled. */
-function readable(chunks: AsyncGenerator<Uint8Array>, done: () => void): ReadableStream<Uint8Array<ArrayBuffer>> {
-  return new ReadableStream<Uint8Array<ArrayBuffer>>({
-    async pull(controller) {
-      try {
-        const next = await chunks.next();
-        if (!next.done) {
-          controller.enqueue(next.value as Uint8Array<ArrayBuffer>);
-          return;
-        }
-        controller.close();
-      } catch (error) {
-        controller.error(error);
-      }
-      done();
-    },
-    async cancel() {
-      done();
-      await chunks.return(undefined);
-    },
-  });
 }
 
 async function restore(c: Context): Promise<Reply> {

@@ -11,9 +11,22 @@ const bytesOf = (record: unknown): number =>
 
 /** The weight of an answer: its size in units of one small answer. At least 1. */
 export function answerWeight(value: unknown): number {
-  if (value instanceof Map) return 1 + (value.size * RECORD_BYTES) / BYTES_AN_ANSWER;
+  if (value instanceof Map) return weightOfRows(value.size);
   if (!Array.isArray(value)) return 1 + bytesOf(value) / BYTES_AN_ANSWER;
   let bytes = 0;
   for (const record of value) bytes += bytesOf(record);
   return 1 + bytes / BYTES_AN_ANSWER;
+}
+
+/** The weight of an answer with this many ordinary rows. */
+export const weightOfRows = (rows: number): number => 1 + (rows * RECORD_BYTES) / BYTES_AN_ANSWER;
+
+/**
+ * Takes rows from a position on, until they are worth `max` ordinary ones. A row with a large value is worth several.
+ * @returns where they end, which is after at least one row, and what they are worth
+ */
+export function rowsWorth(rows: readonly unknown[], from: number, max: number): { end: number; worth: number } {
+  let [end, worth] = [from, 0];
+  while (end < rows.length && worth < max) worth += bytesOf(rows[end++]) / RECORD_BYTES;
+  return { end, worth };
 }

@@ -1,6 +1,7 @@
 // The read options of a query, and the type of its answer.
 import type { Rights } from "../acl/rights.ts";
 import type { Read } from "../state/read.ts";
+import type { SharedWork } from "../util/work.ts";
 
 /** https://developer.hashicorp.com/consul/api-docs/features/consistency */
 export type Consistency = "default" | "stale" | "consistent";
@@ -54,6 +55,8 @@ export interface SharedRead<R> {
   readonly fingerprint?: string | undefined;
   /** Something was left out because the asker may not see it. */
   readonly isFiltered?: boolean;
+  /** Set for a wide read. Asking for the value or `isFiltered` before this work is done does all of it at once. */
+  readonly work?: SharedWork<unknown> | undefined;
   /** Counts one more use in its endpoint's metrics. The server that answers sets it, if there are such metrics. */
   countUse?: ((tookMs: number) => void) | undefined;
 }

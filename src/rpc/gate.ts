@@ -3,6 +3,7 @@
 // rights to it.
 import { ALL_RIGHTS, type Asker, type Need, type Rights } from "../acl/rights.ts";
 import { type Guarded, noToken, type QueryEndpoint } from "../endpoint/endpoint.ts";
+import type { Shown } from "../endpoint/wide.ts";
 import type { Read } from "../state/read.ts";
 import type { StateStore } from "../state/store.ts";
 import { type SharedRead, unshared } from "./answer.ts";
@@ -104,10 +105,12 @@ export class Gate {
   read<A, R>(request: QueryRequest<A, R>, state: StateStore, cache: QueryRunner): SharedRead<R> {
     const { endpoint, args } = request;
     const rights = this.#rightsOf(this.effective(request, state));
-    if (rights === ALL_RIGHTS) return cache.run(state, endpoint, args);
-    const denial = decide(request, rights, state);
+    const denial = rights === ALL_RIGHTS ? null : decide(request, rights, state);
     if (denial !== null)
       return { ...unshared({ value: denial.result, index: 1, topics: [] }), rights, fingerprint: rights.fingerprint };
+    const wide = endpoint.wide === undefined ? null : (cache.wide?.(state, request, rights) ?? null);
+    if (rights === ALL_RIGHTS) return wide ?? cache.run(state, endpoint, args);
+    if (wide !== null) return new AskerView(wide, rights, null);
     const shared = cache.run(state, endpoint.sourceFor?.(rights) ?? endpoint, args);
     let views = this.#views.get(shared);
     if (views === undefined) this.#views.set(shared, (views = { byRights: new WeakMap(), copies: 0 }));
@@ -115,7 +118,8 @@ export class Gate {
     if (view === undefined) {
       const whole = shared.read.value;
       const shown = endpoint.visible(whole, rights, args, state);
-      view = new AskerView(shared, rights, shown, shown !== whole && (endpoint.isFiltered?.(shown, whole) ?? true));
+      const copy = shown === whole ? null : { value: shown, isFiltered: endpoint.isFiltered?.(shown, whole) ?? true };
+      view = new AskerView(shared, rights, copy);
       if (shown === whole || views.copies++ < FILTERED_COPIES_MAX) views.byRights.set(rights, view);
     }
     return view;
@@ -212,6 +216,8 @@ type GuardedRequest<A, R, S> = RpcRequest<Guarded<A, R, S>, A>;
 /** Runs queries without regard to the asker. */
 export interface QueryRunner {
   run<A, R>(state: StateStore, endpoint: QueryEndpoint<A, R>, args: A): SharedRead<R>;
+  /** Runs a query that has a `wide` for these rights. Null if the query is small enough for `run`. */
+  wide?<A, R>(state: StateStore, request: QueryRequest<A, R>, rights: Rights): SharedRead<R> | null;
 }
 
 function missingNeed<A, R, S>(
@@ -247,18 +253,24 @@ class AskerView<R> implements SharedRead<R> {
   readonly read: Read<R>;
   readonly encodings: Map<string, unknown>;
   readonly rights: Rights;
-  readonly isFiltered: boolean;
   readonly weight: number;
+  readonly work: SharedRead<R>["work"];
   readonly #whole: SharedRead<R>;
+  readonly #copy: Shown<R> | null;
 
-  constructor(whole: SharedRead<R>, rights: Rights, value: R, isFiltered: boolean) {
+  /** @param copy null if the asker sees `whole` as it is. */
+  constructor(whole: SharedRead<R>, rights: Rights, copy: Shown<R> | null) {
     this.#whole = whole;
+    this.#copy = copy;
     this.rights = rights;
     this.weight = whole.weight ?? 1;
-    this.isFiltered = isFiltered;
-    const isCopy = value !== whole.read.value;
-    this.read = isCopy ? { ...whole.read, value } : whole.read;
-    this.encodings = isCopy ? new Map() : whole.encodings;
+    this.work = whole.work;
+    this.read = copy === null ? whole.read : { ...whole.read, value: copy.value };
+    this.encodings = copy === null ? whole.encodings : new Map();
+  }
+
+  get isFiltered(): boolean {
+    return (this.#copy ?? this.#whole).isFiltered ?? false;
   }
 
   get fingerprint(): string | undefined {

@@ -21,6 +21,8 @@ export interface Source {
   readonly remoteAddress: string;
   /** Absent if the request started at this agent. */
   readonly agentName?: string;
+  /** Calls `gone` if the client goes away. Returns a function that cancels this. */
+  onGone?(gone: () => void): () => void;
 }
 
 /** A request for an endpoint of type `E`. */

@@ -53,6 +53,11 @@ export function collect<V>(map: OrderedMapView<V>, prefix: string): V[] {
   return values;
 }
 
+/** Like `collect`, but one at a time. To write in between, pass a snapshot. */
+export function* valuesOf<V>(map: OrderedMapView<V>, prefix: string): Generator<V> {
+  for (const [, value] of map.scan(prefix, prefixEnd(prefix))) yield value;
+}
+
 /** True when a key begins with the prefix. */
 export function hasPrefix<V>(map: OrderedMapView<V>, prefix: string): boolean {
   return map.first(prefix)?.[0].startsWith(prefix) === true;

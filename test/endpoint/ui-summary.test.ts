@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Summaries } from "../../src/endpoint/ui-summary.ts";
+import { finish } from "../../src/util/work.ts";
 import type { InstanceHealth } from "../../src/state/read.ts";
 
 const instance = (node: string, tags: readonly string[]): InstanceHealth =>
@@ -25,7 +26,7 @@ test("a service on many nodes: nobody looks through the nodes and tags so far fo
   const [Nodes, Tags] = [new Counted(), new Counted()];
   Object.assign(summaries.of("web"), { Nodes, Tags });
   for (const node of [...nodes, ...nodes]) summaries.add(instance(node, ["all", node]));
-  const [web] = summaries.finish();
+  const [web] = finish(summaries.list());
   assert.deepEqual([web?.Nodes, web?.Tags, web?.ExternalSources], [nodes, ["all", ...nodes], ["nomad"]]);
   assert.deepEqual([Nodes.looked, Tags.looked], [0, 0]);
 });

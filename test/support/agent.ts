@@ -47,6 +47,7 @@ export interface TestAgentOptions {
       | "rotatedFile"
       | "compression"
       | "tables"
+      | "turnRows"
       | "tls"
       | "wall"
     >

@@ -3,10 +3,11 @@
 // asker's rights, or for its deadline. It is authorized again each time that it runs.
 // The wait is capped at `max_query_time` in `http/wait-limit.ts`.
 import type { Timer, Timers } from "../../host/timers.ts";
+import { turnsOf } from "../../host/turns.ts";
 import { WorkSlicer } from "../../host/work-slicer.ts";
 import { type Answer, asReplaced, type SharedRead } from "../../rpc/answer.ts";
 import { notLeader } from "../../rpc/errors.ts";
-import type { Gate } from "../../rpc/gate.ts";
+import type { Gate, QueryRunner } from "../../rpc/gate.ts";
 import type { QueryRequest } from "../../rpc/request.ts";
 import type { StateStore } from "../../state/store.ts";
 import type { Watches, WatchHandle } from "../../state/watch.ts";
@@ -47,7 +48,11 @@ export class Blocking {
     const waiting = new Set<Waiting>();
     // A query may have ended between being woken and having its turn.
     const woken = new WorkSlicer<Waiting>(host, ANSWERS_A_TURN, (query) => (waiting.has(query) ? query.check() : 0));
-    this.#room = { host, waiting, woken };
+    const runner: QueryRunner = {
+      run: (state, endpoint, args) => host.cache.run(state, endpoint, args),
+      wide: (state, request, rights) => host.cache.wide(state, request, rights, turnsOf(host.timers)),
+    };
+    this.#room = { host, waiting, woken, runner };
   }
 
   /** How many queries are waiting. */
@@ -55,14 +60,14 @@ export class Blocking {
     return this.#room.waiting.size;
   }
 
-  /** Returns a promise only if the query has to wait. */
+  /** Returns a promise only if the query has to wait, or takes several turns. */
   query<A, R>(request: QueryRequest<A, R>): SharedRead<R> | Promise<SharedRead<R>> {
-    const { host } = this.#room;
+    const { host, runner } = this.#room;
     const { index, consistency, waitMs, fingerprint } = request.read;
     checkFence(host.state, request.endpoint, false);
-    const shared = host.gate.read(request, host.state, host.cache);
-    if (index === 0 || shared.read.index > index) return shared;
-    if (fingerprint !== undefined && fingerprint !== shared.fingerprint) return asReplaced(shared);
+    const shared = host.gate.read(request, host.state, runner);
+    if (index === 0 || shared.read.index > index) return computed(host, request, shared, false);
+    if (fingerprint !== undefined && fingerprint !== shared.fingerprint) return computed(host, request, shared, true);
     const isForeign = index > host.state.lastIndex && (consistency !== "stale" || host.sure);
     return new Promise((resolve, reject) => {
       const limitMs = isForeign ? Math.min(waitMs, FOREIGN_INDEX_WAIT_MS) : waitMs;
@@ -96,7 +101,25 @@ export async function confirmAfterWait<A, R>(
   return replaced === true ? { ...answer, shared: asReplaced(answer.shared) } : answer;
 }
 
+/** Does the work of a wide read in turns. The answer remains that of the index at which it was taken. */
+function computed<A, R>(
+  { timers }: BlockingHost,
+  { asker, read, source }: QueryRequest<A, R>,
+  shared: SharedRead<R>,
+  isReplaced: boolean,
+): SharedRead<R> | Promise<SharedRead<R>> {
+  const { work } = shared;
+  if (work === undefined) return isReplaced ? asReplaced(shared) : shared;
+  // Asking for the value throws the work's error, if there was one.
+  const answer = (_value: unknown): SharedRead<R> => (isReplaced ? asReplaced(shared) : shared);
+  if (work.isDone) return answer(work.value);
+  return turnsOf(timers)
+    .run(work.join(), { asker, onGone: read.onGone ?? source?.onGone?.bind(source) })
+    .then(answer);
+}
+
 interface WaitingRoom {
+  readonly runner: QueryRunner;
   readonly host: BlockingHost;
   readonly waiting: Set<Waiting>;
   readonly woken: WorkSlicer<Waiting>;
@@ -112,7 +135,7 @@ interface Waiting {
 class BlockedQuery<A, R> implements Waiting {
   readonly #room: WaitingRoom;
   readonly #request: QueryRequest<A, R>;
-  readonly #resolve: (shared: SharedRead<R>) => void;
+  readonly #resolve: (shared: SharedRead<R> | Promise<SharedRead<R>>) => void;
   readonly #reject: (error: unknown) => void;
   readonly #timer: Timer;
   readonly #forgetClient: (() => void) | undefined;
@@ -124,7 +147,7 @@ class BlockedQuery<A, R> implements Waiting {
     room: WaitingRoom,
     request: QueryRequest<A, R>,
     waitMs: number,
-    resolve: (shared: SharedRead<R>) => void,
+    resolve: (shared: SharedRead<R> | Promise<SharedRead<R>>) => void,
     reject: (error: unknown) => void,
   ) {
     const { random, timers } = room.host;
@@ -173,10 +196,10 @@ class BlockedQuery<A, R> implements Waiting {
 
   /** Returns null if the query has failed and ended. */
   #run(): SharedRead<R> | null {
-    const { gate, state, cache } = this.#room.host;
+    const { gate, state } = this.#room.host;
     try {
       checkFence(state, this.#request.endpoint, false);
-      return gate.read(this.#request, state, cache);
+      return gate.read(this.#request, state, this.#room.runner);
     } catch (error) {
       this.#end();
       this.#reject(error);
@@ -186,7 +209,12 @@ class BlockedQuery<A, R> implements Waiting {
 
   #answer(shared: SharedRead<R>, isReplaced: boolean): void {
     this.#end();
-    this.#resolve(isReplaced || shared.fingerprint !== this.#fingerprint ? asReplaced(shared) : shared);
+    const isOther = isReplaced || shared.fingerprint !== this.#fingerprint;
+    try {
+      this.#resolve(computed(this.#room.host, this.#request, shared, isOther));
+    } catch (error) {
+      this.#reject(error);
+    }
   }
 
   #unwatch(): void {

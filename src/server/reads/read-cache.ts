@@ -1,12 +1,17 @@
 // Caches the unfiltered answers of queries until their data changes. A thousand clients that watch one service cost one
 // query and one encoding for each change. `rpc/gate.ts` filters the answers for each asker.
+import type { Rights } from "../../acl/rights.ts";
 import type { QueryEndpoint } from "../../endpoint/endpoint.ts";
-import { answerWeight } from "../../rpc/answer-weight.ts";
+import type { Shown } from "../../endpoint/wide.ts";
+import type { TurnScheduler } from "../../host/turns.ts";
+import { answerWeight, weightOfRows } from "../../rpc/answer-weight.ts";
 import { type SharedRead, unshared } from "../../rpc/answer.ts";
+import type { QueryRequest } from "../../rpc/request.ts";
 import type { Read } from "../../state/read.ts";
 import type { StateStore } from "../../state/store.ts";
 import type { Watches, WatchHandle } from "../../state/watch.ts";
 import { TwoGenerationCache } from "../../util/two-generation-cache.ts";
+import { SharedWork, type Work } from "../../util/work.ts";
 
 /**
  * Key characters per unit of weight. Keys count toward the cache's size, because even an asker without rights can make
@@ -22,9 +27,9 @@ class CachedRead<R> implements SharedRead<R> {
   countUse: SharedRead<R>["countUse"];
   handle: WatchHandle | null = null;
 
-  constructor(read: Read<R>, key: string) {
+  constructor(read: Read<R>, weight: number, key: string) {
     this.read = read;
-    this.weight = answerWeight(read.value) + Math.floor(key.length / KEY_CHARS_AN_ANSWER);
+    this.weight = weight + Math.floor(key.length / KEY_CHARS_AN_ANSWER);
   }
 
   /** Marks the answer as out of date. */
@@ -35,6 +40,29 @@ class CachedRead<R> implements SharedRead<R> {
   }
 }
 
+/** The answer of a wide read for one set of rules. It is computed when somebody needs it. */
+class CachedWideRead<R> extends CachedRead<R> {
+  readonly work: SharedWork<Shown<R>>;
+
+  constructor({ value, index, topics }: Read<Work<Shown<R>>>, weight: number, key: string) {
+    const work = new SharedWork(value);
+    const read = {
+      index,
+      topics,
+      get value(): R {
+        return work.value.value;
+      },
+    };
+    super(read, weight, key);
+    this.work = work;
+  }
+
+  get isFiltered(): boolean {
+    return this.work.value.isFiltered;
+  }
+}
+
+/** The cached answers of one server. */
 export class ReadCache {
   readonly #watches: Watches;
   readonly #kept: TwoGenerationCache<string, CachedRead<unknown>>;
@@ -56,7 +84,32 @@ export class ReadCache {
     if (key === null) return unshared(endpoint.run(state, args));
     const found = this.#kept.get(key) as CachedRead<R> | undefined;
     if (found?.fresh) return found;
-    const kept = new CachedRead(endpoint.run(state, args), key);
+    const read = endpoint.run(state, args);
+    return this.#keep(key, new CachedRead(read, answerWeight(read.value), key));
+  }
+
+  /** Like `run`, for one asker's rights and without doing the work yet. Null if the query is small enough for `run`. */
+  wide<A, R>(
+    state: StateStore,
+    { endpoint, args }: QueryRequest<A, R>,
+    rights: Rights,
+    { rowsAtOnce, rowsMax }: TurnScheduler,
+  ): SharedRead<R> | null {
+    const wide = endpoint.wide!;
+    if (wide.rows(state, args, rowsAtOnce + 1, rights) <= rowsAtOnce) return null;
+    const shared = endpoint.key(args);
+    const key = `wide ${rights.fingerprint ?? ""} ${shared}`;
+    const found = this.#kept.get(key) as CachedRead<R> | undefined;
+    if (found?.fresh) return found;
+    // A longer list is never kept as text, and its rows belong to the store.
+    const rows = Math.min(rowsMax, wide.rows(state, args, rowsMax, rights));
+    const read = new CachedWideRead(wide.read(state, args, rights), weightOfRows(rows), key);
+    if (shared !== null) return this.#keep(key, read);
+    read.drop();
+    return read;
+  }
+
+  #keep<R>(key: string, kept: CachedRead<R>): CachedRead<R> {
     kept.handle = this.#watches.onTouch(kept.read.topics, () => kept.drop());
     this.#kept.set(key, kept);
     return kept;

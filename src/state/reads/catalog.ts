@@ -2,6 +2,7 @@
 
 import type { HealthCheck, Node, NodeService } from "../../types/records.ts";
 import { assert } from "../../util/assert.ts";
+import { CatalogSnapshot } from "../catalog-snapshot.ts";
 import { fold } from "../key.ts";
 import type { InstanceHealth, NodeServices, Read, ServiceInstance, ServiceOptions } from "../read.ts";
 import type { Tables } from "../tables.ts";
@@ -14,6 +15,14 @@ import { KVReads } from "./kv.ts";
 
 /** The catalog reads of `StateStore`. */
 export class CatalogReads extends KVReads {
+  /** The catalog as it is now. It has the tables whose topics are given. */
+  catalogSnapshot(...topics: string[]): Read<CatalogSnapshot> {
+    return this.read(new CatalogSnapshot(this.tables, topics), ...topics);
+  }
+  /** How many rows these tables have together. */
+  catalogRows(...names: ("nodes" | "services" | "checks")[]): number {
+    return names.reduce((sum, name) => sum + this.tables[name].records.size, 0);
+  }
   /** All nodes, by name. */
   nodes(): Read<readonly Node[]> {
     return this.read(this.tables.nodes.all(), NODES_TOPIC);
@@ -88,6 +97,14 @@ export class CatalogReads extends KVReads {
   checksInState(state: string): Read<readonly HealthCheck[]> {
     if (state !== "any") return this.read(this.tables.checks.inStatus(state), checkStateTopic(state));
     return this.read(this.tables.checks.all(), CHECKS_TOPIC);
+  }
+  /** Like `checksInState`, but one at a time and unaffected by later writes. */
+  checksSnapshot(state: string): Iterable<HealthCheck> {
+    return this.tables.checks.snapshotInState(state);
+  }
+  /** Counts the checks of `checksInState`, up to `max`. */
+  countChecksInState(state: string, max: number): number {
+    return this.tables.checks.countInState(state, max);
   }
   check(node: string, checkId: string): Read<HealthCheck | null> {
     return this.read(this.tables.check(node, checkId) ?? null, nodeChecksTopic(node));

@@ -4,6 +4,7 @@ import type { KVEntry } from "../../types/records.ts";
 import { prefixEnd } from "../key.ts";
 import { type ChangesArgs, changesSince, type Feed, rangeAfter, type RangeArgs } from "../kv-feed.ts";
 import { type KVSince, kvSince, type SinceArgs } from "../kv-since.ts";
+import type { OrderedMapSnapshot } from "../ordered-map.ts";
 import type { Read } from "../read.ts";
 import { kvPrefixTopic, kvTopic } from "../topic.ts";
 import { BaseReads } from "./base.ts";
@@ -25,6 +26,17 @@ export class KVReads extends BaseReads {
   /** The distinct keys under `prefix`, truncated after the next `separator`. An empty separator returns whole keys. */
   kvKeys(prefix: string, separator: string): Read<readonly string[]> {
     return this.#kv.keys(prefix, separator);
+  }
+
+  /** All keys as they are now, for a read of those under `prefix`. */
+  kvPrefixSnapshot(prefix: string): Read<OrderedMapSnapshot<KVEntry>> {
+    return this.read(this.#kv.entries.snapshot(), kvPrefixTopic(prefix));
+  }
+  /** Counts the keys under `prefix`, up to `max`. It is 0 on storage, where each row that is read is billed. */
+  kvCountInMemory(prefix: string, max: number): number {
+    let count = 0;
+    if (!this.#kv.isStored) this.visitKeys(prefix, prefix, () => (count += 1) < max);
+    return count;
   }
 
   /** The number of keys. */

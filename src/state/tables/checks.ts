@@ -4,8 +4,8 @@ import type { CheckStatus, HealthCheck } from "../../types/records.ts";
 import { anyMap, type Form, integer, list, record, text } from "../../util/shape-check.ts";
 import type { Unindexed } from "../command.ts";
 import { GroupIndex } from "../group-index.ts";
-import { exact, fold, join, keyOf, under } from "../key.ts";
-import { collect, createOrderedMap, hasPrefix, type OrderedMap } from "../ordered-map.ts";
+import { exact, fold, join, keyOf, prefixEnd, under } from "../key.ts";
+import { collect, createOrderedMap, hasPrefix, type OrderedMap, valuesOf } from "../ordered-map.ts";
 import { RowTable } from "../row-table.ts";
 import { type TableDescriptor, withIndexes } from "../table-descriptor.ts";
 import { type AffectsServices, serviceTopic } from "../topic.ts";
@@ -100,6 +100,22 @@ export class CheckTable extends RowTable<HealthCheck> {
   /** The checks with this status, sorted by node and check ID. */
   inStatus(status: string): HealthCheck[] {
     return collect(this.#byStatus, under(exact(status)));
+  }
+
+  /** The checks with a status, or all of them for "any", as they are now. Later writes do not affect the result. */
+  snapshotInState(state: string): Iterable<HealthCheck> {
+    return state === "any"
+      ? valuesOf(this.records.snapshot(), "")
+      : valuesOf(this.#byStatus.snapshot(), under(exact(state)));
+  }
+
+  /** Counts those checks, up to `max`. */
+  countInState(state: string, max: number): number {
+    if (state === "any") return this.records.size;
+    const prefix = under(exact(state));
+    let count = 0;
+    this.#byStatus.visitKeys(prefix, prefixEnd(prefix), () => (count += 1) < max);
+    return count;
   }
 
   /** True if any check has this status. */

@@ -18,11 +18,13 @@ export class KVTable implements Table<KVEntry> {
   readonly entries: OrderedMap<KVEntry>;
   readonly tombstones: OrderedMap<number>;
   readonly queue: Queue;
+  readonly isStored: boolean;
   readonly #bySession: Groups<string>;
   readonly #floor: Floor;
 
   constructor(floor: Floor, storage: StateStorage | null = null) {
     this.#floor = floor;
+    this.isStored = storage !== null;
     const weight = (entry: KVEntry): number => entry.ModifyIndex;
     const itself = (index: number): number => index;
     this.entries = storage === null ? createOrderedMap(weight) : new StoredMap(storage, "kv", weight);
