@@ -51,6 +51,7 @@ export const migrationRead: AgentAction<ConsulCall, ConsulReply | null> = {
   kind: "action",
   at: "server",
   isWrite: false,
+  readsStore: true,
   name: "migration.read",
   needs: noToken,
   timeoutMs: RELAY_TIMEOUT_MS,
