@@ -11,6 +11,7 @@ import type { Hunt } from "./hunt.ts";
 import { clockAhead, historyFillsDisk, hotKey } from "./journal-scripts.ts";
 import { mutated } from "./plant.ts";
 import { type Directed, runScript } from "./script.ts";
+import { askedWhileStarting, heldQuery, tokenInSnapshot } from "./start-scripts.ts";
 import { BUGS } from "./table.ts";
 
 const run = promisify(execFile);
@@ -93,6 +94,9 @@ for (const [script, bug, checker] of [
   [hotKey, "hot-key-pushes-out", "history is kept"],
   [hotKey, "thinned-past-answered", "the past does not change"],
   [historyFillsDisk, "journal-keeps-its-space", "progress"],
+  [askedWhileStarting, "contact-taken-for-catch-up", "no read shows less"],
+  [heldQuery, "hold-adds-to-wait", "wait"],
+  [tokenInSnapshot, "deleted-token-returns", "revoked rights end"],
 ] as const)
   test(`bugs: ${script.name}: right, and with ${bug} it is found`, async () => {
     const { isComplete, violation } = await runScript(script, 1);

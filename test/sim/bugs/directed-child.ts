@@ -9,6 +9,7 @@ if (bug !== undefined) plant(bug);
 const { heartbeatRace, twoWriteVote } = await import("./directed.ts");
 const { callComesAgain, copyBegins, hearsay } = await import("./federation-scripts.ts");
 const { clockAhead, historyFillsDisk, hotKey } = await import("./journal-scripts.ts");
+const { askedWhileStarting, heldQuery, tokenInSnapshot } = await import("./start-scripts.ts");
 const { runScript } = await import("./script.ts");
 const scripts: Record<string, Directed> = {
   "heartbeat-race": heartbeatRace,
@@ -20,6 +21,9 @@ const scripts: Record<string, Directed> = {
   "hot-key-pushes-out": hotKey,
   "thinned-past-answered": hotKey,
   "journal-keeps-its-space": historyFillsDisk,
+  "contact-taken-for-catch-up": askedWhileStarting,
+  "hold-adds-to-wait": heldQuery,
+  "deleted-token-returns": tokenInSnapshot,
 };
 const script = scripts[bugName];
 if (script === undefined) throw new Error(`no script is for ${bugName}`);

@@ -8,6 +8,7 @@ import { scripts as journalScripts } from "./journal-scripts.ts";
 import { scripts as logScripts } from "./log-scripts.ts";
 import { scripts as readScripts } from "./read-scripts.ts";
 import type { Directed } from "./script.ts";
+import { scripts as startScripts } from "./start-scripts.ts";
 
 /**
  * hashicorp/raft #695: a heartbeat raises a follower's term while it is appending entries from the previous term, and
@@ -97,6 +98,7 @@ const SCRIPTS: readonly Directed[] = [
   heartbeatRace,
   twoWriteVote,
   ...readScripts,
+  ...startScripts,
   ...logScripts,
   ...groupScripts,
   ...federationScripts,

@@ -64,8 +64,7 @@ let simulatedMs = 0;
 let found: Hunt | null = null;
 let seed = Number(flags.from);
 for (let round = 1; found === null && hasTime(); round += 1) {
-  if (round <= SCRIPT_SEEDS && flags.scripts !== "none" && bug?.acl !== true && bug?.backup !== true)
-    await runScripts(round);
+  if (round <= SCRIPT_SEEDS && flags.scripts !== "none" && bug?.backup !== true) await runScripts(round);
   for (let i = 0; i < RUNS_A_ROUND && found === null && hasTime(); i += 1, seed += 1) {
     const scenario = makeScenario(seed, faultKinds, {
       chaosMs: CHAOS_MS,
@@ -105,6 +104,7 @@ function hasTime(): boolean {
 async function runScripts(of: number): Promise<void> {
   for (const script of scriptsFor(datacenters ?? 1)) {
     if (found !== null) return;
+    if (bug?.acl === true && script.settings?.acl === undefined) continue;
     const { violation, isComplete, simulatedMs: ms } = await runScript(script, of);
     simulatedMs += ms;
     if (flags.scripts === "told") console.log(`${script.name} (${of}): ${isComplete ? "complete" : "incomplete"}`);

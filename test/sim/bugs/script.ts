@@ -25,6 +25,7 @@ export interface ScriptSettings extends Partial<Settings> {
   servers?: number;
   /** The default is one. */
   datacenters?: number;
+  acl?: Scenario["acl"];
 }
 
 /** Whether the script reached the state that triggers the bug, and any violation found. */
@@ -45,7 +46,7 @@ export class Script {
   readonly worlds: readonly World[];
   readonly #steps: readonly (() => void)[];
 
-  constructor(seed: number, { servers = 3, datacenters = 1, ...settings }: ScriptSettings, withSeams: boolean) {
+  constructor(seed: number, { servers = 3, datacenters = 1, acl, ...settings }: ScriptSettings, withSeams: boolean) {
     const scenario: Scenario = {
       seed,
       servers,
@@ -54,6 +55,7 @@ export class Script {
       opsPerSecond: 0,
       settings: { ...SETTINGS, ...settings },
       faults: [],
+      ...(acl && { acl }),
     };
     this.world = new World(scenario, false);
     this.worlds = this.world.federate(datacenters);

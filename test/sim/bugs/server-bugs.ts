@@ -150,7 +150,7 @@ export const SERVER_BUGS: readonly Bug[] = [
     name: "follower-answers-default-reads",
     what: "a default read is answered by any server from what it has",
     edits: [
-      edit("rpc/route.ts", 'if (consistency === "stale") return', 'if (consistency !== "consistent") return'),
+      edit("rpc/route.ts", 'if (consistency === "stale")\n', 'if (consistency !== "consistent")\n'),
       edit(
         "server/reads/reads.ts",
         "if (!isStale && !server.leading) return",
