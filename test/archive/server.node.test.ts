@@ -8,6 +8,7 @@ import type { BackupConfig } from "../../src/config/backup.ts";
 import { createAgent } from "../../src/index.ts";
 import { loadContinuousBackup } from "../../src/server/backup/load.ts";
 import type { BackupStatus } from "../../src/types/backup.ts";
+import { OperationalError } from "../../src/types/error.ts";
 import { FakeIo } from "../cli/fake-io.ts";
 import { Cluster, type ClusterOptions, type Node } from "../server/cluster.ts";
 import { startTestAgent, type TestAgentOptions, testConfig, TestPlatform } from "../support/agent.ts";
@@ -448,6 +449,10 @@ test("backup: a quiet datacenter and its rehearsal notice each other", async (t)
     [original, copy].map(({ platform }) => platform.logs.filter(({ message }) => /same name/.test(message)).length);
   assert.match(await copy.cli("restore -yes"), /^0/);
   await copy.put("a", "copy", 50_000);
+  // As for a token that may not read the status.
+  const refuse = () => Promise.reject(new OperationalError("refused", "no"));
+  t.mock.method(original.agent.serverRole.continuousBackup!, "status", refuse, { times: 1 });
+  assert.match(await original.cli("restore s3://b"), /^1: .*this datacenter's own[^]*the agent did not say/);
   assert.deepEqual(warnings(), [0, 0], "so far, it may be a rebuild");
   assert.match(await copy.cli("verify -at=0s s3://b"), /^0: [^]*If it is only a rehearsal/);
   await original.advance(60_000);

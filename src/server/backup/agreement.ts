@@ -7,7 +7,7 @@ import { shownUrl } from "../../config/backup.ts";
 import type { Peer, PeerDoor } from "../../rpc/peer-door.ts";
 import { OperationalError } from "../../types/error.ts";
 import { type BackupHost, type LeadingHost, messageOf, otherServers } from "./host.ts";
-import type { Prover } from "./prover.ts";
+import { NO_PROOFS, type Prover } from "./prover.ts";
 
 const PATH = "/rpc/1/backup-settings";
 const CALL_MS = 20_000;
@@ -95,6 +95,8 @@ export class Agreement {
       const failure = await this.#prover.ask(peer).catch(nullIfUnsupported);
       if (failure === null)
         return { flaw: "has no backup block, so backups stop if it becomes the leader", pauseMs: 0 };
+      // It may not have caught up yet, and this answer starts no process.
+      if (failure === NO_PROOFS) return { flaw: "", pauseMs: 0 };
       const differs = /-key-file|there is no backup|has no timeline/.test(failure);
       return { flaw: differs ? `cannot use the leader's backup: ${failure}` : "", pauseMs: OLD_SERVER_MS };
     }

@@ -9,6 +9,9 @@ const PATH = "/rpc/1/backup-proof";
 /** A call waits this long for the proof. The leader then asks again. */
 const WAIT_MS = 10_000;
 
+/** The answer of a server that has proofs off, or does not know the timeline yet. */
+export const NO_PROOFS = "this server runs no proofs";
+
 /** Why the proof failed, "" if it did not, or null if it is still running. */
 type Progress = string | null;
 
@@ -58,7 +61,7 @@ export class Prover {
 
   async #proveHere(): Promise<string> {
     const timeline = this.#host.server.state.timeline?.ID;
-    if (this.#prove === undefined || !timeline) return "this server runs no proofs";
+    if (this.#prove === undefined || !timeline) return NO_PROOFS;
     this.#running ??= this.#prove(timeline, this.#stopping.signal)
       .then(() => "", messageOf)
       .finally(() => (this.#running = null));
