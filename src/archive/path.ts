@@ -1,6 +1,7 @@
 // Puts the runs of a timeline into one line, and says what is missing between them and at the end.
 import type { Archive } from "./archive.ts";
-import { ArchiveDamaged, asDamage, type Position, type RunRecord, runName } from "./format.ts";
+import { countObjects } from "./counting.ts";
+import { ArchiveDamaged, asDamage, pieceName, type Position, type RunRecord, runName } from "./format.ts";
 import { checkChain, checkRun, countPieces, endOf, newestOf, type Run, runsOf, type Survey } from "./survey.ts";
 
 /** The first pieces of a run. An old leader may have stored more after its successor had taken over. */
@@ -58,18 +59,26 @@ export async function hasGap(archive: Archive, found: Survey, path: readonly Str
   return false;
 }
 
-/** The runs of a timeline between two numbers that were begun but cannot be restored. */
-export const unfinished = (found: Survey, timeline: string, after: number, before: number = Infinity): RunRecord[] =>
-  found.records.filter(
-    (record) =>
-      record.timeline === timeline &&
-      record.number > after &&
-      record.number < before &&
-      !found.runs.some((run) => run.record === record),
-  );
+/** The error for a later run that was begun but cannot be restored, if the state by this time may be in it. */
+export async function unfinishedAfter(
+  archive: Archive,
+  found: Survey,
+  { timeline, number }: RunRecord,
+  end: Pick<Position, "logIndex" | "hash">,
+  atMs: number,
+): Promise<ArchiveDamaged | null> {
+  for (const record of found.records) {
+    if (record.timeline !== timeline || record.number <= number || found.runs.some((run) => run.record === record))
+      continue;
+    if (hidesWrites(end, record, atMs)) return incomplete(record);
+    if (record.start.atMs <= atMs && (await countObjects(archive, (at) => pieceName(record, at))) > 0)
+      return incomplete(record);
+  }
+  return null;
+}
 
 /** The error for a state that only an unfinished snapshot has. */
-export const incomplete = ({ number, start }: RunRecord): ArchiveDamaged =>
+const incomplete = ({ number, start }: RunRecord): ArchiveDamaged =>
   new ArchiveDamaged(
     `the snapshot of ${runName(number)}, at index ${start.index},`,
     "is missing or not complete. If the servers are running, try again when they have written it.",
@@ -104,8 +113,8 @@ export async function checkedEnd(
   const { position } = end;
   const { number } = run.record;
   const hidden = found.problems.find((each) => each.run > number && (each.timeline || timeline) === timeline);
-  const newer = unfinished(found, timeline, number).find((each) => hidesWrites(position, each, Infinity));
-  return hidden?.error ?? shortfall(claim, timeline, position.index) ?? (newer && incomplete(newer)) ?? position;
+  const error = hidden?.error ?? shortfall(claim, timeline, position.index);
+  return error ?? (await unfinishedAfter(archive, found, run.record, position, Infinity)) ?? position;
 }
 
 /** Finds the missing objects of a timeline, without reading the others. */

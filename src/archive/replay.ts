@@ -11,11 +11,10 @@ import {
   type Claim,
   hasGap,
   hidesWrites,
-  incomplete,
   pathOf,
   shortfall,
   type Stretch,
-  unfinished,
+  unfinishedAfter,
 } from "./path.ts";
 import { missingIndex, Playback, type PlayOptions, startOf } from "./playback.ts";
 import { type Run, survey, type Survey } from "./survey.ts";
@@ -89,11 +88,13 @@ export async function replay(archive: Archive, options: ReplayOptions = {}): Pro
     const [after, before] = [run.record.number, next?.record.number];
     const end = { logIndex: playback.logIndex, hash: store.hash() };
     const untilMs = at !== undefined && "atMs" in at ? at.atMs : Infinity;
-    const begun = unfinished(found, timeline, after, before).find((each) => hidesWrites(end, each, untilMs));
     const error =
       hiddenAfter(after, before) ??
-      (next === undefined ? (shortfall(claim, timeline, store.lastIndex) ?? (begun && incomplete(begun))) : undefined);
-    if (error !== undefined) throw Object.assign(error, { intactIndex: store.lastIndex });
+      (next === undefined
+        ? (shortfall(claim, timeline, store.lastIndex) ??
+          (await unfinishedAfter(archive, found, run.record, end, untilMs)))
+        : null);
+    if (error !== null) throw Object.assign(error, { intactIndex: store.lastIndex });
     if (untilMs < Infinity && next !== undefined && hidesWrites(end, next.record, untilMs))
       throw missingTime(store.lastIndex, `lies in a gap of the log, which resumes at index ${next.record.start.index}`);
     const unsentMs = next === undefined && claim?.timeline === timeline ? (claim.unsentMs ?? Infinity) : Infinity;

@@ -115,3 +115,13 @@ for (const isNoted of [true, false])
       assert.equal((await replay(archive, { at: { atMs } })).store.lastIndex, index);
     await assert.rejects(replay(archive, { at: { atMs: 40 } }), /begins later/);
   });
+
+test("archive: the log after a lost snapshot counts as newer, even if that snapshot held nothing new", async () => {
+  const { storage, archive, newest } = await sample();
+  const { end } = (await archive.require<PieceHeader>(newest.slice(4))).header;
+  const run = { timeline: "sample", origin: "", term: 1, start: end, parent: null };
+  const writer = await RunWriter.begin(archive, run, async () => {});
+  assert.equal((await replay(archive)).store.lastIndex, end.index);
+  await writer.append([new Uint8Array(0)], { ...end, logIndex: end.logIndex + 1, index: end.index + 1 });
+  await assert.rejects(replay(storage.archive()), { message: /lacks its newest state/, intactIndex: end.index });
+});

@@ -181,6 +181,7 @@ export class Ruins {
     if (happens("archive-loses-one", 0.3)) harmed.push(pick(random, names));
     if (happens("archive-loses-pieces", 0.4)) harmed.push(...stretchOf(/log-/, false));
     if (happens("archive-loses-objects", 0.15)) harmed.push(...stretchOf(/\/\d+-/, chance(random, 0.5)));
+    if (happens("archive-loses-snapshot", 0.1)) harmed.push(...stretchOf(/snapshot|proof/, true));
     if (happens("archive-loses-end", 0.15)) harmed.push(...stretchOf(/log-/, true));
     if (happens("archive-loses-records", 0.15)) harmed.push(...stretchOf(/runs\//, chance(random, 0.5)));
     if (happens("archive-loses-pointers", 0.4)) harmed.push(...names.filter((name) => /latest|head/.test(name)));
