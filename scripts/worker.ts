@@ -2,9 +2,12 @@
 // Wrangler's own build makes a single module, which is compiled in full on every cold start.
 //
 //   node scripts/worker.ts       # writes to .wrangler/worker, where wrangler.toml expects it
-import { rmSync } from "node:fs";
+import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import remapping from "@jridgewell/remapping";
 import { build } from "esbuild";
+import { minifySync } from "oxc-minify";
 import { buildPage } from "./page.ts";
 
 const root = fileURLToPath(new URL("..", import.meta.url));
@@ -26,6 +29,20 @@ export async function buildWorker(main: string, outdir: string): Promise<void> {
     external: ["cloudflare:*"],
     logLevel: "warning",
   });
+  for (const name of readdirSync(outdir)) if (name.endsWith(".js")) minifyAgain(outdir, name);
+}
+
+/** oxc's minifier finds another 2 % after esbuild's. Licence comments and the source map stay. */
+function minifyAgain(folder: string, name: string): void {
+  const path = join(folder, name);
+  const options = { module: true, sourcemap: true, codegen: { legalComments: "eof" } } as const;
+  const { code, map, errors } = minifySync(name, readFileSync(path, "utf8"), options);
+  if (errors.length > 0) throw new Error(`${name}: ${errors[0]?.message}`);
+  writeFileSync(
+    `${path}.map`,
+    String(remapping([JSON.stringify(map), readFileSync(`${path}.map`, "utf8")], () => null)),
+  );
+  writeFileSync(path, `${code}\n//# sourceMappingURL=${name}.map\n`);
 }
 
 if (import.meta.main) {
