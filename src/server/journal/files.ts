@@ -188,7 +188,12 @@ export class JournalFiles {
         await this.clock.read(this.chain(end()));
         await this.room.measure([...this.#segments.values()].reduce((sum, each) => sum + bytesOf(each), 0));
         const young = (chain = this.chain(end())): Segment[] => chain.slice(0, this.clock.countKept(chain));
-        await thin(young, this.room.bytesMax);
+        try {
+          await thin(young, this.room.bytesMax);
+        } catch (error) {
+          // A file that cannot be read must not let the journal grow without end.
+          this.#host.log("warn", "failed to drop the changes of hot keys from the journal", { error });
+        }
       }
       const chain = this.chain(end());
       const start = chain.at(-1)?.from ?? end();

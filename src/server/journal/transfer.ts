@@ -64,6 +64,8 @@ export class JournalTransfer implements GapFiller {
     // Reading it finds damage here, so that the caller does not get the same bad file again and again.
     if (offset === 0) await journal.files.read(segment);
     const file = await this.#host.platform.blobs.read(name);
+    // Null would tell the caller that this server lacks those rows.
+    if (segment.replacedBy !== undefined) throw notYet();
     return file && { name, size: file.length, bytes: file.subarray(offset, offset + PART_BYTES) };
   }
 
