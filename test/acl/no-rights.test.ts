@@ -43,6 +43,8 @@ const PUBLIC_ENDPOINTS = new Set([
   "acl.resolve",
   "acl.token-self",
   "ca.ensure",
+  // The roots show it too.
+  "ca.first-trust-domain",
   // A signed JWT authorizes it, instead of a token.
   "ca.introduce",
   "ca.roots",
