@@ -1,31 +1,57 @@
 // The input of the web UI's summaries. Counts, tags and node names cannot be filtered after they are summed up, so an
 // asker's summaries are computed from the part of the catalog that it may see.
-import { ALL_RIGHTS, type Rights } from "../acl/rights.ts";
+import type { Rights } from "../acl/rights.ts";
+import type { CatalogSnapshot } from "../state/catalog-snapshot.ts";
 import type { InstanceHealth, Read } from "../state/read.ts";
 import type { StateStore } from "../state/store.ts";
+import { CHECKS_TOPIC } from "../state/tables/checks.ts";
+import { NODES_TOPIC } from "../state/tables/nodes.ts";
+import { INSTANCES_TOPIC, SERVICES_TOPIC } from "../state/tables/services.ts";
+import type { Work } from "../util/work.ts";
 import { type GatewayLink, gatewayLinks } from "./gateways.ts";
-import { allInstances, joined, proxied } from "./ui-summary.ts";
-import { keep, seesService, visibleInstances } from "./visible.ts";
+import { joined, proxied } from "./ui-summary.ts";
+import { seesInstance, seesService } from "./visible.ts";
+import { type Shown, shownRows } from "./wide.ts";
 
-/** The instances and gateway links that one asker may see. */
-export interface CatalogView {
-  readonly instances: readonly InstanceHealth[];
-  readonly links: readonly GatewayLink[];
-  /** True if nothing is hidden. */
-  readonly isWhole: boolean;
-  /** True if the asker may read the service. A visible proxy can name a hidden one. */
-  sees(service: string): boolean;
-}
+/** The topics of a read that joins all three tables. */
+export const CATALOG_TOPICS: readonly string[] = [NODES_TOPIC, INSTANCES_TOPIC, CHECKS_TOPIC];
 
-/** Reads the catalog with the given rights. */
-export function catalogView(state: StateStore, rights: Rights = ALL_RIGHTS): Read<CatalogView> {
-  const [all, allLinks] = [allInstances(state), gatewayLinks(state)];
-  const sees = (service: string): boolean => seesService(rights, service);
-  const instances = visibleInstances(all.value, rights);
-  const links = keep(allLinks.value, ({ gateway, service }) => sees(gateway) && sees(service));
-  const isWhole =
-    instances === all.value &&
-    links === allLinks.value &&
-    instances.every(({ Service }) => sees(proxied(Service) || Service.Service));
-  return joined({ instances, links, isWhole, sees }, all, allLinks);
+/** The `rows` of such a read. */
+export const catalogRows = (state: StateStore): number => state.catalogRows("nodes", "services", "checks");
+
+/** The instances and gateway links at one index. */
+export class CatalogView {
+  readonly #catalog: CatalogSnapshot;
+  readonly #links: readonly GatewayLink[];
+
+  private constructor(catalog: CatalogSnapshot, links: readonly GatewayLink[]) {
+    this.#catalog = catalog;
+    this.#links = links;
+  }
+
+  static read(state: StateStore): Read<CatalogView> {
+    const [catalog, links] = [state.catalogSnapshot(SERVICES_TOPIC, ...CATALOG_TOPICS), gatewayLinks(state)];
+    return joined(new CatalogView(catalog.value, links.value), catalog, links);
+  }
+
+  /** The links whose both ends the asker may see. */
+  links(rights: Rights): Work<Shown<GatewayLink[]>> {
+    return shownRows(
+      this.#links,
+      ({ gateway, service }) => seesService(rights, gateway) && seesService(rights, service),
+    );
+  }
+
+  /** Visits the instances that the asker may see. Returns true if anything is hidden from it. */
+  *visitInstances(rights: Rights, visit: (instance: InstanceHealth) => void): Work<boolean> {
+    let isFiltered = false;
+    for (const instance of this.#catalog.instances()) {
+      const isVisible = seesInstance(rights, instance);
+      if (isVisible) visit(instance);
+      // A visible proxy can name a hidden service.
+      isFiltered ||= !isVisible || !seesService(rights, proxied(instance.Service) || instance.Service.Service);
+      yield 1 + instance.Checks.length;
+    }
+    return isFiltered;
+  }
 }

@@ -2,17 +2,16 @@
 // and the configuration entries.
 import { ALL_RIGHTS, type Rights, toRead } from "../acl/rights.ts";
 import { sameData } from "../state/equal.ts";
-import type { Read } from "../state/read.ts";
-import type { StateStore } from "../state/store.ts";
 import type { Intention } from "../types/intention.ts";
 import type { NodeService, UserMap } from "../types/records.ts";
-import { finish } from "../util/work.ts";
-import { catalogView, type CatalogView } from "./catalog-view.ts";
+import type { Work } from "../util/work.ts";
+import { catalogRows, CatalogView } from "./catalog-view.ts";
 import { keyOf, type QueryEndpoint } from "./endpoint.ts";
 import { type GatewayLink, gatewayLinks } from "./gateways.ts";
 import { allIntentions, decidingIntention, seesIntention } from "./intention.ts";
 import { joined, proxied, type ServiceSummary, Summaries } from "./ui-summary.ts";
-import { keep } from "./visible.ts";
+import { keep, seesService } from "./visible.ts";
+import { type Shown, wideQuery } from "./wide.ts";
 
 export interface GatewayServices {
   links: readonly GatewayLink[];
@@ -24,30 +23,35 @@ export const uiGatewayServices: QueryEndpoint<string, GatewayServices> = {
   kind: "query",
   name: "ui.gateway-services",
   needs: (gateway) => [toRead("service", gateway)],
-  visible(found, rights, gateway, state) {
-    const shown = servicesBehind(catalogView(state, rights).value, gateway);
-    if (sameData(shown, found)) return found;
-    // As in Consul, a service is left out if it has instances and all of them are hidden.
-    const running = new Set(found.services.filter(({ InstanceCount }) => InstanceCount > 0).map(({ Name }) => Name));
-    return {
-      ...shown,
-      services: shown.services.filter(({ Name, InstanceCount }) => InstanceCount > 0 || !running.has(Name)),
-    };
-  },
-  run(state, gateway) {
-    const view = catalogView(state);
-    return { ...view, value: servicesBehind(view.value, gateway) };
-  },
+  ...wideQuery<string, GatewayServices>({
+    rows: catalogRows,
+    read(state, gateway, rights) {
+      const view = CatalogView.read(state);
+      return { ...view, value: shownBehind(view.value, gateway, rights) };
+    },
+  }),
   key: (gateway) => keyOf("ui.gateway-services", gateway),
 };
 
-function servicesBehind({ instances, links }: CatalogView, gateway: string): GatewayServices {
-  const own = links.filter((each) => each.gateway === gateway);
-  const wanted = new Set(own.map(({ service }) => service));
+function* shownBehind(view: CatalogView, gateway: string, rights: Rights): Work<Shown<GatewayServices>> {
+  const whole = yield* servicesBehind(view, gateway, ALL_RIGHTS);
+  const shown = rights === ALL_RIGHTS ? whole : yield* servicesBehind(view, gateway, rights);
+  if (sameData(shown, whole)) return { value: whole, isFiltered: false };
+  // As in Consul, a service is left out if it has instances and all of them are hidden.
+  const running = new Set(whole.services.filter(({ InstanceCount }) => InstanceCount > 0).map(({ Name }) => Name));
+  const services = shown.services.filter(({ Name, InstanceCount }) => InstanceCount > 0 || !running.has(Name));
+  return { value: { ...shown, services }, isFiltered: true };
+}
+
+function* servicesBehind(view: CatalogView, gateway: string, rights: Rights): Work<GatewayServices> {
+  const links = (yield* view.links(rights)).value.filter((each) => each.gateway === gateway);
+  const wanted = new Set(links.map(({ service }) => service));
   const summaries = new Summaries();
   for (const service of wanted) summaries.of(service);
-  for (const instance of instances) if (wanted.has(instance.Service.Service)) summaries.add(instance);
-  return { links: own, services: finish(summaries.list()) };
+  yield* view.visitInstances(rights, (instance) => {
+    if (wanted.has(instance.Service.Service)) summaries.add(instance);
+  });
+  return { links, services: yield* summaries.list() };
 }
 
 /** The intentions whose destination is `*` or one of the gateway's services. */
@@ -93,48 +97,63 @@ export const uiServiceTopology: QueryEndpoint<string, ServiceTopology> = {
   kind: "query",
   name: "ui.service-topology",
   needs: (service) => [toRead("service", service)],
-  visible(topology, rights, service, state) {
-    const shown = topologyOf(state, service, rights).value;
-    return sameData(shown, topology) ? topology : { ...shown, FilteredByACLs: true };
-  },
-  run: (state, service) => topologyOf(state, service, ALL_RIGHTS),
+  ...wideQuery<string, ServiceTopology>({
+    rows: catalogRows,
+    read(state, service, rights) {
+      const [view, rules] = [CatalogView.read(state), allIntentions(state)];
+      const defaults = state.configEntry("service-defaults", service);
+      const proxyDefaults = state.configEntry("proxy-defaults", "global");
+      const config = (proxyDefaults.value?.["Config"] ?? {}) as UserMap<unknown>;
+      const protocol = ((defaults.value?.["Protocol"] || config["protocol"]) ?? "tcp") as string;
+      const mesh = { view: view.value, rules: rules.value, protocol };
+      return joined(shownTopology(mesh, service, rights), view, rules, defaults, proxyDefaults);
+    },
+  }),
   key: (service) => keyOf("ui.service-topology", service),
 };
 
-function topologyOf(state: StateStore, service: string, rights: Rights): Read<ServiceTopology> {
-  const [view, rules] = [catalogView(state, rights), allIntentions(state)];
-  const defaults = state.configEntry("service-defaults", service);
-  const proxyDefaults = state.configEntry("proxy-defaults", "global");
+/** What a topology is computed from. */
+interface Mesh {
+  readonly view: CatalogView;
+  readonly rules: readonly Intention[];
+  readonly protocol: string;
+}
+
+function* shownTopology(mesh: Mesh, service: string, rights: Rights): Work<Shown<ServiceTopology>> {
+  const whole = yield* topologyOf(mesh, service, ALL_RIGHTS);
+  const shown = rights === ALL_RIGHTS ? whole : yield* topologyOf(mesh, service, rights);
+  const isFiltered = !sameData(shown, whole);
+  return { value: { ...shown, FilteredByACLs: isFiltered }, isFiltered };
+}
+
+function* topologyOf({ view, rules, protocol }: Mesh, service: string, rights: Rights): Work<ServiceTopology> {
   const summaries = new Summaries();
   const [upstreams, downstreams] = [new Set<string>(), new Set<string>()];
-  for (const instance of view.value.instances) {
+  yield* view.visitInstances(rights, (instance) => {
     summaries.add(instance);
     const target = proxied(instance.Service);
     for (const name of upstreamNames(instance.Service)) {
       if (target === service) upstreams.add(name);
       if (name === service && target !== "") downstreams.add(target);
     }
-  }
-  const all = new Map(finish(summaries.list()).map((summary) => [summary.Name, summary]));
+  });
+  const all = new Map((yield* summaries.list()).map((summary) => [summary.Name, summary]));
   const rows = (names: Set<string>, decide: (name: string) => TopologyService["Intention"]): TopologyService[] =>
     [...names]
-      .filter(view.value.sees)
+      .filter((name) => seesService(rights, name))
       .sort()
       .map((name) => ({
         ...(all.get(name) ?? new Summaries().of(name)),
         Source: "proxy-registration",
         Intention: decide(name),
       }));
-  const config = (proxyDefaults.value?.["Config"] ?? {}) as UserMap<unknown>;
-  const value: ServiceTopology = {
-    Protocol:
-      ((defaults.value?.["Protocol"] as string | undefined) || (config["protocol"] as string | undefined)) ?? "tcp",
+  return {
+    Protocol: protocol,
     TransparentProxy: all.get(service)?.TransparentProxy ?? false,
-    Upstreams: rows(upstreams, (name) => decision(rules.value, service, name)),
-    Downstreams: rows(downstreams, (name) => decision(rules.value, name, service)),
+    Upstreams: rows(upstreams, (name) => decision(rules, service, name)),
+    Downstreams: rows(downstreams, (name) => decision(rules, name, service)),
     FilteredByACLs: false,
   };
-  return joined(value, view, rules, defaults, proxyDefaults);
 }
 
 function upstreamNames({ Proxy: proxy }: NodeService): string[] {

@@ -1,6 +1,5 @@
 // Service summaries for the web UI: instances grouped by service, with check counts.
 import type { InstanceHealth, Read } from "../state/read.ts";
-import type { StateStore } from "../state/store.ts";
 import type { HealthCheck, NodeService } from "../types/records.ts";
 import { sorted, type Work } from "../util/work.ts";
 
@@ -131,11 +130,4 @@ const distinct = (list: readonly string[]): string[] => [...new Set(list)];
 export function proxied({ Kind, Proxy: proxy }: Pick<NodeService, "Kind" | "Proxy">): string {
   const target = proxy["DestinationServiceName"];
   return Kind === "connect-proxy" && typeof target === "string" ? target : "";
-}
-
-/** Every instance of every service with its checks. */
-export function allInstances(state: StateStore): Read<InstanceHealth[]> {
-  const [services, checks] = [state.services(), state.checksInState("any")];
-  const value = [...services.value.keys()].flatMap((name) => state.healthService(name).value);
-  return joined(value, services, state.serviceInstances(), checks);
 }

@@ -7,19 +7,16 @@ import { checkServiceNodeFields, nodeInfoFields } from "../filter/fields.ts";
 import { compileFilter } from "../filter/filter.ts";
 import type { CatalogSnapshot } from "../state/catalog-snapshot.ts";
 import type { InstanceHealth } from "../state/read.ts";
-import type { StateStore } from "../state/store.ts";
-import { CHECKS_TOPIC } from "../state/tables/checks.ts";
-import { NODES_TOPIC } from "../state/tables/nodes.ts";
-import { INSTANCES_TOPIC, SERVICES_TOPIC } from "../state/tables/services.ts";
+import { SERVICES_TOPIC } from "../state/tables/services.ts";
 import type { HealthCheck, Node, NodeService } from "../types/records.ts";
 import { sorted, type Work } from "../util/work.ts";
+import { CATALOG_TOPICS, catalogRows, CatalogView } from "./catalog-view.ts";
 import { anyToken, everything, keyOf, type QueryEndpoint } from "./endpoint.ts";
-import { type GatewayLink, gatewayLinks } from "./gateways.ts";
 import { healthShape } from "./health.ts";
 import { nodeServiceShape } from "./shape.ts";
-import { joined, proxied, type ServiceSummary, Summaries } from "./ui-summary.ts";
-import { keep, seesInstance, seesNode, seesService, visibleChecks, withFields } from "./visible.ts";
-import { type Shown, shownRows, wideQuery } from "./wide.ts";
+import { joined, type ServiceSummary, Summaries } from "./ui-summary.ts";
+import { keep, seesNode, seesService, visibleChecks, withFields } from "./visible.ts";
+import { type Shown, wideQuery } from "./wide.ts";
 
 /** A node with its services and checks. */
 export interface NodeInfo {
@@ -45,10 +42,6 @@ function visibleInfo(info: NodeInfo | null, rights: Rights): NodeInfo | null {
   return withFields(info, { Services, Checks: visibleChecks(info.Checks, rights) });
 }
 
-/** The topics of a read that joins all three tables. */
-const CATALOG = [NODES_TOPIC, INSTANCES_TOPIC, CHECKS_TOPIC];
-const catalogRows = (state: StateStore): number => state.catalogRows("nodes", "services", "checks");
-
 /** All nodes, sorted by name. @param filter an expression, "" for none. */
 export const uiNodes: QueryEndpoint<string, readonly NodeInfo[]> = {
   kind: "query",
@@ -57,7 +50,7 @@ export const uiNodes: QueryEndpoint<string, readonly NodeInfo[]> = {
   ...wideQuery<string, readonly NodeInfo[]>({
     rows: catalogRows,
     read(state, filter, rights) {
-      const read = state.catalogSnapshot(...CATALOG);
+      const read = state.catalogSnapshot(...CATALOG_TOPICS);
       return { ...read, value: listNodes(read.value, matcher(filter, nodeInfoFields, nodeInfoShape), rights) };
     },
   }),
@@ -118,31 +111,23 @@ export const uiServices: QueryEndpoint<string, readonly ListedService[]> = {
   ...wideQuery<string, readonly ListedService[]>({
     rows: catalogRows,
     read(state, filter, rights) {
-      const [catalog, links] = [state.catalogSnapshot(SERVICES_TOPIC, ...CATALOG), gatewayLinks(state)];
-      const matches = matcher(filter, checkServiceNodeFields, healthShape);
-      return joined(listServices(catalog.value, links.value, matches, rights), catalog, links);
+      const view = CatalogView.read(state);
+      return { ...view, value: listServices(view.value, matcher(filter, checkServiceNodeFields, healthShape), rights) };
     },
   }),
   key: (filter) => keyOf("ui.services", filter),
 };
 
 function* listServices(
-  catalog: CatalogSnapshot,
-  allLinks: readonly GatewayLink[],
+  view: CatalogView,
   matches: (instance: InstanceHealth) => boolean,
   rights: Rights,
 ): Work<Shown<ListedService[]>> {
-  const sees = (service: string): boolean => seesService(rights, service);
-  const links = yield* shownRows(allLinks, ({ gateway, service }) => sees(gateway) && sees(service));
-  let { isFiltered } = links;
+  const links = yield* view.links(rights);
   const summaries = new Summaries();
-  for (const instance of catalog.instances()) {
-    const isVisible = seesInstance(rights, instance);
-    if (isVisible && matches(instance)) summaries.add(instance);
-    // A visible proxy can name a hidden service.
-    isFiltered ||= !isVisible || !sees(proxied(instance.Service) || instance.Service.Service);
-    yield 1 + instance.Checks.length;
-  }
+  const hidesInstances = yield* view.visitInstances(rights, (instance) => {
+    if (matches(instance)) summaries.add(instance);
+  });
   const list = yield* summaries.list();
   const [linkCounts, behindGateway] = [new Map<string, number>(), new Set<string>()];
   for (const { gateway, service } of links.value) {
@@ -155,10 +140,11 @@ function* listServices(
     const { Name, InstanceCount } = summary;
     if (linkCounts.has(Name)) summary.GatewayConfig.AssociatedServiceCount = linkCounts.get(Name)!;
     const ConnectedWithGateway = InstanceCount > 0 && behindGateway.has(Name);
-    if (sees(Name)) value.push({ ...summary, ConnectedWithProxy: summaries.hasProxy(Name), ConnectedWithGateway });
+    if (seesService(rights, Name))
+      value.push({ ...summary, ConnectedWithProxy: summaries.hasProxy(Name), ConnectedWithGateway });
     yield 1;
   }
-  return { value, isFiltered };
+  return { value, isFiltered: links.isFiltered || hidesInstances };
 }
 
 // -------------------------------------------------------------------------------------------------------- overview
@@ -188,7 +174,7 @@ export const uiCatalogOverview: QueryEndpoint<null, CatalogOverview> = {
   ...wideQuery<null, CatalogOverview>({
     rows: catalogRows,
     read(state) {
-      const read = state.catalogSnapshot(SERVICES_TOPIC, ...CATALOG);
+      const read = state.catalogSnapshot(SERVICES_TOPIC, ...CATALOG_TOPICS);
       return { ...read, value: overviewOf(read.value) };
     },
   }),

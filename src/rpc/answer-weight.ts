@@ -1,13 +1,15 @@
 // Estimates the memory use of an answer, so that caches can limit their size.
-import type { KVEntry } from "../types/records.ts";
 
 /** Bytes per unit of weight. This allows for each answer also being cached as text. */
 const BYTES_AN_ANSWER = 16 * 1024;
 /** The approximate size of a record, excluding a KV value. */
 const RECORD_BYTES = 1024;
 
+/** The parts that make a record larger: a key's value, or a node's instances, each of which usually has a check. */
+type Sized = { readonly Value?: ArrayLike<unknown>; readonly Services?: ArrayLike<unknown> } | null | undefined;
+
 const bytesOf = (record: unknown): number =>
-  RECORD_BYTES + ((record as Partial<KVEntry> | null | undefined)?.Value?.length ?? 0);
+  RECORD_BYTES * (1 + ((record as Sized)?.Services?.length ?? 0)) + ((record as Sized)?.Value?.length ?? 0);
 
 /** The weight of an answer: its size in units of one small answer. At least 1. */
 export function answerWeight(value: unknown): number {
