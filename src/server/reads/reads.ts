@@ -1,6 +1,6 @@
 // Answers queries with the requested consistency. A stale read uses the store as it is, once the server has caught up
-// (catch-up.ts). The leader relies on its lease, or confirms its leadership with a quorum (Raft thesis §6.4). A follower
-// uses follower-reads.ts.
+// (catch-up.ts). The leader relies on its lease, or confirms its leadership with a quorum (Raft thesis §6.4). A
+// follower uses follower-reads.ts.
 import type { Platform } from "../../platform.ts";
 import type { Answer, Consistency, SharedRead } from "../../rpc/answer.ts";
 import { noLeader, notLeader } from "../../rpc/errors.ts";
