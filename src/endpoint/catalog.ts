@@ -1,5 +1,6 @@
 // The catalog: https://developer.hashicorp.com/consul/api-docs/catalog.
 import { type Need, type Rights, toRead } from "../acl/rights.ts";
+import type { FieldSet } from "../filter/field.ts";
 import { nodeFields, nodeServiceFields, serviceNodeFields } from "../filter/fields.ts";
 import { compileFilter } from "../filter/filter.ts";
 import type { CatalogDeregister, CatalogRegister } from "../state/command.ts";
@@ -11,14 +12,14 @@ import { OperationalError } from "../types/error.ts";
 import type { Node, NodeService } from "../types/records.ts";
 import { isUuid } from "../util/bytes.ts";
 import { userMap } from "../util/user-map.ts";
-import { sorted, type Work } from "../util/work.ts";
+import { filtered, sorted, type Work } from "../util/work.ts";
 import { deregisterNeeds, refuseDeregister, registerNeeds } from "./catalog-needs.ts";
 import { withCentralConfig } from "./central-config.ts";
 import { anyToken, type CommandEndpoint, keyOf, type Prepared, type QueryEndpoint } from "./endpoint.ts";
 import { hasMeta, isNarrowed, narrowed, type Narrowing, narrowingKey, shownAndNarrowed } from "./narrowing.ts";
 import { nodeServiceShape, serviceNodeShape } from "./shape.ts";
 import { seesInstance, seesNode, seesService, visibleAmong, withFields } from "./visible.ts";
-import { type Shown, wideQuery } from "./wide.ts";
+import { type Shown, wideQuery, type WideRead } from "./wide.ts";
 
 /** Registers a node with a service and checks. */
 export const catalogRegister: CommandEndpoint<CatalogRegister, true> = {
@@ -191,6 +192,29 @@ export function visibleOfService<T extends ServiceInstance>(
   return visibleAmong(rows, whole, (row: ServiceInstance) => seesInstance(rights, row));
 }
 
+/**
+ * The `wide` of those endpoints. Only a filter expression makes them slow. Without one, the askers who may see
+ * the whole answer share it.
+ */
+export function filteredInSteps<A extends ServiceArgs, T extends ServiceInstance>(
+  run: (state: StateStore, args: A) => Read<readonly T[]>,
+  fields: FieldSet,
+  shape: (row: T) => object,
+): WideRead<A, readonly T[]> {
+  return {
+    rows: (state, { filter, service, connect }) => (filter === "" ? 0 : state.countInstances(service, connect)),
+    read(state, args, rights) {
+      const [matches, unfiltered] = [compileFilter(args.filter, fields), { ...args, filter: "" }];
+      const read = run(state, unfiltered);
+      const visible = visibleOfService(read.value, rights, unfiltered, state);
+      function* work(): Work<Shown<T[]>> {
+        return { value: yield* filtered(visible, (row) => matches(shape(row))), isFiltered: visible !== read.value };
+      }
+      return { ...read, value: work() };
+    },
+  };
+}
+
 /** Proxies have names of their own, so listing them also needs access to the service behind them. */
 export const connectNeeds = ({ service, connect }: ServiceArgs): Need[] =>
   connect ? [toRead("service", service)] : [];
@@ -202,16 +226,16 @@ export const catalogServiceNodes: QueryEndpoint<ServiceArgs, readonly ServiceIns
   needs: connectNeeds,
   denied: () => [],
   visible: visibleOfService,
-  run(state, args) {
-    const stored = state.serviceNodes(args.service, { tags: args.tags, connect: args.connect });
-    const read = args.isMerged ? withCentralConfig(state, stored) : stored;
-    return {
-      ...read,
-      value: narrowed(state, read.value, args, serviceNodeFields, (row) => row.Node, serviceNodeShape),
-    };
-  },
+  run: readInstances,
+  wide: filteredInSteps(readInstances, serviceNodeFields, serviceNodeShape),
   key: (args) => serviceKey("catalog.service", args),
 };
+
+function readInstances(state: StateStore, args: ServiceArgs): Read<readonly ServiceInstance[]> {
+  const stored = state.serviceNodes(args.service, { tags: args.tags, connect: args.connect });
+  const read = args.isMerged ? withCentralConfig(state, stored) : stored;
+  return { ...read, value: narrowed(state, read.value, args, serviceNodeFields, (row) => row.Node, serviceNodeShape) };
+}
 
 /** One node, by name or ID, or null. */
 export const catalogNode: QueryEndpoint<string, Node | null> = {

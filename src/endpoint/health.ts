@@ -5,7 +5,7 @@ import type { StateStore } from "../state/store.ts";
 import { CHECKS_TOPIC, checkStateTopic } from "../state/tables/checks.ts";
 import { NODES_TOPIC } from "../state/tables/nodes.ts";
 import type { HealthCheck, Node } from "../types/records.ts";
-import { connectNeeds, type ServiceArgs, serviceKey, visibleOfService } from "./catalog.ts";
+import { connectNeeds, filteredInSteps, type ServiceArgs, serviceKey, visibleOfService } from "./catalog.ts";
 import { withCentralConfig } from "./central-config.ts";
 import { anyToken, keyOf, type QueryEndpoint } from "./endpoint.ts";
 import { isNarrowed, narrowed, type Narrowing, narrowingKey, shownAndNarrowed } from "./narrowing.ts";
@@ -23,14 +23,17 @@ export const healthService: QueryEndpoint<HealthServiceArgs, readonly InstanceHe
   name: "health.service",
   needs: connectNeeds,
   visible: visibleOfService,
-  run(state, args) {
-    const stored = state.healthService(args.service, { tags: args.tags, connect: args.connect });
-    const read = args.isMerged ? withCentralConfig(state, stored) : stored;
-    const rows = args.passing ? read.value.filter(isPassing) : read.value;
-    return { ...read, value: narrowed(state, rows, args, checkServiceNodeFields, (row) => row.Node, healthShape) };
-  },
+  run: readHealth,
+  wide: filteredInSteps(readHealth, checkServiceNodeFields, (row) => healthShape(row)),
   key: (args) => serviceKey("health.service", args, args.passing),
 };
+
+function readHealth(state: StateStore, args: HealthServiceArgs): Read<readonly InstanceHealth[]> {
+  const stored = state.healthService(args.service, { tags: args.tags, connect: args.connect });
+  const read = args.isMerged ? withCentralConfig(state, stored) : stored;
+  const rows = args.passing ? read.value.filter(isPassing) : read.value;
+  return { ...read, value: narrowed(state, rows, args, checkServiceNodeFields, (row) => row.Node, healthShape) };
+}
 
 /** True if all checks of the instance pass. */
 export const isPassing = ({ Checks }: InstanceHealth): boolean => Checks.every(({ Status }) => Status === "passing");

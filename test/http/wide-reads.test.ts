@@ -25,6 +25,8 @@ const PATHS = [
   `catalog/services?${filter("ServicePort == 8001")}`,
   "catalog/service/svc-1?pretty",
   "health/service/svc-1",
+  `health/service/svc-1?passing&${filter("Service.Port == 8001")}`,
+  `catalog/service/svc-1?tag=t1&${filter("ServicePort == 8001")}`,
   "health/service/svc-1?cached",
   "health/state/any",
   "health/state/critical?node-meta=zone:z2",

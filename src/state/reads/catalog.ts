@@ -69,6 +69,10 @@ export class CatalogReads extends KVReads {
     const { found, topics } = meshInstances(this.tables, name);
     return this.read(serviceInstances(this.tables, found, options.tags), ...topics);
   }
+  /** How many instances a service has, or with `connect` how many proxies and native instances. */
+  countInstances(name: string, connect: boolean): number {
+    return (connect ? this.tables.services.targeting(name) : this.tables.servicesNamed(name)).length;
+  }
   /** Like `serviceNodes`, with the checks of each instance. */
   healthService(name: string, options: ServiceOptions = {}): Read<readonly InstanceHealth[]> {
     const { value, index, topics } = this.serviceNodes(name, options);
