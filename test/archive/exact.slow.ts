@@ -136,10 +136,13 @@ test("backups: after a jump of the clock either way, a time selects the same wri
     moveClock(0);
     const index = await server.put("a", "after");
     const after = new Date().toISOString();
-    await server.put("a", "last");
-    const [time, value, wanted] = byMs > 0 ? [after, "after", index] : [before, "jumped", jumped];
+    const last = await server.put("a", "last");
+    const [time, value, from, to] = byMs > 0 ? [after, "after", index, last] : [before, "jumped", jumped, index];
     assert.equal(await server.value(`a?at=${time}`), value);
-    assert.match(await server.backup("verify", `-at=${time}`), new RegExp(`^0: [^]*in memory: index ${wanted},`));
+    // The server's own writes may lie between those of the key.
+    const said = await server.backup("verify", `-at=${time}`);
+    const reached = Number(/^0: [^]*in memory: index (\d+),/.exec(said)?.[1]);
+    assert.ok(from <= reached && reached < to, said);
   }
 });
 
