@@ -3,6 +3,7 @@ import type { AgentConfig } from "../config/config-types.ts";
 import type { Timers } from "../host/timers.ts";
 import type { Platform } from "../platform.ts";
 import { CallDrain } from "../rpc/call-drain.ts";
+import { OpenAnswers } from "../rpc/call-pages.ts";
 import { type CallServer, serveAction, serveCalls } from "../rpc/call-server.ts";
 import { GatewayDoor } from "../rpc/gateway-door.ts";
 import { LEGACY_CALLS } from "../rpc/legacy-calls.ts";
@@ -47,6 +48,7 @@ export class PeerNetwork {
   readonly #behindGateway: PeerDoor;
   readonly #memberDoor: PeerDoor;
   readonly #outcomes: RequestOutcomes;
+  readonly #answers: OpenAnswers;
   #config: AgentConfig;
 
   constructor({ config, platform, timers, logger, answerGossip }: PeerNetworkOptions) {
@@ -75,6 +77,7 @@ export class PeerNetwork {
     });
     this.client = new PeerClient(identity, peers, new RequestIds((length) => platform.random(length)));
     this.#outcomes = new RequestOutcomes(() => platform.now());
+    this.#answers = new OpenAnswers(timers, (length) => platform.random(length));
     this.drain = new CallDrain(timers);
     const bug = (error: unknown): void => logger.error("a call of another agent failed: this is a bug", { error });
     const refused = (from: string, why: string): void => refusals.note(from, why);
@@ -108,6 +111,7 @@ export class PeerNetwork {
       endpoints: callableEndpoints,
       outcomes: this.#outcomes,
       drain: this.drain,
+      answers: this.#answers,
     };
     serveCalls(this.door, host);
     serveCalls(this.#behindGateway, { ...host, admits: (request) => isAllowedAtGateway(request, datacenter) });

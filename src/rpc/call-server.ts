@@ -11,6 +11,7 @@ import type { ActionEndpoint } from "./action.ts";
 import type { Answer } from "./answer.ts";
 import type { Authority } from "./authority.ts";
 import type { CallDrain } from "./call-drain.ts";
+import { type OpenAnswers, PAGE } from "./call-pages.ts";
 import {
   BATCH,
   type BatchOutcome,
@@ -56,6 +57,7 @@ export interface CallServer {
   readonly endpoints: ReadonlyMap<string, AnyEndpoint>;
   readonly outcomes: RequestOutcomes;
   readonly drain: CallDrain;
+  readonly answers: OpenAnswers;
   /** Restricts the requests further. */
   admits?(request: AnyRequest): boolean;
 }
@@ -63,9 +65,10 @@ export interface CallServer {
 /** Serves forwarded requests and pings. */
 export function serveCalls(door: PeerDoor, host: CallServer): void {
   door.serve(PING_PATH, () => new Uint8Array(0));
-  door.serve(FORWARD_PATH, (_from, body) => {
+  door.serve(FORWARD_PATH, (from, body) => {
     const call = readCall(body);
-    return call.name === BATCH ? answerBatch(door, host, call) : answerCall(host, call, encode);
+    if (call.name === PAGE) return host.answers.page(call.args, { agentId: from.id, asker: call.token ?? "" });
+    return call.name === BATCH ? answerBatch(door, host, call) : answerCall(host, call, encode, from.id);
   });
   door.serve(LEGACY_LEADER_PATH, (_from, body) => answerCall(host, { ...readCall(body), leaderOnly: true }, encode));
   for (const { path, name, leaderOnly, read } of LEGACY_CALLS)
@@ -137,6 +140,7 @@ async function answerCall(
   host: CallServer,
   call: WireRequest,
   write: (reply: WireReply) => Uint8Array,
+  agentId: string = "",
 ): Promise<Uint8Array> {
   const { route, server, outcomes, drain } = host;
   const { name, id } = call;
@@ -168,7 +172,7 @@ async function answerCall(
   if (shared.replaced === true) reply.replaced = true;
   if (shared.isFiltered === true) reply.filtered = true;
   if (shared.fingerprint !== undefined) reply.fingerprint = shared.fingerprint;
-  return write(reply);
+  return host.answers.reply(reply, { agentId, asker: call.token ?? "" }, call.pages === true);
 }
 
 /** @throws OperationalError if the call is incomplete, or its endpoint is not available to the caller. */

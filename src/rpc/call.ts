@@ -8,6 +8,7 @@ import { assert } from "../util/assert.ts";
 import { LEVELS } from "../version.ts";
 import type { Callee } from "./action.ts";
 import { type Answer, asReplaced, type QueryOptions, unshared } from "./answer.ts";
+import { type More, PAGE, readPages } from "./call-pages.ts";
 import { decodeReply, readable } from "./envelope.ts";
 import { legacyCallOf } from "./legacy-calls.ts";
 import type { RequestId } from "./request-ids.ts";
@@ -60,6 +61,8 @@ export interface WireRequest {
   agent?: unknown;
   /** The read options of a query. */
   options?: Pick<QueryOptions, "consistency" | "index" | "waitMs" | "fingerprint" | "at">;
+  /** The caller of a query can read a long list in pages. */
+  pages?: boolean;
 }
 
 /** A reply on the wire. Only queries have more than a value. */
@@ -71,6 +74,8 @@ export interface WireReply {
   replaced?: boolean;
   filtered?: boolean;
   fingerprint?: string;
+  /** Set if the value is only the first page of a list. */
+  more?: More;
 }
 
 /** Has another server answer a query. @throws as `PeerClient.call`. */
@@ -86,14 +91,11 @@ export async function callQuery<A, R>(target: CallTarget, request: QueryRequest<
   }
   const { name, search } = request.endpoint;
   const isSearch = at !== undefined || (search !== undefined && search.after === undefined);
-  const bytes = await send(
-    target,
-    call,
-    timeoutOf(target, isSearch ? SEARCH_TIMEOUT_MS : QUERY_TIMEOUT_MS) + blockedMs,
-  );
+  const timeoutMs = timeoutOf(target, isSearch ? SEARCH_TIMEOUT_MS : QUERY_TIMEOUT_MS);
+  call.pages = true;
+  const first = replyOf(await send(target, call, timeoutMs + blockedMs));
+  const reply = first.more === undefined ? first : await completed(target, call, first, timeoutMs);
   return readable(() => {
-    const reply = decode(bytes) as WireReply;
-    assert(Number.isSafeInteger(reply.index), "the answer to a query has an index");
     const read = { value: valueForm(name).unpack(reply.value) as R, index: reply.index as number, topics: [] };
     let shared = unshared(read, reply.filtered === true);
     if (typeof reply.fingerprint === "string") shared = { ...shared, fingerprint: reply.fingerprint };
@@ -104,6 +106,32 @@ export async function callQuery<A, R>(target: CallTarget, request: QueryRequest<
       lastContactMs: reply.lastContactMs ?? 0,
     };
   });
+}
+
+const replyOf = (bytes: Uint8Array): WireReply =>
+  readable(() => {
+    const reply = decode(bytes) as WireReply;
+    assert(Number.isSafeInteger(reply.index), "the answer to a query has an index");
+    return reply;
+  });
+
+/** Adds the other pages of a list to its first. */
+async function completed(
+  target: CallTarget,
+  call: WireRequest,
+  first: WireReply,
+  timeoutMs: number,
+): Promise<WireReply> {
+  const ask = (args: unknown): Promise<Uint8Array> => send(target, { name: PAGE, args, token: call.token }, timeoutMs);
+  try {
+    return { ...first, value: await readPages(first.value, first.more!, ask) };
+  } catch (error) {
+    if (!(error instanceof OperationalError && error.isAnswer)) throw error;
+    // The answer has expired, or a gateway's address leads to several servers. The query has already done its waiting.
+    const again = { ...call, pages: false, options: { ...call.options!, index: 0 } };
+    const whole = replyOf(await send(target, again, timeoutMs));
+    return first.replaced === true ? { ...whole, replaced: true } : whole;
+  }
 }
 
 /** Has another server run a command. A command without a write name only reads. @throws as `PeerClient.call`. */
