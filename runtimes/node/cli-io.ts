@@ -33,6 +33,7 @@ export function nodeCliIo(args: readonly string[], version: VersionInfo, runAgen
     version,
     stdout: (chunk) => write(process.stdout, chunk),
     stderr: (text) => write(process.stderr, text),
+    drain,
     stdin: readStdin,
     confirm,
     writeFile: writeWhole,

@@ -22,6 +22,8 @@ export interface CliIo {
   /** Writes in order and never throws. The caller of `runCli` drains both streams before the process ends. */
   stdout(chunk: string | Uint8Array): void;
   stderr(text: string): void;
+  /** Resolves when the output so far has been taken. Absent if output never queues up. */
+  drain?(): Promise<void>;
   /** Reads standard input to the end. */
   stdin(): Promise<Uint8Array>;
   /** Asks a yes-or-no question. The end of the input counts as no. */

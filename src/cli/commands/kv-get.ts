@@ -3,6 +3,7 @@ import type { KeyValue } from "../../client/types.ts";
 import { encodeBase64 } from "../../util/base64.ts";
 import { text } from "../../util/bytes.ts";
 import { CliError, type Command, type Invocation } from "../command.ts";
+import { readTree } from "../kv-tree.ts";
 import { printable } from "../printable.ts";
 import { wideColumns } from "../table.ts";
 
@@ -45,7 +46,7 @@ the keys.
       return 0;
     }
     if (recurse) {
-      printTree(call, (await kv.list(key, call.reads)).value);
+      await printTree(call, key);
       return 0;
     }
     const entry = (await kv.get(key, call.reads)).value;
@@ -64,18 +65,21 @@ export function withoutSlash(key: string): string {
   return key.startsWith("/") ? key.slice(1) : key;
 }
 
-function printTree(call: Invocation, entries: KeyValue[]): void {
+async function printTree(call: Invocation, prefix: string): Promise<void> {
   const base64 = call.flags.bool("base64");
-  entries.forEach((entry, at) => {
-    if (call.flags.bool("detailed")) {
-      call.print(details(entry, base64));
-      if (at < entries.length - 1) call.print("");
-    } else {
-      call.io.stdout(`${printable(entry.Key)}:`);
-      call.io.stdout(base64 ? encodeBase64(entry.Value) : entry.Value);
-      call.print("");
+  let isFirst = true;
+  for await (const entries of readTree(call, prefix))
+    for (const entry of entries) {
+      if (call.flags.bool("detailed")) {
+        if (!isFirst) call.print("");
+        isFirst = false;
+        call.print(details(entry, base64));
+      } else {
+        call.io.stdout(`${printable(entry.Key)}:`);
+        call.io.stdout(base64 ? encodeBase64(entry.Value) : entry.Value);
+        call.print("");
+      }
     }
-  });
 }
 
 function details(entry: KeyValue, base64: boolean): string {

@@ -1,0 +1,85 @@
+// Reads the keys below a prefix as they arrive, so that a command never holds a large tree in memory.
+import { parseJson } from "../client/json.ts";
+import { decodeEntry, type WireKeyValue } from "../client/kv-entry.ts";
+import { segments } from "../client/transport.ts";
+import type { KeyValue } from "../client/types.ts";
+import { CliError, type Invocation } from "./command.ts";
+import { errorText } from "./error-text.ts";
+
+const NOT_FOUND = 404;
+
+/** Yields the entries in order, some at a time. @throws ClientError, or CliError if the answer is incomplete. */
+export async function* readTree(call: Invocation, prefix: string): AsyncGenerator<KeyValue[]> {
+  const { transport } = await call.client();
+  const response = await transport.send({
+    method: "GET",
+    path: `kv/${segments(prefix)}`,
+    query: { recurse: true },
+    options: call.reads,
+    outcomes: [NOT_FOUND],
+  });
+  if (!response.ok) {
+    await response.text();
+    return;
+  }
+  const reader = (response.body ?? new Blob([]).stream()).getReader();
+  const [decoder, list] = [new TextDecoder(), new ListParser<WireKeyValue>()];
+  try {
+    for (let read = await reader.read(); !read.done; read = await reader.read()) {
+      const entries = list.add(decoder.decode(read.value, { stream: true }));
+      if (entries.length > 0) yield entries.map(decodeEntry);
+      // Otherwise the output would pile up in memory behind a slow reader.
+      await call.io.drain?.();
+    }
+    const entries = list.end();
+    if (entries.length > 0) yield entries.map(decodeEntry);
+  } catch (error) {
+    reader.cancel().catch(() => {});
+    throw new CliError(
+      `Error! The agent's answer is cut off or damaged (${errorText(error)}). The output is incomplete: run the command again.`,
+      { cause: error },
+    );
+  }
+}
+
+/** Parses a JSON array that arrives in pieces. */
+class ListParser<T> {
+  /** An opening bracket, and the text since the last comma between two items. */
+  #rest = "";
+  #depth = 0;
+  #isInString = false;
+  #isEscaped = false;
+
+  /** Returns the items that are now known to be complete. @throws SyntaxError */
+  add(piece: string): T[] {
+    const comma = this.#lastComma(piece);
+    if (comma < 0) {
+      this.#rest += piece;
+      return [];
+    }
+    const items = parseJson(`${this.#rest}${piece.slice(0, comma)}]`) as T[];
+    this.#rest = `[${piece.slice(comma + 1)}`;
+    return items;
+  }
+
+  /** Returns the last items. @throws SyntaxError if the array is not closed. */
+  end(): T[] {
+    const items = parseJson(this.#rest);
+    if (!Array.isArray(items)) throw new SyntaxError("it is not a list");
+    return items as T[];
+  }
+
+  #lastComma(piece: string): number {
+    let comma = -1;
+    for (let at = 0; at < piece.length; at++) {
+      const char = piece[at];
+      if (this.#isEscaped) this.#isEscaped = false;
+      else if (char === '"') this.#isInString = !this.#isInString;
+      else if (this.#isInString) this.#isEscaped = char === "\\";
+      else if (char === "[" || char === "{") this.#depth++;
+      else if (char === "]" || char === "}") this.#depth--;
+      else if (char === "," && this.#depth === 1) comma = at;
+    }
+    return comma;
+  }
+}

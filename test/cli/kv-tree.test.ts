@@ -1,0 +1,74 @@
+// `kv export` and `kv get -recurse` print a tree while it arrives.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { runCli } from "../../src/cli/run.ts";
+import { utf8 } from "../../src/util/bytes.ts";
+import { FakeIo } from "./fake-io.ts";
+
+const ANSWER = utf8(String.raw`[
+  {"Key": "a\"},{\\", "Flags": 18446744073709551615, "Value": "MQ=="},
+  {"Key": "é,]😀", "Flags": 0, "Value": null},
+  {"Key": "z", "Flags": 2, "Value": "Mw=="}
+]`);
+const EXPORT = String.raw`[
+	{
+		"key": "a\"},{\\",
+		"flags": 18446744073709551615,
+		"value": "MQ=="
+	},
+	{
+		"key": "é,]😀",
+		"flags": 0,
+		"value": ""
+	},
+	{
+		"key": "z",
+		"flags": 2,
+		"value": "Mw=="
+	}
+]
+`;
+
+/** Runs a command against an agent that sends these pieces. An error breaks the connection. */
+async function run(line: string, pieces: (Uint8Array | Error)[]) {
+  const io = new FakeIo(line.split(" "));
+  let outBeforeEnd = "";
+  const pull = (controller: ReadableStreamDefaultController<Uint8Array>): void => {
+    const piece = pieces.shift();
+    if (piece instanceof Error) controller.error(piece);
+    else if (piece !== undefined) controller.enqueue(piece);
+    else {
+      outBeforeEnd = io.out;
+      controller.close();
+    }
+  };
+  const fetch = async () => new Response(new ReadableStream({ pull }, { highWaterMark: 0 }));
+  const code = await runCli(Object.defineProperty(io, "fetch", { value: fetch }));
+  return { code, out: io.out, err: io.err, outBeforeEnd };
+}
+
+test("kv export: the output is the same wherever the answer is split", async () => {
+  for (let at = 0; at < ANSWER.length; at++) {
+    const { code, out } = await run("kv export", [ANSWER.slice(0, at), ANSWER.slice(at)]);
+    assert.deepEqual([code, out], [0, EXPORT], `at ${at}`);
+  }
+  assert.equal((await run("kv export", [utf8("[]")])).out, "[]\n");
+});
+
+test("kv export and kv get -recurse: keys are printed before the answer has ended", async () => {
+  const bytes = () => Array.from(ANSWER, (byte) => Uint8Array.of(byte));
+  assert.match((await run("kv export", bytes())).outBeforeEnd, /é/);
+  const { out, outBeforeEnd } = await run("kv get -recurse", bytes());
+  assert.equal(out, 'a"},{\\:1\né,]😀:\nz:3\n');
+  assert.match(outBeforeEnd, /é/);
+});
+
+test("kv export: an answer that is cut off is an error, and the output is not valid JSON", async () => {
+  for (let at = 0; at < ANSWER.length; at++)
+    for (const ending of [[], [new TypeError("terminated")]]) {
+      const { code, out, err } = await run("kv export", [ANSWER.slice(0, at), ...ending]);
+      assert.equal(code, 1, `at ${at}`);
+      assert.match(err, /The output is incomplete/);
+      assert.throws(() => JSON.parse(out));
+    }
+});
