@@ -28,6 +28,7 @@ const USAGE = `npm run sim -- [options]
   --upgrade           agents are upgraded from version 0.1.0, and go back
   --acl               ACLs are on, and tokens and policies keep changing
   --backup            the servers back up to a faulty storage, and are rebuilt from it
+  --wide              long lists are read during writes, in tiny turns and pages
   --seconds S         how long faults happen in each run
   --ops N             operations a second
   --jobs N            so many processes at once
@@ -66,6 +67,7 @@ const { values: flags } = parseArgs({
     upgrade: { type: "boolean" },
     acl: { type: "boolean" },
     backup: { type: "boolean" },
+    wide: { type: "boolean" },
     seconds: { type: "string" },
     ops: { type: "string" },
     jobs: { type: "string" },
@@ -202,6 +204,7 @@ function wishesOf(): ScenarioWishes {
   if (flags.upgrade === true) wishes.upgrade = true;
   if (flags.acl === true) wishes.acl = true;
   if (flags.backup === true) wishes.backup = true;
+  if (flags.wide === true) wishes.wide = true;
   if (seconds !== undefined) wishes.chaosMs = seconds * SECOND_MS;
   if (ops !== undefined) wishes.opsPerSecond = ops;
   const names = flags.faults?.split(",").filter((name) => name !== "") ?? [];

@@ -9,10 +9,11 @@ import type { World } from "./world.ts";
 import { Access } from "./check/access.ts";
 import { Past } from "./workload/past.ts";
 import { Tokens } from "./workload/tokens.ts";
+import { WideReads } from "./workload/wide.ts";
 
 /** Creates fresh clients and checkers for a run. */
 export function parties(
-  { opsPerSecond, workloads, faults, upgradeTo, acl, backup }: Scenario,
+  { opsPerSecond, workloads, faults, upgradeTo, acl, backup, turnRows }: Scenario,
   worlds: readonly World[],
 ): Parties {
   const options = { opsPerSecond, isMixed: upgradeTo !== undefined, ...(workloads === undefined ? {} : { workloads }) };
@@ -27,6 +28,7 @@ export function parties(
     suite.workloads.push(past);
     suite.checkers.push(past);
   }
+  if (turnRows !== undefined) suite.workloads.push(new WideReads(suite.reference));
   if (acl === undefined) return suite;
   const access = new Access(worlds[0] as World, suite.reference, acl);
   const tokens = new Tokens(access);

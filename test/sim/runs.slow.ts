@@ -48,6 +48,10 @@ test("sim: a seed with ACLs on passes all checks", async () => {
   await run(makeScenario(1, faultKinds, { acl: true, chaosMs: SECONDS / 2, opsPerSecond: 10 }));
 });
 
+test("sim: long lists that are sent in tiny turns and pages equal the store at their index", async () => {
+  await run(makeScenario(1, faultKinds, { wide: true, chaosMs: SECONDS / 2, opsPerSecond: 10 }));
+});
+
 for (const name of readdirSync(SCENARIOS).filter((file) => file.endsWith(".json")))
   test(`sim: scenario ${name} stands all checks`, async () => {
     await run(JSON.parse(readFileSync(new URL(name, SCENARIOS), "utf8")) as Scenario);

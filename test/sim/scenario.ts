@@ -57,6 +57,8 @@ export interface Scenario {
   acl?: AclSettings;
   /** Absent: no backups. */
   backup?: BackupConfig;
+  /** How many rows the agents handle in one turn. Absent: the usual number, which no answer of a run reaches. */
+  turnRows?: number;
   /** The number of client agents. */
   clients: number;
   /** How long faults happen. */
@@ -79,6 +81,8 @@ export interface ScenarioWishes {
   acl?: true;
   /** The servers back up to a faulty storage. */
   backup?: true;
+  /** Turns are tiny, and clients read long lists. */
+  wide?: true;
   servers?: number;
   clients?: number;
   chaosMs?: number;
@@ -115,7 +119,9 @@ const FAR_RATES = [20, 20, 20, 20, 20, 40, 40, 80];
 const SERVERS = [3, 3, 3, 5];
 /** The possible numbers of client agents. */
 const CLIENTS = [0, 0, 1, 2];
-const ACL_CLIENTS = [1, 2];
+/** For runs that are about forwarded requests too. */
+const SOME_CLIENTS = [1, 2];
+const TURN_ROWS = [2, 4, 16];
 /** Client agents per datacenter in a federation. There are fewer, because it already has many servers. */
 const FAR_CLIENTS = [0, 0, 0, 0, 0, 1, 1, 2];
 /** The first is the agent's default. Longer timeouts spend less CPU time on heartbeats. */
@@ -145,7 +151,9 @@ export function makeScenario(seed: number, rhythms: readonly Rhythm[], wishes: S
     throw new Error("--acl cannot be combined with --datacenters or --upgrade");
   if (wishes.backup === true && (datacenters > 1 || wishes.upgrade === true || wishes.acl === true))
     throw new Error("--backup cannot be combined with --datacenters, --upgrade or --acl");
-  const clients = wishes.acl === true ? ACL_CLIENTS : CLIENTS;
+  if (wishes.wide === true && (datacenters > 1 || wishes.upgrade === true || wishes.backup === true))
+    throw new Error("--wide cannot be combined with --datacenters, --upgrade or --backup");
+  const clients = wishes.acl === true || wishes.wide === true ? SOME_CLIENTS : CLIENTS;
   const federation = datacenters === 1 ? null : makeFederation(streams.of("federation"), datacenters);
   const faults = rhythms.flatMap((rhythm): FaultInstance[] => {
     const own = streams.of(`schedule ${rhythm.name}`);
@@ -170,6 +178,7 @@ export function makeScenario(seed: number, rhythms: readonly Rhythm[], wishes: S
     ...(wishes.upgrade === true ? { upgradeTo: pick(streams.of("upgrade"), [1, 2]) } : {}),
     ...(wishes.acl === true ? { acl: makeAclSettings(streams.of("acl")) } : {}),
     ...(wishes.backup === true ? { backup: makeBackupConfig(streams.of("backup")) } : {}),
+    ...(wishes.wide === true ? { turnRows: pick(streams.of("turns"), TURN_ROWS) } : {}),
     servers: wishes.witness === true ? 2 : (wishes.servers ?? (federation === null ? servers : SERVERS[0]!)),
     clients: wishes.clients ?? pick(streams.of("clients"), federation === null ? clients : FAR_CLIENTS),
     chaosMs,

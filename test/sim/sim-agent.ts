@@ -34,6 +34,7 @@ export interface SimAgentOptions {
   readonly events: EventQueue;
   readonly network: Network;
   readonly random: Random;
+  readonly turnRows?: number | undefined;
   /** Called whenever the agent runs. */
   touched(agent: SimAgent): void;
   /** Returns the configuration for the next start. */
@@ -329,6 +330,7 @@ class LifePlatform implements Platform {
   readonly log: Platform["log"];
   readonly blobs: Platform["blobs"];
   readonly peers: Platform["peers"];
+  readonly turnRows?: number;
   readonly openArchive: () => Promise<ArchivePlace>;
   readonly #agent: SimAgent;
   readonly #life: number;
@@ -337,11 +339,12 @@ class LifePlatform implements Platform {
   constructor(
     agent: SimAgent,
     life: number,
-    { network, random, archive }: SimAgentOptions,
+    { network, random, archive, turnRows }: SimAgentOptions,
     stores: Pick<Platform, "log" | "blobs">,
   ) {
     this.#agent = agent;
     this.#life = life;
+    if (turnRows !== undefined) this.turnRows = turnRows;
     this.openArchive = async () => archive();
     this.#random = random;
     const own = agent.isReleased ? forReleased : <T>(part: T): T => part;

@@ -297,6 +297,7 @@ export class World implements Sim {
       events: this.events,
       network: this.network,
       random: this.random(`agent ${name}`),
+      turnRows: this.scenario.turnRows,
       touched: (which) => this.touched.add(which),
       archive: () => this.bucket.placeOf(agent),
       config: () => this.#config(agent),
