@@ -7,7 +7,6 @@
 import { OperationalError } from "../types/error.ts";
 import { assert, unreachable } from "../util/assert.ts";
 import { allocate } from "../util/byte-pool.ts";
-import { concat } from "../util/bytes.ts";
 import { userMap, userMapPrototype } from "../util/user-map.ts";
 
 const DEPTH_MAX = 80; // The API accepts 64 levels; commands, calls and snapshots add a few more.
@@ -109,11 +108,6 @@ export class Encoder {
     }
   }
 
-  /** Appends the start of an array. Its items must follow. */
-  writeArrayHead(length: number): void {
-    this.#header(length, 0x90, 15, ARRAY16, ARRAY32);
-  }
-
   #object(value: object): void {
     if (value instanceof Uint8Array) {
       this.#binary(value);
@@ -122,7 +116,7 @@ export class Encoder {
     this.#depth += 1;
     assert(this.#depth <= DEPTH_MAX, "a value nested deeper than 80 levels cannot be encoded");
     if (Array.isArray(value)) {
-      this.writeArrayHead(value.length);
+      this.#header(value.length, 0x90, 15, ARRAY16, ARRAY32);
       for (let i = 0; i < value.length; i += 1) this.write(value[i]);
     } else {
       const prototype = Object.getPrototypeOf(value) as object | null;
@@ -351,25 +345,6 @@ const shared = new Encoder();
 export function encode(value: unknown): Uint8Array<ArrayBuffer> {
   shared.reset();
   shared.write(value);
-  return shared.copy();
-}
-
-/** Encodes an object whose last field is a list of `length` items, up to where the items begin (`encodeItems`). */
-export function encodeListHead(fields: object, name: string, length: number): Uint8Array {
-  const object: Record<string, unknown> = { ...fields };
-  delete object[name];
-  object[name] = null;
-  // The null is the last byte. The head of the array takes its place.
-  const start = encode(object).subarray(0, -1);
-  shared.reset();
-  shared.writeArrayHead(length);
-  return concat([start, shared.view()]);
-}
-
-/** Encodes values one after another. */
-export function encodeItems(items: readonly unknown[]): Uint8Array {
-  shared.reset();
-  for (const item of items) shared.write(item);
   return shared.copy();
 }
 

@@ -1,6 +1,7 @@
 // Sends a long list to another agent in pages, so that neither end encodes, seals or decodes it in one piece. The
 // server keeps the rows of the answer while the caller reads them, so all pages are those of one index.
-import { decode, encode, encodeItems, encodeListHead } from "../codec/value.ts";
+import { encodeItems, encodeListHead } from "../codec/list.ts";
+import { decode, encode } from "../codec/value.ts";
 import type { Timer, Timers } from "../host/timers.ts";
 import { type TurnScheduler, turnsOf } from "../host/turns.ts";
 import { OperationalError } from "../types/error.ts";
