@@ -2,7 +2,7 @@
 // Wrangler's own build makes a single module, which is compiled in full on every cold start.
 //
 //   node scripts/worker.ts       # writes to .wrangler/worker, where wrangler.toml expects it
-import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import remapping from "@jridgewell/remapping";
@@ -47,6 +47,12 @@ function minifyAgain(folder: string, name: string): void {
 
 if (import.meta.main) {
   const outdir = `${root}.wrangler/worker`;
-  rmSync(outdir, { recursive: true, force: true });
-  await buildWorker("runtimes/cloudflare/index.ts", outdir);
+  // Another wrangler may be reading the folder, so each file is replaced in one step.
+  const next = `${outdir}-${process.pid}`;
+  await buildWorker("runtimes/cloudflare/index.ts", next);
+  const names = readdirSync(next);
+  mkdirSync(outdir, { recursive: true });
+  for (const name of names) renameSync(join(next, name), join(outdir, name));
+  for (const name of readdirSync(outdir)) if (!names.includes(name)) rmSync(join(outdir, name), { force: true });
+  rmSync(next, { recursive: true });
 }
