@@ -5,9 +5,11 @@ import { runCli } from "../../src/cli/run.ts";
 import { utf8 } from "../../src/util/bytes.ts";
 import { FakeIo } from "./fake-io.ts";
 
+/** Bun escapes such characters in the text of a raw template. */
+const KEY = "é,]😀";
 const ANSWER = utf8(String.raw`[
   {"Key": "a\"},{\\", "Flags": 18446744073709551615, "Value": "MQ=="},
-  {"Key": "é,]😀", "Flags": 0, "Value": null},
+  {"Key": "${KEY}", "Flags": 0, "Value": null},
   {"Key": "z", "Flags": 2, "Value": "Mw=="}
 ]`);
 const EXPORT = String.raw`[
@@ -17,7 +19,7 @@ const EXPORT = String.raw`[
 		"value": "MQ=="
 	},
 	{
-		"key": "é,]😀",
+		"key": "${KEY}",
 		"flags": 0,
 		"value": ""
 	},
