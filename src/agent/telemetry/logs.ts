@@ -48,6 +48,22 @@ function quoted(value: unknown): string {
   return text === "" || /[\s"=]/.test(text) ? JSON.stringify(text) : text;
 }
 
+/** A message or a field may quote a request, which can be as long as a megabyte. */
+const TEXT_CHARS_MAX = 16_384;
+
+const cut = (text: string): string =>
+  text.length <= TEXT_CHARS_MAX ? text : `${text.slice(0, TEXT_CHARS_MAX)}... (${text.length} characters)`;
+
+function cutFields(fields: Record<string, unknown>): Record<string, unknown> {
+  let kept = fields;
+  for (const key in fields) {
+    const value = fields[key];
+    const text = value instanceof Error ? value.message : value;
+    if (typeof text === "string" && text.length > TEXT_CHARS_MAX) kept = { ...kept, [key]: cut(text) };
+  }
+  return kept;
+}
+
 interface Follower {
   readonly least: LogLevel;
   readonly take: (event: LogEvent, wallMs: number) => void;
@@ -64,8 +80,8 @@ export class Logs {
 
   /** Reports one event; `module` is a logger's name such as `agent.server`. */
   log(level: LogLevel, module: string, message: string, fields?: Record<string, unknown>): void {
-    const event: LogEvent =
-      fields === undefined ? { type: "log", level, module, message } : { type: "log", level, module, message, fields };
+    const bare: LogEvent = { type: "log", level, module, message: cut(message) };
+    const event: LogEvent = fields === undefined ? bare : { ...bare, fields: cutFields(fields) };
     this.#platform.report(event);
     if (this.#followers.size === 0) return;
     const wallMs = this.#platform.wall();
