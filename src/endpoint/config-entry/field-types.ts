@@ -291,10 +291,15 @@ export function checkFields(fields: Fields, object: UserMap<unknown>, path: stri
 
 const within = (path: string, key: string): string => (path === "" ? key : `${path}.${key}`);
 
+/** Each item of a list can have several faults, which would make a reply of megabytes. */
+const FAULTS_SHOWN_MAX = 100;
+
 /** Joins errors into one message, in the format of Go's multierror. */
 export function listed(faults: readonly string[]): string {
   const head = faults.length === 1 ? "1 error occurred:" : `${faults.length} errors occurred:`;
-  return `${head}\n\t${faults.map((fault) => `* ${fault}`).join("\n\t")}\n\n`;
+  const shown = faults.slice(0, FAULTS_SHOWN_MAX);
+  if (shown.length < faults.length) shown.push(`and ${faults.length - shown.length} more`);
+  return `${head}\n\t${shown.map((fault) => `* ${fault}`).join("\n\t")}\n\n`;
 }
 
 /** The error message for an unknown key. */
