@@ -5,13 +5,16 @@ import type { Context } from "./context.ts";
 
 const ALL: Narrowing = { nodeMeta: [], filter: "", near: "" };
 
+/** Each repeat of a condition would be tested against every row again. */
+const distinct = (values: string[]): string[] => (values.length < 2 ? values : [...new Set(values)]);
+
 /** `?node-meta` (repeated), `?filter` and `?near`. */
 export function narrowingOf(c: Context): Narrowing {
   const { query } = c;
   if (query.text === "") return ALL;
   const near = query.get("near") ?? "";
   return {
-    nodeMeta: query.all("node-meta").map((pair): [string, string] => {
+    nodeMeta: distinct(query.all("node-meta")).map((pair): [string, string] => {
       const colon = pair.indexOf(":");
       return colon < 0 ? [pair, ""] : [pair.slice(0, colon), pair.slice(colon + 1)];
     }),
@@ -27,7 +30,7 @@ const NO_TAG = "\u0000";
 export function serviceArgs(c: Context, connect: boolean): ServiceArgs {
   const service = c.requireTail("Missing service name");
   const { query } = c;
-  const tags = query.text === "" ? [] : query.get("peer") ? [NO_TAG] : query.all("tag");
+  const tags = query.text === "" ? [] : query.get("peer") ? [NO_TAG] : distinct(query.all("tag"));
   return {
     ...narrowingOf(c),
     service,
