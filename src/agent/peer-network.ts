@@ -5,7 +5,7 @@ import type { Platform } from "../platform.ts";
 import { CallDrain } from "../rpc/call-drain.ts";
 import { OpenAnswers } from "../rpc/call-pages.ts";
 import { type CallServer, serveAction, serveCalls } from "../rpc/call-server.ts";
-import { GatewayDoor } from "../rpc/gateway-door.ts";
+import { type GatewayCaller, GatewayDoor } from "../rpc/gateway-door.ts";
 import { LEGACY_CALLS } from "../rpc/legacy-calls.ts";
 import { PeerClient, PeerDoor } from "../rpc/peer-door.ts";
 import { RequestIds, RequestOutcomes } from "../rpc/request-ids.ts";
@@ -45,7 +45,7 @@ export class PeerNetwork {
   readonly door: PeerDoor;
   readonly gateway: GatewayDoor;
   readonly drain: CallDrain;
-  readonly #behindGateway: PeerDoor;
+  readonly #behindGateway: Record<GatewayCaller, PeerDoor>;
   readonly #memberDoor: PeerDoor;
   readonly #outcomes: RequestOutcomes;
   readonly #answers: OpenAnswers;
@@ -81,9 +81,10 @@ export class PeerNetwork {
     this.drain = new CallDrain(timers);
     const bug = (error: unknown): void => logger.error("a call of another agent failed: this is a bug", { error });
     const refused = (from: string, why: string): void => refusals.note(from, why);
-    this.door = new PeerDoor(identity, bug, refused);
-    this.#behindGateway = new PeerDoor(identity, bug, refused);
-    this.#memberDoor = new PeerDoor(identity, bug, refused);
+    const newDoor = (): PeerDoor => new PeerDoor(identity, bug, refused);
+    this.door = newDoor();
+    this.#behindGateway = { reader: newDoor(), writer: newDoor(), unchecked: newDoor() };
+    this.#memberDoor = newDoor();
     const answerMember = memberHandler(this.#memberDoor, config.datacenter);
     this.memberClient = new PeerClient(
       identity,
@@ -91,7 +92,7 @@ export class PeerNetwork {
       this.client.requestIds.forMembers(),
     );
     this.gateway = new GatewayDoor({
-      door: this.#behindGateway,
+      doors: this.#behindGateway,
       token: config.gatewayToken,
       paths: GATEWAY_PATHS,
       refusals,
@@ -114,9 +115,15 @@ export class PeerNetwork {
       answers: this.#answers,
     };
     serveCalls(this.door, host);
-    serveCalls(this.#behindGateway, { ...host, admits: (request) => isAllowedAtGateway(request, datacenter) });
     serverRole.backups.serve(this.door);
-    serverRole.backups.serve(this.#behindGateway);
+    for (const [caller, door] of Object.entries(this.#behindGateway)) {
+      const admits: CallServer["admits"] = (request) => {
+        if (caller !== "unchecked") this.gateway.guard?.check(request, caller === "writer");
+        return isAllowedAtGateway(request, datacenter);
+      };
+      serveCalls(door, { ...host, admits });
+      serverRole.backups.serve(door);
+    }
   }
 
   reload(config: AgentConfig): void {

@@ -41,7 +41,7 @@ export class Guard {
     if (this.#isBlocked(path)) return forbidden(BLOCKED);
     const { method } = request;
     const unsafe = method !== "GET" && method !== "HEAD" && method !== "OPTIONS";
-    if (unsafe && !mayWriteFrom(this.#writers, request.remoteAddress)) return forbidden("Access is restricted");
+    if (unsafe && !mayWriteFrom(this.#writers, request.remoteAddress)) return forbidden(RESTRICTED);
     return this.foreignPage(request, unsafe);
   }
 
@@ -87,6 +87,9 @@ const isQuietPage = (request: HttpRequest): boolean =>
 
 /** Consul's refusal of a blocked path. */
 export const BLOCKED = "Endpoint is blocked by agent configuration";
+
+/** Consul's refusal of a write from an address that may not write. */
+export const RESTRICTED = "Access is restricted";
 
 /** Whether `block_endpoints` covers a decoded path. Blocking a read also blocks its watch. */
 export function isBlocked(blocked: readonly string[], path: string): boolean {

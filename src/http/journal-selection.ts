@@ -8,7 +8,7 @@ const LIMIT_MAX = 10_000;
 const HISTORY = "/v1/history/";
 
 /** Where the API shows each kind, for `block_endpoints`. */
-const AREAS: Readonly<Record<JournalKind, string>> = {
+export const AREAS: Readonly<Record<JournalKind, string>> = {
   kv: "/v1/kv/",
   node: "/v1/catalog/node",
   service: "/v1/catalog/service",
@@ -41,15 +41,19 @@ export function kindsOf({ query }: Context): JournalKind[] {
 const pastOf = (blocked: string): string | null =>
   HISTORY.startsWith(blocked) || blocked.startsWith(HISTORY) ? `/v1/${blocked.slice(HISTORY.length)}` : null;
 
+interface Configured {
+  readonly agent: Pick<Context["agent"], "config">;
+}
+
 /** The blocked paths. Blocking the watch or the history of an area counts as blocking that area. */
-export function blockedPaths({ agent }: Context): string[] {
+export function blockedPaths({ agent }: Configured): string[] {
   return agent.config.httpConfig.blockEndpoints.map(
     (path) => pastOf(path) ?? path.replace(/^\/v1\/watch\/(?=.)/, "/v1/"),
   );
 }
 
 /** The paths whose history is blocked. */
-export function blockedHistories({ agent }: Context): string[] {
+export function blockedHistories({ agent }: Configured): string[] {
   return agent.config.httpConfig.blockEndpoints.flatMap((path) => pastOf(path) ?? []);
 }
 

@@ -6,6 +6,7 @@ import { refuseUnsupported } from "../agent/unsupported-settings.ts";
 import type { AgentConfig } from "../config/agent-config.ts";
 import { READ_ONLY } from "../server/writes.ts";
 import { HttpApp } from "./app.ts";
+import { gatewayGuard } from "./gateway-guard.ts";
 import { type Reply, textReply } from "./reply.ts";
 import type { HttpRequest } from "./request.ts";
 import type { RouteRow } from "./route-table.ts";
@@ -52,6 +53,7 @@ export async function startAgent(options: AgentOptions, pools: PoolConstructors 
   // Only servers write these entries, but client agents validate them too.
   if (!options.config.server) bootstrapEntries(options.config);
   const agent = new Agent(options, pools);
+  agent.gateway.guard = gatewayGuard(agent.config);
   const app = new HttpApp(agent, options.backupStore === undefined ? routes : routes.map(readOnly));
   await (options.backupStore === undefined ? agent.start() : agent.startReadOnly(options.backupStore));
   return {

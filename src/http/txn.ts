@@ -24,7 +24,7 @@ export const txnRoutes: readonly RouteRow[] = [
 ];
 
 /** Leaves room for base64, which adds a third, and for field names. */
-const BODY_FACTOR = 2;
+export const BODY_FACTOR = 2;
 
 const operationBody = record({
   KV: nullable(
@@ -80,6 +80,15 @@ function catalogFaults(operations: readonly OperationBody[]): TxnError[] {
   return faults;
 }
 
+/** @throws OperationalError `payload-too-large` */
+export function checkValueSize(key: string, { length }: Uint8Array, bytesMax: number): void {
+  if (length > bytesMax)
+    throw new OperationalError(
+      "payload-too-large",
+      `Value for key ${JSON.stringify(key)} is too large (${length} > ${bytesMax} bytes)`,
+    );
+}
+
 function operationOf(operation: OperationBody, valueBytesMax: number): TxnOperation {
   const { KV, Node, Service, Check } = operation;
   if ([KV, Node, Service, Check].filter((part) => part !== null).length > 1)
@@ -90,11 +99,7 @@ function operationOf(operation: OperationBody, valueBytesMax: number): TxnOperat
   if (KV !== null) {
     const problem = KV.Key === "" ? "empty key name is not allowed" : kvKeyProblem(KV.Key);
     if (problem !== null) throw new OperationalError("invalid-request", `Invalid key in transaction: ${problem}`);
-    if (KV.Value.length > valueBytesMax)
-      throw new OperationalError(
-        "payload-too-large",
-        `Value for key ${JSON.stringify(KV.Key)} is too large (${KV.Value.length} > ${valueBytesMax} bytes)`,
-      );
+    checkValueSize(KV.Key, KV.Value, valueBytesMax);
     return {
       kind: "kv",
       verb: KV.Verb as TxnKVVerb,

@@ -6,10 +6,24 @@ import { FORWARD_PATH, PING_PATH } from "./call.ts";
 import { encodeError } from "./envelope.ts";
 import type { PeerDoor } from "./peer-door.ts";
 import type { RefusalLog } from "./refusal-log.ts";
+import type { AnyRequest } from "./request.ts";
+
+/** The checks that the gateway shares with the HTTP port. */
+export interface GatewayGuard {
+  mayWrite(address: string): boolean;
+  /** @throws OperationalError if the HTTP port would refuse the request. */
+  check(request: AnyRequest, mayWrite: boolean): void;
+}
+
+/** The `from` of a call by another object of the same Worker. It has the same settings, and has applied them. */
+export const SAME_WORKER = "this Worker";
+
+/** What a caller may do, by its address. */
+export type GatewayCaller = "reader" | "writer" | "unchecked";
 
 /** Options of `GatewayDoor`. */
 export interface GatewayDoorOptions {
-  readonly door: PeerDoor;
+  readonly doors: Readonly<Record<GatewayCaller, PeerDoor>>;
   /** The token that callers must present, or "" to allow any caller. */
   readonly token: string;
   /** Paths to allow in addition to forwarded requests and pings. */
@@ -22,6 +36,8 @@ const NOT_FOUND = 404;
 
 /** Handles incoming calls from other datacenters. */
 export class GatewayDoor {
+  /** Set by the HTTP API before the agent starts. */
+  guard: GatewayGuard | null = null;
   readonly #options: GatewayDoorOptions;
   readonly #paths: ReadonlySet<string>;
   #token = "";
@@ -59,7 +75,8 @@ export class GatewayDoor {
 
   /** Handles an allowed call from the IP address `from`. Never rejects: errors are encoded in the reply. */
   handle(path: string, bytes: Uint8Array, from: string): Promise<Uint8Array> {
-    if (this.#paths.has(path)) return this.#options.door.handle(path, bytes, from);
+    const caller = from === SAME_WORKER ? "unchecked" : this.guard?.mayWrite(from) === false ? "reader" : "writer";
+    if (this.#paths.has(path)) return this.#options.doors[caller].handle(path, bytes, from);
     const error = new OperationalError("unsupported", `a gateway does not accept calls to ${path}`);
     return Promise.resolve(encodeError(error));
   }

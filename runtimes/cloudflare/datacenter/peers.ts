@@ -2,6 +2,7 @@
 // the same Worker need no configuration to find each other, and their calls stay inside the Worker.
 import type { Peers } from "../../../src/platform.ts";
 import type { RunningAgent } from "../../../src/index.ts";
+import type { SAME_WORKER } from "../../../src/rpc/gateway-door.ts";
 import { OperationalError } from "../../../src/types/error.ts";
 import { DATACENTER_HEADER } from "../object-protocol.ts";
 import type { ObjectNamespace } from "../object-state.ts";
@@ -12,6 +13,8 @@ import { limitedBody } from "../limited-body.ts";
 const CALL_BYTES_MAX = 32 * 1024 * 1024;
 /** The host suffix by which objects of one Worker address each other. */
 const OBJECT_HOST = ".object.internal";
+/** Importing the value would load the whole agent into the objects that only use `readCallBody`. */
+const INNER: typeof SAME_WORKER = "this Worker";
 
 /** Serves a call from another datacenter at address `from`. The Worker has already authenticated it. */
 export async function serveCall(
@@ -25,7 +28,9 @@ export async function serveCall(
   if (refusal !== null) return new Response(null, { status: refusal });
   const body = await readCallBody(request);
   if (body === null) return new Response(null, { status: 413 });
-  const answer = await gateway.handle(path, body, from);
+  // Cloudflare gives every request from outside this header.
+  const isInner = !request.headers.has("cf-connecting-ip") && new URL(request.url).hostname.endsWith(OBJECT_HOST);
+  const answer = await gateway.handle(path, body, isInner ? INNER : from);
   return new Response(answer as Uint8Array<ArrayBuffer>, { headers: { "Content-Type": "application/octet-stream" } });
 }
 

@@ -2,6 +2,11 @@
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { encode } from "../../../src/codec/value.ts";
+import { FORWARD_PATH } from "../../../src/rpc/call.ts";
+import { decodeReply, encodeRequestHead } from "../../../src/rpc/envelope.ts";
+import { RequestIds } from "../../../src/rpc/request-ids.ts";
+import { concat } from "../../../src/util/bytes.ts";
 import { type AgentProcess, freePorts, startAgentProcess, toolCommand } from "../../conformance/agent-process.ts";
 import { until } from "./leaf-process.ts";
 import { bundle, HARNESS, LocalWorker, sleptThrough } from "./local-worker.ts";
@@ -60,6 +65,30 @@ test("a Node datacenter and a Worker datacenter: ?dc= both ways, by HTTP alone; 
     headers: { Authorization: "Bearer no" },
   });
   assert.equal(refused.status, 403);
+});
+
+test("a Worker's gateway obeys http_config, and its own datacenters still write to each other", async (t) => {
+  const http_config = { block_endpoints: ["/v1/kv/secret"], allow_write_http_from: ["192.0.2.1/32"] };
+  const CONFIG = JSON.stringify({ http_config, primary_datacenter: "edge" });
+  const bindings = { DATACENTERS: "edge,second", PROCONSUL_TOKEN: TOKEN, CONFIG };
+  const worker = await LocalWorker.start({ code: await bundle(HARNESS), bindings });
+  t.after(() => worker.stop());
+  const from = (address: string) => ({ Authorization: `Bearer ${TOKEN}`, "CF-Connecting-IP": address });
+  const put = async (key: string, address: string): Promise<Uint8Array> => {
+    const head = encodeRequestHead({ datacenter: "edge", from: "a", address: "", to: "", path: FORWARD_PATH });
+    const id = new RequestIds((length) => crypto.getRandomValues(new Uint8Array(length))).next();
+    const call = encode({ name: "kv.put", args: { key, value: new Uint8Array(1), flags: 0 }, id });
+    const body = concat([head, call]) as Uint8Array<ArrayBuffer>;
+    const reply = await worker.fetch(FORWARD_PATH, { method: "POST", body, headers: from(address) });
+    return decodeReply(new Uint8Array(await reply.arrayBuffer()));
+  };
+  await put("a", "192.0.2.1");
+  await assert.rejects(put("a", "192.0.2.2"), /Access is restricted/);
+  await assert.rejects(put("secret", "192.0.2.1"), /Endpoint is blocked/);
+  // The primary takes this write from the other object.
+  const body = JSON.stringify({ Kind: "service-defaults", Name: "web" });
+  const entry = await worker.fetch("/v1/config?dc=second", { method: "PUT", body, headers: from("192.0.2.1") });
+  assert.equal(await entry.text(), "true");
 });
 
 test("a Worker datacenter that federates sleeps: nobody asks it but for what is wanted, and its replication says how old it is", async (t) => {

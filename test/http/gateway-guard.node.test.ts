@@ -1,0 +1,119 @@
+// The gateway refuses what the HTTP port refuses.
+import assert from "node:assert/strict";
+import { test, type TestContext } from "node:test";
+import { callableEndpoints } from "../../src/agent/actions/registry.ts";
+import { gatewayGuard, routeOf } from "../../src/http/gateway-guard.ts";
+import { routes } from "../../src/http/routes.ts";
+import { askedBy, newRequest } from "../../src/rpc/request.ts";
+import { Cluster } from "../server/cluster.ts";
+import { type TestBody, testConfig } from "../support/agent.ts";
+
+const EDGE = "https://edge.example";
+const gatewayToken = "a-token-of-the-gateway";
+
+/** Returns a function that asks the datacenter "edge", which has these settings, by way of another. */
+async function throughGateway(t: TestContext, settings: Record<string, unknown>) {
+  const { httpConfig, kvMaxValueBytes, txnMaxRequestBytes } = testConfig({ settings });
+  const remoteDatacenters = [{ name: "edge", address: EDGE, token: gatewayToken, sleeps: false }];
+  const cluster = new Cluster({
+    seed: 31,
+    configOf: ({ datacenter }) =>
+      datacenter === "edge"
+        ? { gossipWan: null, gatewayToken, httpConfig, kvMaxValueBytes, txnMaxRequestBytes }
+        : { gossipWan: null, remoteDatacenters },
+  });
+  t.after(() => cluster.stop());
+  await cluster.start("edge", 1);
+  cluster.gateways.set(EDGE, cluster.serversOf("edge")[0]!);
+  await cluster.start("dc1", 1);
+  await cluster.untilLeaders();
+  return async (request: string, body?: TestBody): Promise<number> => {
+    const [method, path] = request.split(" ") as [string, string];
+    const target = `/v1/${path}${path.includes("?") ? "&" : "?"}dc=edge`;
+    const { status, text } = await cluster.beside(cluster.serversOf("dc1")[0]!.fetch(method, target, body));
+    assert.notEqual(status, 500, text);
+    return status;
+  };
+}
+
+const sets = (count: number, bytes: number): object[] =>
+  Array.from({ length: count }, (_, at) => ({ KV: { Verb: "set", Key: `k${at}`, Value: btoa("x".repeat(bytes)) } }));
+
+test("the gateway obeys block_endpoints", async (t) => {
+  const block_endpoints = ["/v1/kv/secret", "/v1/snapshot", "/v1/health/service/db", "/v1/history/kv/old"];
+  const ask = await throughGateway(t, { http_config: { block_endpoints } });
+  for (const request of [
+    "GET kv/secret/a",
+    "GET kv/secret?recurse",
+    "PUT kv/secret/a",
+    "DELETE kv/secret?recurse",
+    "GET snapshot",
+    "GET health/service/db",
+    "GET history",
+    "GET history/kv/secret/a",
+    "GET history/kv/old",
+    "GET kv/old?at=0s",
+  ])
+    assert.equal(await ask(request), 403, request);
+  for (const request of ["PUT kv/old", "PUT kv/a", "GET kv/a?at=0s", "GET history/kv/a", "GET health/service/web"])
+    assert.equal(await ask(request), 200, request);
+});
+
+test("the gateway obeys allow_write_http_from", async (t) => {
+  const ask = await throughGateway(t, { http_config: { allow_write_http_from: ["192.0.2.0/24"] } });
+  for (const request of ["PUT kv/a", "DELETE kv/a", "PUT session/create", "PUT event/fire/e"])
+    assert.equal(await ask(request), 403, request);
+  assert.equal(await ask("PUT txn", sets(1, 1)), 403);
+  for (const request of ["GET catalog/nodes", "GET status/leader", "GET operator/raft/configuration", "GET snapshot"])
+    assert.equal(await ask(request), 200, request);
+  const allowed = await throughGateway(t, { http_config: { allow_write_http_from: ["10.0.0.0/8"] } });
+  assert.equal(await allowed("PUT kv/a"), 200);
+});
+
+test("the gateway obeys its own limits on sizes, not the sender's", async (t) => {
+  const ask = await throughGateway(t, { limits: { kv_max_value_size: 100, txn_max_req_len: 200 } });
+  assert.deepEqual([await ask("PUT kv/a", "x".repeat(100)), await ask("PUT kv/a", "x".repeat(101))], [200, 413]);
+  assert.deepEqual(
+    [await ask("PUT txn", sets(2, 100)), await ask("PUT txn", sets(1, 101)), await ask("PUT txn", sets(5, 100))],
+    [200, 413, 413],
+  );
+});
+
+test("a field that the endpoint ignores does not hide a blocked name", () => {
+  const guard = gatewayGuard(testConfig({ settings: { http_config: { block_endpoints: ["/v1/kv/secret"] } } }));
+  for (const [name, args] of [
+    ["kv.keys", { key: "a", prefix: "secret" }],
+    ["kv.put", { key: "secret", prefix: "a" }],
+    ["kv.get", ["secret"]],
+    ["migration.read", { target: "/v1/kv/%73ecret?raw" }],
+  ] as const)
+    assert.throws(() => guard.check(newRequest(callableEndpoints.get(name)!, args, askedBy("")), true), /blocked/);
+});
+
+test("every endpoint has a route that exists, or is only for agents", () => {
+  const paths = new Set(routes.map(({ path }) => path));
+  const exists = (path: string): boolean => paths.has(path);
+  const names = [...callableEndpoints.keys()];
+  assert.deepEqual(
+    names.map(routeOf).filter((path) => path !== null && !exists(path)),
+    [],
+  );
+  assert.deepEqual(names.filter((name) => routeOf(name) === null).sort(), [
+    "acl.resolve",
+    "ca.ensure",
+    "ca.first-trust-domain",
+    "ca.introduce",
+    "datacenter.list",
+    "federation.get",
+    "federation.identify",
+    "federation.status",
+    "keyring.all-pools",
+    "mesh.proxy-defaults",
+    "mesh.settings",
+    "migration.read",
+    "migration.restoring",
+    "migration.write",
+    "virtual-ip.ensure",
+    "virtual-ip.get",
+  ]);
+});
