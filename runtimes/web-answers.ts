@@ -1,6 +1,7 @@
 // Code shared by the HTTP listeners of Bun and Deno. Their servers do not expose connections, so those cannot be
 // counted or refused. The per-client limit applies to requests in flight instead, such as blocking queries, slow
 // uploads and log streams. Requests that are answered synchronously are not counted and cost nothing here.
+import { RETRY_AFTER } from "../src/http/errors.ts";
 import { type Reply, textReply, toResponse } from "../src/http/reply.ts";
 import { WebRequest } from "../src/http/web-request.ts";
 import type { DescriptorBudget } from "./node/descriptors.ts";
@@ -44,7 +45,7 @@ export class WebAnswers<C> {
   answer(request: Request, target: string, context: C): Response | Promise<Response> {
     const address = (): string => this.#facts.address(request, context);
     if (this.#max > 0 && this.#held >= this.#max && (this.#heldBy.get(address()) ?? 0) >= this.#max)
-      return toResponse(textReply(429, BUSY_TEXT));
+      return toResponse(textReply(429, BUSY_TEXT, RETRY_AFTER));
     if (this.#held >= this.#heldMax) {
       this.#room?.refused();
       return toResponse(textReply(503, FULL_TEXT, ["Connection", "close"]));

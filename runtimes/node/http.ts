@@ -61,7 +61,7 @@ export const BUSY_TEXT = "Your IP is issuing too many concurrent connections, pl
 /** A final response, sent just before the connection is closed. */
 const lastWords = (status: string, body: string): string =>
   `HTTP/1.1 ${status}\r\nContent-Type: text/plain; charset=utf-8\r\nConnection: close\r\nContent-Length: ${body.length}\r\n\r\n${body}`;
-const BUSY = lastWords("429 Too Many Requests", BUSY_TEXT);
+const BUSY = lastWords("429 Too Many Requests\r\nRetry-After: 1", BUSY_TEXT);
 /** The reply when the agent is running out of descriptors. */
 export const FULL_TEXT = "This agent has no room for more connections: its limit of open files is reached\n";
 const FULL = lastWords("503 Service Unavailable", FULL_TEXT);

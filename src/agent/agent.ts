@@ -44,7 +44,7 @@ import { catalogMember, serverTags, shownMember } from "./pool/member-tags.ts";
 import type { PoolConstructors } from "./pool/pool-constructors.ts";
 import { LAST_ANSWERS_MS, ServerRole } from "./serving/server-role.ts";
 import { agentGauges } from "./telemetry/agent-gauges.ts";
-import { agentInstruments, type AgentInstruments } from "./telemetry/agent-metrics.ts";
+import { agentInstruments, type AgentInstruments, reportSlowTurns } from "./telemetry/agent-metrics.ts";
 import { type Logger, Logs } from "./telemetry/logs.ts";
 import { Metrics } from "./telemetry/metrics.ts";
 import { statistics } from "./telemetry/self.ts";
@@ -124,6 +124,7 @@ export class Agent implements Topology {
     const { timers, logs, log: logger, random, tokens } = this;
     this.metrics = new Metrics({ platform, timers, telemetry, hostname: platform.host?.hostname ?? "" });
     this.#instruments = agentInstruments(this.metrics, config.server);
+    reportSlowTurns(timers, this.metrics, logger);
     this.defaultQuery = { ...READ_NOW, waitMs };
     this.resolver = config.acl.enabled ? new TokenResolver(this, (...asked) => fetchToken(this.route, ...asked)) : null;
     this.gate = new Gate(this.resolver);

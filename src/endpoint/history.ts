@@ -9,7 +9,7 @@ import type { HistorySubject, JournalKind, JournalRow } from "../types/journal.t
 import type { Uint64 } from "../types/records.ts";
 import { bytes, flag, integer, list, nullable, record, text, uint64 } from "../util/shape-check.ts";
 import { type CommandEndpoint, onlySearches, type QueryEndpoint } from "./endpoint.ts";
-import { kindOf, RowCollector, rowOf, visibleRow, withoutOldValues } from "./journal-rows.ts";
+import { kindOf, mayBeVisible, RowCollector, rowOf, visibleRow, withoutOldValues } from "./journal-rows.ts";
 import { copyProblem } from "./kv.ts";
 import { keyRange } from "./past.ts";
 import { redactEach, withFields } from "./visible.ts";
@@ -144,13 +144,16 @@ export const historyRead: QueryEndpoint<HistoryArgs, HistoryPage> = {
       const page = new RowCollector();
       // Hidden rows do not count towards the limit. One is kept, so that the gate reports the result as filtered.
       const hidden: JournalRow[] = [];
+      const isWorthDecoding = mayBeVisible(rights);
       let next: number | null = null;
       await journal.scan({
         after: args.since === "" ? 0 : await journal.indexOf(args.since),
         // The filter follows a service's instances back from the present.
         until: args.of === "health/service" ? journal.index : until,
         wants: (head) =>
-          filter.wants(head) && (head.table === "services" || (head.index <= until && !page.isCutShort(head.index))),
+          filter.wants(head) &&
+          (hidden.length === 0 || isWorthDecoding(head)) &&
+          (head.table === "services" || (head.index <= until && !page.isCutShort(head.index))),
         take(entry, size) {
           const row = rowOf(entry, HISTORY_VALUE_BYTES_MAX);
           if (row === null || !filter.matches(row) || row.Index > until) return true;

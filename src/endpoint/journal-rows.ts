@@ -1,8 +1,8 @@
 // The journal's rows as the API shows them. A row is shown to whoever may read its record now.
-import { type Rights, toList } from "../acl/rights.ts";
+import { type Resource, type Rights, toList, toRead } from "../acl/rights.ts";
 import type { Author } from "../state/command.ts";
 import { isForgotten, without } from "../state/journal-records.ts";
-import type { JournalEntry } from "../state/journal.ts";
+import type { JournalEntry, JournalHead } from "../state/journal.ts";
 import type { StateStore } from "../state/store.ts";
 import type { JournalAuthor, JournalKind, JournalRow } from "../types/journal.ts";
 import type { ConfigEntry, HealthCheck, KVEntry, Node, NodeService, Session } from "../types/records.ts";
@@ -132,6 +132,22 @@ const SEES: Record<JournalKind, (rights: Rights, record: never) => boolean> = {
   policy: seesAcls,
   role: seesAcls,
 };
+
+/** Builds a test that is false for rows that are certainly hidden. It needs no decoded records. */
+export function mayBeVisible(rights: Rights): (head: Pick<JournalHead, "table" | "key">) => boolean {
+  const seesAny = (resource: Resource): boolean => rights.meets({ ...toRead(resource), scope: "any" });
+  const [node, session, acl] = [seesAny("node"), seesAny("session"), seesAcls(rights)];
+  const kinds: Partial<Record<string, boolean>> = {
+    node,
+    service: node,
+    check: node,
+    session,
+    token: acl,
+    policy: acl,
+    role: acl,
+  };
+  return ({ table, key }) => (table === "kv" ? seesKey(rights, key) : (kinds[kindOf(table) ?? ""] ?? true));
+}
 
 /** `Before` and `After` are authorized separately, because a change can rename a record. */
 export function visibleRow<R extends JournalRow>(

@@ -1,6 +1,7 @@
 // Runs long work in short turns of the event loop. Raft, gossip and other requests run between two turns. Askers get
 // turns in rotation, so one with many long requests delays another no more than one with a single request.
 import type { Work } from "../util/work.ts";
+import { WorkPlaces } from "./places.ts";
 import type { Timers } from "./timers.ts";
 
 /** A turn ends after this time. The count of rows also ends it, because in a Worker the clock stands still. */
@@ -10,10 +11,14 @@ const TURN_ROWS = 8192;
 const ROWS_A_CLOCK_READING = 32;
 /** An answer of up to this fraction of a turn's rows is not worth slicing. */
 const AT_ONCE_SHARE = 1 / 16;
+/** A request that holds the thread for longer than this is reported. */
+const SLOW_MS = 100;
 
 /** Whose work it is, and how to learn that nobody waits for it any more. */
 export interface Owner {
   readonly asker: string;
+  /** The route or the endpoint, for the log. */
+  readonly name?: string;
   /** Registers a function to call when the client is gone. Returns a function that removes it. */
   onGone?: ((gone: () => void) => () => void) | undefined;
 }
@@ -31,9 +36,10 @@ export function turnsOf(timers: Timers): TurnScheduler {
 
 interface Job {
   readonly work: Work<unknown>;
+  readonly name: string;
   resolve(value: unknown): void;
   reject(error: unknown): void;
-  forgetClient?: (() => void) | undefined;
+  ended?: (() => void) | undefined;
 }
 
 /** The long work of one agent. */
@@ -42,10 +48,27 @@ export class TurnScheduler {
   readonly rowsMax: number;
   /** How many rows a request may handle without taking turns. */
   readonly rowsAtOnce: number;
+  /** Reads of more than `rowsMax` rows. One that waits holds only its snapshot. */
+  readonly reads: WorkPlaces = new WorkPlaces({
+    running: [8, 4],
+    held: [1024, 512],
+    refusal: "Too many large reads are waiting at this server: try again",
+  });
+  /** Bodies that are built whole. Their rows are in memory already, so a refusal would save nothing. */
+  readonly bodies: WorkPlaces = new WorkPlaces({ running: [8, 4], held: [Infinity, Infinity], refusal: "" });
+  /** Streamed lists. They last as long as their readers like, so nothing waits for them. */
+  readonly streams: WorkPlaces = new WorkPlaces({
+    running: [Infinity, Infinity],
+    held: [256, 128],
+    refusal: "Too many long lists are being sent by this agent: try again",
+  });
+  /** Called when one request has held the thread for too long. */
+  onSlow: ((name: string, tookMs: number) => void) | null = null;
   readonly #timers: TurnTimers;
   /** The first asker's first job runs next. */
   readonly #jobs = new Map<string, Set<Job>>();
   #isDue = false;
+  #isTiming = false;
 
   constructor(timers: TurnTimers, rowsMax: number = TURN_ROWS) {
     this.#timers = timers;
@@ -54,13 +77,52 @@ export class TurnScheduler {
   }
 
   /** Does the work, starting in the next turn. If the client goes away, the work stops and nothing is settled. */
-  run<T>(work: Work<T>, { asker, onGone }: Owner): Promise<T> {
+  run<T>(work: Work<T>, { asker, name = "", onGone }: Owner): Promise<T> {
     return new Promise((resolve, reject) => {
-      const job: Job = { work, resolve, reject };
+      const job: Job = { work, name, resolve, reject };
       this.#add(asker, job);
-      job.forgetClient = onGone?.(() => this.#remove(asker, job));
+      job.ended = onGone?.(() => this.#remove(asker, job));
       this.#schedule();
     });
+  }
+
+  /**
+   * Like `run`, but waits for a place first.
+   * @param shared is the same for all who share the work.
+   * @throws OperationalError `rate-limited`
+   */
+  runIn<T>(places: WorkPlaces, shared: object, work: Work<T>, owner: Owner): Promise<T> {
+    const { asker, name = "", onGone } = owner;
+    return new Promise((resolve, reject) => {
+      const job: Job = { work, name, resolve, reject };
+      const start = (): void => {
+        this.#add(asker, job);
+        this.#schedule();
+      };
+      const leave = places.take(shared, { asker, start });
+      const forget = onGone?.(() => {
+        this.#remove(asker, job);
+        leave();
+      });
+      job.ended = () => {
+        forget?.();
+        leave();
+      };
+    });
+  }
+
+  /** Runs a request's work now, and reports it if it is slow. If calls are nested, the outer name counts. */
+  timed<T>(name: string, run: () => T): T {
+    if (this.#isTiming) return run();
+    this.#isTiming = true;
+    const startedMs = this.#timers.now;
+    try {
+      return run();
+    } finally {
+      this.#isTiming = false;
+      const tookMs = this.#timers.now - startedMs;
+      if (tookMs > SLOW_MS) this.onSlow?.(name, tookMs);
+    }
   }
 
   #add(asker: string, job: Job): void {
@@ -89,13 +151,14 @@ export class TurnScheduler {
     while (budget.rows > 0 && this.#jobs.size > 0) {
       const [asker, jobs] = this.#jobs.entries().next().value!;
       const job = jobs.values().next().value!;
-      const isOver = this.#advance(job, budget);
+      const isOver = this.timed(job.name, () => this.#advance(job, budget));
       // Both the job and its asker go to the back.
       this.#jobs.delete(asker);
       jobs.delete(job);
-      if (isOver) job.forgetClient?.();
-      else jobs.add(job);
+      if (!isOver) jobs.add(job);
       if (jobs.size > 0) this.#jobs.set(asker, jobs);
+      // This comes last, because it may start another job of the asker.
+      if (isOver) job.ended?.();
     }
   }
 

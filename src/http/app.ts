@@ -3,6 +3,7 @@
 import { Hono } from "hono";
 import { isRelayedPath } from "../agent/actions/migration.ts";
 import type { Agent } from "../agent/agent.ts";
+import { turnsOf } from "../host/turns.ts";
 import { isMigrating } from "../rpc/errors.ts";
 import { OperationalError } from "../types/error.ts";
 import { AuditLog } from "./audit-log.ts";
@@ -179,8 +180,14 @@ export class HttpApp {
     const allow = ["OPTIONS", ...methods.keys()].join(",");
     const metricsOf = (row: RouteRow): RouteMetrics =>
       new RouteMetrics(this.#agent.metrics, row, this.#agent.config.nodeName);
-    const served = new Map([...methods].map(([method, row]) => [method as string, { row, metrics: metricsOf(row) }]));
+    const served = new Map(
+      [...methods].map(([method, row]) => [
+        method as string,
+        { row, metrics: metricsOf(row), name: `${method} ${path}` },
+      ]),
+    );
     const { platform, resolver, migration } = this.#agent;
+    const turns = turnsOf(this.#agent.timers);
     const isRelayed = isRelayedPath(path);
     return (request) => {
       const found = served.get(request.method);
@@ -189,7 +196,7 @@ export class HttpApp {
           return this.#dress(reply(200, ["Allow", allow, ...this.#cors.preflight(request, allow)], null));
         return this.#dress(textReply(405, `method ${request.method} not allowed`, ["Allow", allow]));
       }
-      const { row, metrics } = found;
+      const { row, metrics, name } = found;
       const startedMs = platform.now();
       const { target } = request;
       const question = target.indexOf("?");
@@ -209,7 +216,7 @@ export class HttpApp {
         const isPast = question >= 0 && context.query.has("at");
         if (isRelayed && !isPast && migration.isInFront) return this.#fromConsul(context, found, startedMs);
         if (isRelayed && !isPast) relayable = context;
-        const answer = isPast ? handleAt(row, context) : row.handle(context);
+        const answer = turns.timed(name, () => (isPast ? handleAt(row, context) : row.handle(context)));
         if (answer instanceof Promise)
           return answer.then(
             (late) => this.#answered(context, late, metrics, startedMs),

@@ -37,6 +37,9 @@ import { tokenOf } from "./token.ts";
 /** The default size limit for a JSON body. */
 const BODY_BYTES_MAX = 512 * 1024;
 
+/** The parameters in which the watchers of one list differ. */
+const BLOCKING = /[?&](?:index|wait|token)=[^&]*/g;
+
 /** What a handler may use of the agent. It holds no data, so a route cannot bypass the endpoints' permissions. */
 export type HandlerAgent = Pick<
   Agent,
@@ -273,7 +276,9 @@ export class Context implements Origin {
       // No text is kept, but `X-Cache` must still know that the answer was asked for.
       encodings.set("streamed", null);
       const ending = this.query.has("pretty") ? "\n" : "";
-      const streamed: Encoding<R> = { form: "", encode: (_value, headers) => list.streamed(headers, ending) };
+      // An answer from another agent has no topics. Each reader has its own copy of it, but they count as one.
+      const same = read.topics.length > 0 ? read.value : `${answer.index} ${this.request.target.replace(BLOCKING, "")}`;
+      const streamed: Encoding<R> = { form: "", encode: (_value, headers) => list.streamed(headers, ending, same) };
       return this.#withAge(answer, streamed, asked, { ...options, shared: false }, wasAsked);
     }
     const whole = list.whole(options.shared === false ? new Map() : encodings);

@@ -15,6 +15,9 @@ const STATUS: Partial<Record<ErrorCode, number>> = {
   "shutting-down": 503,
 };
 
+/** The header of every refusal with status 429. */
+export const RETRY_AFTER: readonly string[] = ["Retry-After", "1"];
+
 /** An operational error with extra reply headers. */
 export class HttpError extends OperationalError {
   readonly headers: readonly string[];
@@ -39,8 +42,10 @@ export function explainOldServer(error: unknown, feature: string): unknown {
 
 /** The reply for anything that a handler throws. Unexpected errors get a 500 and are passed to `report`. */
 export function errorReply(error: unknown, report: (error: unknown) => void): Reply {
-  if (error instanceof OperationalError)
-    return textReply(statusOf(error), error.message, error instanceof HttpError ? error.headers : []);
+  if (error instanceof OperationalError) {
+    const [status, headers] = [statusOf(error), error instanceof HttpError ? error.headers : []];
+    return textReply(status, error.message, status === 429 ? [...headers, ...RETRY_AFTER] : headers);
+  }
   report(error);
   return textReply(500, "Internal error: the agent's log has the details");
 }

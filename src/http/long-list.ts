@@ -4,6 +4,7 @@ import type { Timers } from "../host/timers.ts";
 import { type TurnScheduler, turnsOf } from "../host/turns.ts";
 import { rowsWorth } from "../rpc/answer-weight.ts";
 import { gzipChunks } from "../server/snapshots/gzip-chunks.ts";
+import { OperationalError } from "../types/error.ts";
 import { concat, utf8 } from "../util/bytes.ts";
 import { SharedWork, type Work } from "../util/work.ts";
 import { acceptsGzip } from "./gzip.ts";
@@ -17,6 +18,12 @@ const STEP_ROWS = 32;
 const PIECE_CHARS = 128 * 1024;
 /** Writing this many bytes to a socket takes about as long as encoding a row. */
 const WRITTEN_BYTES_A_ROW = 512;
+/** A streamed list takes one place for each of this many rows that it keeps in memory. */
+const ROWS_A_PLACE = 128 * 1024;
+/** When places are short, a stream ends if its reader has taken nothing for this long. */
+const STALLED_MS = 30_000;
+/** The name of this work in the log. */
+const NAME = "encoding a list";
 
 type Bytes = Uint8Array<ArrayBuffer>;
 
@@ -29,10 +36,11 @@ export interface ListRequest {
 
 /** The rows of one answer, and the encoding that they are asked in. */
 export class LongList {
-  readonly #rows: readonly unknown[];
+  #rows: readonly unknown[];
   readonly #encoding: Encoding<unknown>;
   readonly #asked: ListRequest;
   readonly #turns: TurnScheduler;
+  #takenAtMs = 0;
 
   private constructor(rows: readonly unknown[], encoding: Encoding<unknown>, asked: ListRequest) {
     this.#rows = rows;
@@ -70,20 +78,43 @@ export class LongList {
     });
     if (work.isDone) return ready(work.value);
     const { asker, request } = this.#asked;
-    return this.#turns.run(delivered(work), { asker, onGone: (gone) => request.onGone(gone) }).then(ready);
+    const turns = this.#turns;
+    return turns
+      .runIn(turns.bodies, work, delivered(work), { asker, name: NAME, onGone: (gone) => request.onGone(gone) })
+      .then(ready);
   }
 
-  /** A reply that is encoded as fast as its reader takes it. @param ending follows the JSON. */
-  streamed(headers: readonly string[], ending: string): Reply {
+  /**
+   * A reply that is encoded as fast as its reader takes it.
+   * @param ending follows the JSON.
+   * @param answer is equal for all readers of one answer.
+   * @throws OperationalError `rate-limited`
+   */
+  streamed(headers: readonly string[], ending: string, answer: unknown): Reply {
     const { status, headers: all } = this.#encode(0, 1, headers);
-    if (!acceptsGzip(this.#asked.request)) return { status, headers: all, body: readable(this.#pieces(ending)) };
-    return { status, headers: [...all, "Content-Encoding", "gzip"], body: readable(gzipChunks(this.#pieces(ending))) };
+    const { asker, request, agent } = this.#asked;
+    this.#takenAtMs = agent.timers.now;
+    const leave = this.#turns.streams.take(answer, {
+      asker,
+      size: Math.ceil(this.#rows.length / ROWS_A_PLACE),
+      givesUp: () => {
+        if (agent.timers.now - this.#takenAtMs < STALLED_MS) return false;
+        this.#rows = [];
+        return true;
+      },
+    });
+    const pieces = this.#pieces(ending);
+    if (!acceptsGzip(request)) return { status, headers: all, body: readable(pieces, leave) };
+    return { status, headers: [...all, "Content-Encoding", "gzip"], body: readable(gzipChunks(pieces), leave) };
   }
 
   async *#pieces(ending: string): AsyncGenerator<Uint8Array> {
     const texts = this.#texts(ending);
     for (;;) {
-      const piece = await this.#turns.run(nextPiece(texts), { asker: this.#asked.asker });
+      this.#takenAtMs = this.#asked.agent.timers.now;
+      const piece = await this.#turns.run(nextPiece(texts), { asker: this.#asked.asker, name: NAME });
+      // The reply must break off. With a proper end, it would look like the whole list.
+      if (this.#rows.length === 0) throw new OperationalError("timeout", "the reader of a long list has stalled");
       if (piece.length === 0) return;
       yield piece;
     }

@@ -27,6 +27,8 @@ export interface RightsResolver {
   rightsOf(asker: Asker): Rights;
   /** False for rights that stand for a token which cannot be checked yet. Every decision with them throws. */
   isKnown?(rights: Rights): boolean;
+  /** True for a token that this server's store has as a local one. */
+  isLocal?(asker: Asker): boolean;
   /** The asker's rights if they are cached and current, or else null. */
   peek(asker: Asker): Rights | null;
   /** Calls `changed` once when these rights stop being current. Returns a function that cancels this. */
@@ -56,6 +58,11 @@ export class Gate {
   /** The asker's rights, for finding its cached replies. Null if its token is invalid or not loaded. */
   peek(asker: Asker): Rights | null {
     return this.#resolver === null ? ALL_RIGHTS : this.#resolver.peek(asker);
+  }
+
+  /** True for a token that must not leave this datacenter. */
+  isLocal(asker: Asker): boolean {
+    return asker !== "" && this.#resolver?.isLocal?.(asker) === true;
   }
 
   /** Like `peek`, but loads the token. Null if it is not valid in this datacenter. Never rejects. */

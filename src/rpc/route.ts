@@ -1,9 +1,11 @@
 // Every request passes through here, whether it comes from HTTP, DNS, the agent itself or another agent. The route
 // picks the datacenter and the agent that run the endpoint. A server answers queries itself and sends commands to its
 // leader. A client agent sends both to a server. See DESIGN.md.
+import { aclNotFound } from "../acl/refusal.ts";
 import type { FetchLimit } from "../config/config-types.ts";
 import { keyOf } from "../endpoint/endpoint.ts";
 import type { ForPrimary } from "../endpoint/federation.ts";
+import { type TurnScheduler, turnsOf } from "../host/turns.ts";
 import { type ErrorCode, OperationalError } from "../types/error.ts";
 import { andThen } from "../util/and-then.ts";
 import type { Counter } from "../util/instrument.ts";
@@ -71,6 +73,8 @@ const PRIMARY_RETRY_MS = 250;
 const REMOTE_HOLDS = 3;
 /** A request crosses at most two links: to the requested datacenter, and from there to the primary. */
 const HOPS_MAX = 2;
+/** Without their token, these would answer for the anonymous one. */
+const ABOUT_ITS_TOKEN = /^acl\.(?:resolve|token-self|logout)$/;
 const NOT_REACHED: ReadonlySet<ErrorCode> = new Set(["datacenter-unreachable", "no-path-to-datacenter"]);
 
 /** How `Route.#deliver` treats one kind of request. */
@@ -86,12 +90,14 @@ export class Route {
   readonly #server: Authority | null;
   readonly #cache: AnswerCache;
   readonly #batcher: WriteBatcher;
+  readonly #turns: TurnScheduler;
 
   constructor(options: RouteOptions) {
     this.#options = options;
     this.#server = options.server;
     this.#batcher = new WriteBatcher(options);
     const { timers, topology } = options;
+    this.#turns = turnsOf(timers);
     const canFollow = (datacenter: string): boolean => topology.sleeps?.(datacenter) !== true;
     const fetchLimit = (): FetchLimit | null => options.limits.settings.cacheFetch;
     this.#cache = new AnswerCache({ timers, now: () => options.now(), canFollow, fetchLimit });
@@ -140,7 +146,7 @@ export class Route {
       return this.cached(request, { key, ask: (options) => this.query({ ...request, read: options }) });
     }
     this.#count(request);
-    if (request.source !== undefined) return this.#freshEnough(request);
+    if (request.source !== undefined) return this.#turns.timed(endpoint.name, () => this.#freshEnough(request));
     const here = (): Answer<R> | Promise<Answer<R>> => this.#freshEnough(request);
     return this.#orFront(here, (front) => front.query(request, here));
   }
@@ -246,7 +252,7 @@ export class Route {
   /** @throws OperationalError as `query`, or `outcome-unknown` if the write may still be applied. */
   command<A, R>(request: CommandRequest<A, R>): R | Promise<R> {
     this.#count(request);
-    if (request.source !== undefined) return this.#command(request);
+    if (request.source !== undefined) return this.#turns.timed(request.endpoint.name, () => this.#command(request));
     const here = (): R | Promise<R> => this.#command(request);
     return this.#orFront(here, (front) => front.command(request, here));
   }
@@ -387,15 +393,18 @@ export class Route {
     request: Q,
     { isWrite, call }: Handling<Q, T>,
   ): Promise<T> {
-    const { client, holdMs } = this.#options;
+    const { client, gate, holdMs } = this.#options;
     const { datacenter, hops, read } = request;
     if (hops >= HOPS_MAX)
       throw new OperationalError(
         "refused",
         `the request for datacenter '${datacenter}' was forwarded too often: a loop`,
       );
+    // As in Consul, a local token stays here, and the request goes on as an anonymous one.
+    const asker = gate.isLocal(request.asker) ? "" : request.asker;
+    if (asker !== request.asker && ABOUT_ITS_TOKEN.test(request.endpoint.name)) throw aclNotFound();
     const send = (peer: Peer): Promise<T> =>
-      call({ client, peer, leaderOnly: false, holdMs }, { ...request, hops: hops + 1 });
+      call({ client, peer, leaderOnly: false, holdMs }, { ...request, asker, hops: hops + 1 });
     return await router.deliver(datacenter, { isWrite, isBlocking: read.index > 0, holdMs, send });
   }
 }

@@ -7,6 +7,7 @@ import { pastReadOf } from "../../src/endpoint/past.ts";
 import { txnRead } from "../../src/endpoint/txn.ts";
 import { askedBy, newRequest } from "../../src/rpc/request.ts";
 import { as, manage, ROOT, statusOf, withServer } from "../agent/acl/fixture.ts";
+import type { TestAgent } from "../support/agent.ts";
 
 for (const [blocked, statuses] of [
   ["/v1/history", [403, 403, 403, 403, 403, 403]],
@@ -54,6 +55,71 @@ test("one token cannot take every place in the queue", () =>
     assert.equal((await other).status, 200);
     await Promise.all(flood);
     assert.equal((await get("")).status, 200);
+  }));
+
+/** Holds each read of the past at its start, until the test lets it go. */
+function holdReads({ agent }: TestAgent): (() => void)[] {
+  const { journal } = agent.server;
+  const prepare = journal.prepare.bind(journal);
+  const held: (() => void)[] = [];
+  journal.prepare = (after) => new Promise<void>((resolve) => held.push(resolve)).then(() => prepare(after));
+  return held;
+}
+
+test("searches take turns between askers, and a read with ?at= does not wait for them", () =>
+  withServer(async (agent) => {
+    const held = holdReads(agent);
+    const answered: string[] = [];
+    const get = async (name: string, path: string, token: string): Promise<void> => {
+      await statusOf(agent, path, token);
+      answered.push(name);
+    };
+    for (let at = 0; at < 16; at++) void get("flood", "history", "");
+    await agent.settle();
+    const other = get("other", "history", ROOT);
+    const past = get("past", "kv/a?at=0s", ROOT);
+    await agent.settle();
+    held.pop()!();
+    await past;
+    while (!answered.includes("other")) {
+      held.shift()?.();
+      await agent.settle();
+    }
+    await other;
+    assert.deepEqual(answered, ["past", "flood", "other"]);
+  }));
+
+test("a search stops when its client is gone, and one that waits never starts", () =>
+  withServer(async (agent) => {
+    await manage(agent, "PUT", "kv/a", "1");
+    const held = holdReads(agent);
+    const [running, waiting] = [0, 1].map(() => agent.send("GET", "/v1/history", undefined, as(ROOT)));
+    await agent.settle();
+    running!.gone();
+    waiting!.gone();
+    assert.equal((await waiting!.reply).text, "The client has gone");
+    held.pop()!();
+    assert.equal((await running!.reply).text, "The client has gone");
+    assert.equal(held.length, 0);
+  }));
+
+test("a search decodes only one of the rows that its asker cannot see", () =>
+  withServer(async (agent) => {
+    for (let at = 0; at < 10; at++) {
+      await manage(agent, "PUT", `kv/${at}`, "1");
+      await manage(agent, "PUT", "catalog/register", { Node: `n-${at}`, Address: "10.0.0.1" });
+    }
+    const { journal } = agent.agent.server;
+    const view = journal.view.bind(journal);
+    let decoded = 0;
+    journal.view = (after) => {
+      const reader = view(after);
+      const scan = reader.scan.bind(reader);
+      reader.scan = (asked) => scan({ ...asked, take: (...row) => (decoded++, asked.take(...row)) });
+      return reader;
+    };
+    assert.deepEqual((await agent.fetch("GET", "/v1/history")).json().Rows, []);
+    assert.equal(decoded, 1);
   }));
 
 test("streams open the journal's files one at a time", () =>

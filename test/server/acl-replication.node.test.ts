@@ -94,6 +94,19 @@ test("CVE-2020-13170: a local token exists only in its own datacenter", async (t
   assert.match(await said(dc3, "PUT acl/token", { Local: true }), /^500 Local tokens are disabled/);
 });
 
+test("a local token is removed before a request leaves its datacenter", async (t) => {
+  const [dc1, dc2] = await start(t);
+  const { SecretID: local } = await ok(dc1, "PUT acl/token", { ...MANAGEMENT, Local: true });
+  const { SecretID: global } = await ok(dc1, "PUT acl/token", MANAGEMENT);
+  await ok(dc1, "PUT acl/policy", { Name: "public", Rules: 'key_prefix "public/" { policy = "read" }' });
+  await ok(dc1, "PUT acl/token/00000000-0000-0000-0000-000000000002", { Policies: [{ Name: "public" }] });
+  await untilSame(dc1, dc2);
+  assert.match(await said(dc1, "GET kv/public/a?dc=dc2", undefined, local), /^404/);
+  assert.match(await said(dc1, "PUT kv/a?dc=dc2", "x", local), /^403 .*anonymous token/);
+  assert.match(await said(dc1, "GET acl/token/self?dc=dc2", undefined, local), /^403 .*ACL not found/);
+  assert.match(await said(dc1, "PUT kv/a?dc=dc2", "x", global), /^200/);
+});
+
 test("CVE-2019-8336: a weak replication token stops replication loudly, and nothing wrong is stored or deleted", async (t) => {
   const [dc1, dc2] = await start(t);
   const { cluster, server } = dc2;

@@ -187,6 +187,10 @@ export class TokenResolver implements RightsResolver {
     return null;
   }
 
+  isLocal(asker: Asker): boolean {
+    return this.#server?.state.aclTokenBySecret(asker).value?.Local === true;
+  }
+
   isKnown(rights: Rights): boolean {
     return !(rights instanceof UnloadedRights);
   }

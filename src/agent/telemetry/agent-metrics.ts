@@ -1,7 +1,11 @@
 // Metrics that every agent has.
+import type { Timers } from "../../host/timers.ts";
+import { turnsOf } from "../../host/turns.ts";
 import type { Counter, Meter, Sample } from "../../util/instrument.ts";
+import type { Logger } from "./logs.ts";
 
 const SERVERS_MAX = 64;
+const SLOW_LOG_INTERVAL_MS = 10_000;
 
 /** What an agent records about its event loop and its requests. */
 export interface AgentInstruments {
@@ -21,6 +25,18 @@ export function agentInstruments(meter: Meter, isServer: boolean): AgentInstrume
     requests: meter.counter("client.rpc", "Counts requests to the servers that started at this agent"),
     callFailed: (server) => failed.incrementer([server], SERVERS_MAX)(),
     limitExceeded: limitCounter(meter, isServer),
+  };
+}
+
+/** Counts every request that holds the thread for too long, and logs some of them. */
+export function reportSlowTurns(timers: Timers, meter: Meter, log: Logger): void {
+  const slow = meter.counter("runtime.slow_turns", "Counts the times that one request held the thread for over 100 ms");
+  let loggedAtMs = Number.NEGATIVE_INFINITY;
+  turnsOf(timers).onSlow = (route, tookMs) => {
+    slow.add(1);
+    if (timers.now - loggedAtMs < SLOW_LOG_INTERVAL_MS) return;
+    loggedAtMs = timers.now;
+    log.info("a request held up all others", { route, ms: Math.round(tookMs) });
   };
 }
 

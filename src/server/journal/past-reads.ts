@@ -1,16 +1,17 @@
 // Answers the queries that need the journal: reads at an earlier moment, and reads of its rows. An empty query first
 // takes the ordinary read path, which handles consistency and blocking. After the journal is read, the gate checks the
 // asker's rights again.
-import { ALL_RIGHTS, type Asker, type Rights } from "../../acl/rights.ts";
+import { ALL_RIGHTS, type Rights } from "../../acl/rights.ts";
 import { anyToken, everything, type QueryEndpoint } from "../../endpoint/endpoint.ts";
 import { isGuarded } from "../../endpoint/journal-rows.ts";
 import { type PastRead, pastReadOf } from "../../endpoint/past.ts";
 import { seesKey } from "../../endpoint/visible.ts";
+import { WorkPlaces } from "../../host/places.ts";
 import type { Timer } from "../../host/timers.ts";
 import { type Answer, type SharedRead, unshared } from "../../rpc/answer.ts";
 import type { Gate } from "../../rpc/gate.ts";
-import type { QueryRequest } from "../../rpc/request.ts";
-import { beforeJournal, JOURNAL_TOPICS, notKept } from "../../state/journal.ts";
+import type { Origin, QueryRequest } from "../../rpc/request.ts";
+import { beforeJournal, JOURNAL_TOPICS, type JournalView, notKept } from "../../state/journal.ts";
 import { PastStore } from "../../state/past-store.ts";
 import type { StateStore } from "../../state/store.ts";
 import { OperationalError } from "../../types/error.ts";
@@ -18,7 +19,7 @@ import type { Reads } from "../reads/reads.ts";
 import { heldBytesMax, type JournalHost, pause } from "./host.ts";
 import type { Journal } from "./journal.ts";
 
-/** Searches run one at a time, which bounds their memory. This many may wait. */
+/** Reads of each kind run one at a time, which bounds their memory. This many may wait. */
 const WAITING_MAX = 64;
 /** With ACLs on, one token must leave room for the others. Even a token without permissions can start a search. */
 const WAITING_PER_TOKEN_MAX = 16;
@@ -40,9 +41,8 @@ export interface PastServer {
 export class PastReads {
   readonly #host: JournalHost;
   readonly #server: PastServer;
-  #queue: Promise<unknown> = Promise.resolve();
-  /** The askers of the searches in the queue, oldest first. */
-  readonly #waiting: Asker[] = [];
+  /** Reads with `at` have their own queue, so that they never wait for a search. */
+  readonly #places: { search?: WorkPlaces; at?: WorkPlaces } = {};
   #pages: Promise<unknown> = Promise.resolve();
   /** The last store that was built without keys. Keys are never cached, because their values can be forgotten. */
   #cached: PastStore | null = null;
@@ -74,11 +74,14 @@ export class PastReads {
     const answer = await this.#admit(request, endpoint.needs);
     if (isFromLeader<R>(answer)) return answer;
     const after = search.after?.(args) ?? 0;
-    const run = async (): Promise<R> => {
+    const run = async (check = (): void => {}): Promise<R> => {
       await server.journal.prepare(after);
-      return await search.run(server.journal.view(after), args, server.state, answer.shared.rights ?? ALL_RIGHTS);
+      const journal = checked(server.journal.view(after), check);
+      return await search.run(journal, args, server.state, answer.shared.rights ?? ALL_RIGHTS);
     };
-    const value = await (search.after === undefined ? this.#inTurn(request.asker, run) : this.#page(after, run));
+    const value = await (search.after === undefined
+      ? this.#inTurn("search", request, run)
+      : this.#page(after, () => run()));
     await server.gate.load(request);
     const shared = server.gate.read(request, server.state, {
       run: <T>() => unshared({ value: value as unknown as T, index: answer.index, topics: [] }),
@@ -98,7 +101,7 @@ export class PastReads {
     // The needs of a read of other tables may depend on their past records.
     const answer = await this.#admit(request, wanted.hasFixedNeeds ? endpoint.needs : anyToken);
     if (isFromLeader<R>(answer)) return answer;
-    const past = await this.#inTurn(request.asker, () => this.#storeAt(at, wanted));
+    const past = await this.#inTurn("at", request, (check) => this.#storeAt(at, wanted, check));
     if (storedToken?.(request.args, past))
       throw notKept("This prepared query had its own token, which the journal does not keep");
     await gate.load(request);
@@ -132,7 +135,7 @@ export class PastReads {
       );
   }
 
-  async #storeAt(at: string, scope: PastRead): Promise<PastStore> {
+  async #storeAt(at: string, scope: PastRead, check: () => void): Promise<PastStore> {
     const host = this.#host;
     const server = this.#server;
     await server.journal.prepare(0);
@@ -142,7 +145,7 @@ export class PastReads {
     const isCacheable = scope.keys.length === 0 && scope.tables && host.platform.tables === undefined;
     if (isCacheable && this.#cached?.lastIndex === index) return this.#cached;
     // The store may have moved on, or been replaced, while the moment was looked up.
-    const journal = server.journal.view(index);
+    const journal = checked(server.journal.view(index), check);
     if (index < journal.start.index) throw beforeJournal(journal.start);
     const past = await PastStore.build(
       { present: server.state, journal, bytesMax: heldBytesMax(host), pause: () => pause(host) },
@@ -183,18 +186,52 @@ export class PastReads {
     return done;
   }
 
-  async #inTurn<T>(asker: Asker, work: () => Promise<T>): Promise<T> {
-    const waiting = this.#waiting;
-    const own = this.#server.gate.isOn ? waiting.filter((each) => each === asker).length : 0;
-    if (waiting.length >= WAITING_MAX || own >= WAITING_PER_TOKEN_MAX)
-      throw new OperationalError("rate-limited", "Too many reads of the past are waiting at this server: try again");
-    waiting.push(asker);
-    const done = this.#queue.then(work);
-    const release = (): void => void waiting.shift();
-    this.#queue = done.then(release, release);
-    return await done;
+  /** Runs a read when it has its turn. `check` throws once the client is gone. */
+  async #inTurn<T>(
+    kind: "search" | "at",
+    { asker, source }: Origin,
+    read: (check: () => void) => Promise<T>,
+  ): Promise<T> {
+    const places = (this.#places[kind] ??= new WorkPlaces({
+      running: [1, 1],
+      held: [WAITING_MAX, this.#server.gate.isOn ? WAITING_PER_TOKEN_MAX : WAITING_MAX],
+      refusal: "Too many reads of the past are waiting at this server: try again",
+    }));
+    let [isGone, start] = [false, (): void => {}];
+    const started = new Promise<void>((resolve) => (start = resolve));
+    const leave = places.take(started, { asker, start });
+    const forget = source?.onGone?.(() => {
+      isGone = true;
+      start();
+    });
+    const check = (): void => {
+      if (isGone) throw new OperationalError("refused", "The client has gone");
+    };
+    try {
+      await started;
+      check();
+      return await read(check);
+    } finally {
+      forget?.();
+      leave();
+    }
   }
 }
+
+/** A view whose scans call `check` for each row. */
+const checked = (view: JournalView, check: () => void): JournalView => ({
+  start: view.start,
+  index: view.index,
+  indexOf: (moment) => view.indexOf(moment),
+  scan: (scan) =>
+    view.scan({
+      ...scan,
+      wants(head) {
+        check();
+        return scan.wants(head);
+      },
+    }),
+});
 
 /** A plain copy of an answer, which no cache reuses. */
 const detached = <R>(shared: SharedRead<R>, read = shared.read): SharedRead<R> => ({

@@ -5,6 +5,7 @@
 import type { Timer, Timers } from "../../host/timers.ts";
 import { turnsOf } from "../../host/turns.ts";
 import { WorkSlicer } from "../../host/work-slicer.ts";
+import { weightOfRows } from "../../rpc/answer-weight.ts";
 import { type Answer, asReplaced, type SharedRead } from "../../rpc/answer.ts";
 import { notLeader } from "../../rpc/errors.ts";
 import type { Gate, QueryRunner } from "../../rpc/gate.ts";
@@ -104,7 +105,7 @@ export async function confirmAfterWait<A, R>(
 /** Does the work of a wide read in turns. The answer remains that of the index at which it was taken. */
 function computed<A, R>(
   { timers }: BlockingHost,
-  { asker, read, source }: QueryRequest<A, R>,
+  { endpoint, asker, read, source, isReceived }: QueryRequest<A, R>,
   shared: SharedRead<R>,
   isReplaced: boolean,
 ): SharedRead<R> | Promise<SharedRead<R>> {
@@ -113,9 +114,12 @@ function computed<A, R>(
   // Asking for the value throws the work's error, if there was one.
   const answer = (_value: unknown): SharedRead<R> => (isReplaced ? asReplaced(shared) : shared);
   if (work.isDone) return answer(work.value);
-  return turnsOf(timers)
-    .run(work.join(), { asker, onGone: read.onGone ?? source?.onGone?.bind(source) })
-    .then(answer);
+  const turns = turnsOf(timers);
+  const owner = { asker, name: endpoint.name, onGone: read.onGone ?? source?.onGone?.bind(source) };
+  // DNS and the agent's own work never wait for a place. The DNS of another agent arrives as `health.service`.
+  const isUrgent = source === undefined || (isReceived === true && endpoint.name === "health.service");
+  const isLarge = !isUrgent && (shared.weight ?? 1) >= weightOfRows(turns.rowsMax);
+  return (isLarge ? turns.runIn(turns.reads, work, work.join(), owner) : turns.run(work.join(), owner)).then(answer);
 }
 
 interface WaitingRoom {

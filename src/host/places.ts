@@ -1,0 +1,105 @@
+// Bounds the long work of one kind that an agent does at once. Requests that share their work share one place, so any
+// number of them counts as one. Those that must wait start in rotation between askers.
+import { OperationalError } from "../types/error.ts";
+
+/** A limit for all askers together, and one for each. */
+type Limit = readonly [all: number, each: number];
+
+/** The limits of one kind of work. */
+export interface PlaceLimits {
+  /** Work beyond this waits. */
+  readonly running: Limit;
+  /** Work beyond this, running or waiting, is refused. */
+  readonly held: Limit;
+  /** The message of a refusal. */
+  readonly refusal: string;
+}
+
+/** One request that needs a place. */
+export interface Taker {
+  readonly asker: string;
+  /** How many places its work counts as in `held`. The default is 1. */
+  readonly size?: number;
+  start?(): void;
+  /** Asked when places are short. Returns true if it has ended its work to make room. */
+  givesUp?(): boolean;
+}
+
+interface Place {
+  readonly asker: string;
+  readonly size: number;
+  readonly takers: Set<Taker>;
+  isRunning: boolean;
+}
+
+/** The places for one kind of work. */
+export class WorkPlaces {
+  readonly #limits: PlaceLimits;
+  /** By their work. The first that waits starts next. */
+  readonly #places = new Map<unknown, Place>();
+
+  constructor(limits: PlaceLimits) {
+    this.#limits = limits;
+  }
+
+  /**
+   * Starts the taker now or later. Returns a function that gives the place back, and may be called twice.
+   * @param work is equal for takers that share their work.
+   * @throws OperationalError `rate-limited`
+   */
+  take(work: unknown, taker: Taker): () => void {
+    const { asker, size = 1 } = taker;
+    let place = this.#places.get(work);
+    if (place === undefined) {
+      if (this.#isFull(asker)) {
+        for (const [other, { takers }] of this.#places)
+          for (const each of takers) if (each.givesUp?.() === true) this.#leave(other, each);
+        if (this.#isFull(asker)) throw new OperationalError("rate-limited", this.#limits.refusal);
+      }
+      place = { asker, size, takers: new Set(), isRunning: this.#mayRun(asker) };
+      this.#places.set(work, place);
+    }
+    place.takers.add(taker);
+    if (place.isRunning) taker.start?.();
+    return () => this.#leave(work, taker);
+  }
+
+  #isFull(asker: string): boolean {
+    return this.#reaches(this.#limits.held, asker, ({ size }) => size);
+  }
+
+  #mayRun(asker: string): boolean {
+    return !this.#reaches(this.#limits.running, asker, ({ isRunning }) => Number(isRunning));
+  }
+
+  #reaches([all, each]: Limit, asker: string, count: (place: Place) => number): boolean {
+    if (all === Infinity) return false;
+    for (const place of this.#places.values()) {
+      all -= count(place);
+      if (place.asker === asker) each -= count(place);
+      if (all <= 0 || each <= 0) return true;
+    }
+    return false;
+  }
+
+  #leave(work: unknown, taker: Taker): void {
+    const places = this.#places;
+    const left = places.get(work);
+    if (left?.takers.delete(taker) !== true || left.takers.size > 0) return;
+    places.delete(work);
+    if (!left.isRunning) return;
+    // The asker that had its turn goes to the back.
+    for (const [other, place] of Array.from(places))
+      if (place.asker === left.asker && places.delete(other)) places.set(other, place);
+    const refused = new Set<string>();
+    for (const place of places.values()) {
+      if (place.isRunning || refused.has(place.asker)) continue;
+      if (this.#mayRun(place.asker)) {
+        place.isRunning = true;
+        for (const each of Array.from(place.takers)) each.start?.();
+        return;
+      }
+      refused.add(place.asker);
+    }
+  }
+}
