@@ -23,6 +23,7 @@ import { andThen } from "../util/and-then.ts";
 import { text } from "../util/bytes.ts";
 import { decode, type Decoder } from "../util/decode.ts";
 import { parseJsonBody, stringifyJson } from "../util/json.ts";
+import { checkItems } from "./body-items.ts";
 import { cachedReply, cacheUse } from "./cache-control.ts";
 import { HttpError } from "./errors.ts";
 import { asIs, type Encoding } from "./json-encoding.ts";
@@ -68,7 +69,9 @@ export class Context implements Origin {
   /** Kept because a migration can make a request run twice. */
   #body: Promise<Uint8Array> | null = null;
 
+  /** @throws OperationalError if the query has too many parameters. */
   constructor(agent: Agent, request: HttpRequest, query: QueryString, tail: string) {
+    query.checkLength();
     this.agent = agent;
     this.#tokens = agent.tokens;
     this.asker = tokenOf(request, query) || agent.tokens.default;
@@ -115,6 +118,7 @@ export class Context implements Origin {
   /**
    * Decodes the body as JSON by Go's rules, regardless of its content type.
    * @throws OperationalError `invalid-request`. The message is `failed` followed by the decoder's error.
+   * @throws OperationalError `payload-too-large` for too many bytes or items.
    */
   async json<T>(
     decoder: Decoder<T>,
@@ -122,11 +126,7 @@ export class Context implements Origin {
     limitBytes: number = BODY_BYTES_MAX,
   ): Promise<T> {
     const bytes = await this.body(limitBytes);
-    try {
-      return decode(decoder, parseJsonBody(text(bytes)));
-    } catch (error) {
-      throw undecodable(error as Error, failed);
-    }
+    return decoded(decoder, bytes, failed);
   }
 
   /** Like `json`, but treats an empty body as an absent value. */
@@ -136,11 +136,7 @@ export class Context implements Origin {
     limitBytes: number = BODY_BYTES_MAX,
   ): Promise<T> {
     const bytes = await this.body(limitBytes);
-    try {
-      return decode(decoder, bytes.length === 0 ? undefined : parseJsonBody(text(bytes)));
-    } catch (error) {
-      throw undecodable(error as Error, failed);
-    }
+    return decoded(decoder, bytes.length === 0 ? null : bytes, failed);
   }
 
   /** A JSON reply that is not a read of replicated state. */
@@ -328,6 +324,20 @@ export class Context implements Origin {
     this.kept = { shared: answer.shared, consistency: asked.maxStaleMs === undefined ? consistency : "default" };
     return reply;
   }
+}
+
+/** @param bytes null for an absent value. */
+function decoded<T>(decoder: Decoder<T>, bytes: Uint8Array | null, failed: string): T {
+  const step = <R>(run: () => R): R => {
+    try {
+      return run();
+    } catch (error) {
+      throw undecodable(error as Error, failed);
+    }
+  };
+  const body = bytes === null ? undefined : step(() => parseJsonBody(text(bytes)));
+  checkItems(body, bytes?.length ?? 0);
+  return step(() => decode(decoder, body));
 }
 
 const undecodable = ({ message }: Error, failed: string): OperationalError =>

@@ -1,4 +1,7 @@
 // A target's query string. It is parsed lazily, because most hot requests never need it.
+import { OperationalError } from "../types/error.ts";
+
+const PARAMETERS_MAX = 1024;
 
 /** Parameters in order of appearance; a repeated one keeps all its values. */
 export class QueryString {
@@ -8,6 +11,12 @@ export class QueryString {
 
   constructor(text: string) {
     this.text = text;
+  }
+
+  /** @throws OperationalError `invalid-request` if there are more parameters than `pairs` reads. */
+  checkLength(): void {
+    if (this.text.length < PARAMETERS_MAX || this.text.split("&", PARAMETERS_MAX + 1).length <= PARAMETERS_MAX) return;
+    throw new OperationalError("invalid-request", `The URL has more than ${PARAMETERS_MAX} parameters: send fewer`);
   }
 
   /** The first value: "" if the parameter has no value, and null if it is absent. */
@@ -26,11 +35,12 @@ export class QueryString {
     return values;
   }
 
+  /** Stops at the limit, so that auditing a request that `checkLength` refuses is cheap too. */
   get pairs(): readonly [string, string][] {
     if (this.#pairs !== null) return this.#pairs;
     const pairs: [string, string][] = [];
     if (this.text !== "")
-      for (const part of this.text.split("&")) {
+      for (const part of this.text.split("&", PARAMETERS_MAX)) {
         if (part === "") continue;
         const at = part.indexOf("=");
         pairs.push(at < 0 ? [decode(part), ""] : [decode(part.slice(0, at)), decode(part.slice(at + 1))]);

@@ -1,0 +1,29 @@
+// Limits the items of a JSON body. Three bytes, `{},`, can decode into a record with dozens of fields, so a limit on
+// bytes does not bound the work. This runs before any decoder, and so before rights are known.
+import { OperationalError } from "../types/error.ts";
+
+/** Records of 32 bytes fill a body of the default size before they reach this number. */
+const ITEMS_MAX = 16_384;
+
+/**
+ * @param body the parsed body, and `bytes` its size.
+ * @throws OperationalError `payload-too-large`
+ */
+export function checkItems(body: unknown, bytes: number): void {
+  // An item and its comma take at least two bytes.
+  if (bytes > 2 * ITEMS_MAX && listedObjects(body) > ITEMS_MAX) throw tooMany("objects in all its lists");
+}
+
+/** Counts the objects in all lists. A null counts too, because it decodes into a whole record. */
+function listedObjects(value: unknown): number {
+  if (typeof value !== "object" || value === null) return 0;
+  const isList = Array.isArray(value);
+  const items: unknown[] = isList ? value : Object.values(value);
+  if (items.length > ITEMS_MAX) throw tooMany("items in one list or map");
+  let count = 0;
+  for (const item of items) if (typeof item === "object") count += Number(isList) + listedObjects(item);
+  return count;
+}
+
+const tooMany = (what: string): OperationalError =>
+  new OperationalError("payload-too-large", `Request body has more than ${ITEMS_MAX} ${what}: send fewer`);

@@ -1,0 +1,50 @@
+// The operations of the OpenAPI document, and every list and map in their request bodies.
+import { readFileSync } from "node:fs";
+
+// oxlint-disable-next-line typescript/no-explicit-any -- the document is read as it is
+type Schema = any;
+const document: Schema = JSON.parse(readFileSync(new URL("../../src/http/openapi.json", import.meta.url), "utf8"));
+
+interface Place {
+  /** The path of the list in the body. */
+  readonly field: string;
+  readonly kind: "list" | "map";
+  /** The text of a body that has this JSON in the list's place. */
+  body(json: string): string;
+}
+
+function* listsIn(schema: Schema, field: string, body: Place["body"]): Generator<Place> {
+  if (schema.$ref !== undefined)
+    yield* listsIn(document.components.schemas[schema.$ref.split("/").at(-1)], field, body);
+  for (const choice of schema.oneOf ?? schema.anyOf ?? []) yield* listsIn(choice, field, body);
+  if (schema.items !== undefined) {
+    yield { field, kind: "list", body };
+    yield* listsIn(schema.items, `${field}[]`, (json) => body(`[${json}]`));
+  }
+  const isMap = typeof schema.additionalProperties === "object";
+  if (isMap) yield { field, kind: "map", body };
+  for (const [name, part] of Object.entries(isMap ? { key: schema.additionalProperties } : (schema.properties ?? {})))
+    yield* listsIn(part, `${field}.${name}`, (json) => body(`{"${name}":${json}}`));
+}
+
+interface Operation {
+  readonly method: string;
+  /** With an ID for each parameter in it. */
+  readonly path: string;
+  readonly schema: Schema;
+}
+
+export const operations: readonly Operation[] = Object.entries<Schema>(document.paths).flatMap(([path, methods]) =>
+  Object.entries<Schema>(methods).map(([method, { requestBody }]) => ({
+    method: method.toUpperCase(),
+    path: path.replaceAll(/\{\w+\}/g, "00000000-0000-4000-8000-000000000000"),
+    schema: requestBody?.content["application/json"]?.schema ?? {},
+  })),
+);
+
+export const bodyLists: readonly (Operation & Place)[] = operations.flatMap((operation) =>
+  Array.from(
+    listsIn(operation.schema, "", (json) => json),
+    (place) => ({ ...operation, ...place }),
+  ),
+);
