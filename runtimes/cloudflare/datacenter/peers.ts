@@ -27,7 +27,11 @@ export async function serveCall(
   const refusal = gateway.refusal(path, null, from);
   if (refusal !== null) return new Response(null, { status: refusal });
   const body = await readCallBody(request);
-  if (body === null) return new Response(null, { status: 413 });
+  if (body === null) {
+    // A caller that is still sending would see a broken connection instead of the reason.
+    if (!request.bodyUsed) await request.body?.pipeTo(new WritableStream()).catch(() => {});
+    return new Response(null, { status: 413 });
+  }
   // Cloudflare gives every request from outside this header.
   const isInner = !request.headers.has("cf-connecting-ip") && new URL(request.url).hostname.endsWith(OBJECT_HOST);
   const answer = await gateway.handle(path, body, isInner ? INNER : from);
