@@ -7,6 +7,7 @@ const shared: Options = {
   target: "node22",
   outDir: "dist",
   sourcemap: false,
+  minifySyntax: true,
   external: ["cloudflare:sockets"],
   // The two builds run in parallel, so the npm script does the cleaning.
   clean: false,

@@ -56,6 +56,7 @@ const wranglerJson = (name: string, objects: typeof OBJECTS): string => `{
   "name": "${name}",
   "main": "src/index.ts",
   "minify": true,
+  "keep_names": false, // Without the names of functions, the upload is smaller.
   "compatibility_date": "2026-04-01",
   "compatibility_flags": [
     "global_fetch_strictly_public", // Health checks may call other Workers of the same account.
