@@ -29,7 +29,7 @@ test("a restore says what replication will undo, and how to make it hold", { tim
   const settings = [
     'kv_replication = [{ from = "dc2", prefix = "both/", mode = "two-way" }]',
     `kv_replication = [{ from = "dc1", prefix = "both/", mode = "two-way" }, { from = "dc1", prefix = "copy/" }]
-     backup { to = "${archive}" }`,
+     backup { to = "${archive}", every = "1s" }`,
   ];
   const groups: GroupProcesses[] = [];
   t.after(async () => {
@@ -70,6 +70,8 @@ test("a restore says what replication will undo, and how to make it hold", { tim
   for (const warning of WARNINGS) assert.match(preview, warning);
   assert.match((await dc2.send("GET", "/v1/history?kind=restore")).text, /"Rows":\[\]/);
 
+  const stored = async () => JSON.parse((await dc2.send("GET", "/v1/operator/backup")).text).StoredIndex;
+  await eventually("the archive has the moment", async () => (await stored()) >= Number(index), 60_000);
   await follow(await runTool(dc2, "backup", "restore", "-yes", `-at=${index}`, archive), NEW, OLD);
   await damage();
   await follow(await runTool(dc2, "snapshot", "restore", file), NEW, OLD);
