@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { ExecOptions, ExecResult } from "../../src/platform.ts";
 import { text, utf8 } from "../../src/util/bytes.ts";
+import { Cluster } from "../server/cluster.ts";
 import { startTestAgent, testConfig, type TestAgent } from "../support/agent.ts";
 
 interface Call {
@@ -228,21 +229,44 @@ test("a datacenter that nobody knows is such a failure", () =>
 
 test("stale: a watch needs no leader then", async () => {
   const programs = new Programs();
-  const agent = await startTestAgent({
-    flags: ["-server", "-bootstrap-expect=3", "-data-dir=/none"],
+  const { watches } = testConfig({
     settings: {
       watches: [
-        { type: "nodes", args: ["usual"] },
-        { type: "nodes", stale: true, args: ["stale"] },
+        { type: "key", key: "a", args: ["usual"] },
+        { type: "key", key: "a", stale: true, args: ["stale"] },
       ],
     },
+  });
+  const cluster = await Cluster.startByJoin(3, {
+    configOf: (node) => (node.kind === "client" ? { watches } : {}),
+    platformOf: () => ({ exec: programs }),
+  });
+  try {
+    const leader = await cluster.untilLeader();
+    await cluster.run(leader.fetch("PUT", "/v1/kv/a", "1"));
+    await cluster.untilEqual();
+    for (const server of cluster.servers.slice(1)) await server.crash();
+    await cluster.until(() => cluster.servers[0].server.leader === null, "the leader is lost");
+    await cluster.join("client");
+    await cluster.advance(60_000);
+    assert.deepEqual(
+      programs.calls.map(({ args, value }) => [args, value.Value]),
+      [[["stale"], btoa("1")]],
+    );
+  } finally {
+    await cluster.stop();
+  }
+});
+
+test("stale: a server that never had a leader does not tell a watch that there is nothing", async () => {
+  const programs = new Programs();
+  const agent = await startTestAgent({
+    flags: ["-server", "-bootstrap-expect=3", "-data-dir=/none"],
+    settings: { watches: [{ type: "nodes", stale: true, args: ["stale"] }] },
     platform: { exec: programs },
   });
   await agent.advance(60_000);
-  assert.deepEqual(
-    programs.calls.map(({ args, value }) => [args, value]),
-    [[["stale"], []]],
-  );
+  assert.deepEqual(programs.calls, []);
   await agent.stop();
 });
 

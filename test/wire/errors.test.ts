@@ -82,6 +82,8 @@ test("W6: without a leader, reads and writes are told No cluster leader", async 
   try {
     for (const [method, path] of [
       ["GET", "/v1/kv/a"],
+      // As in Consul, a stale read needs a server that has had a leader once.
+      ["GET", "/v1/kv/a?stale"],
       ["PUT", "/v1/kv/a"],
       ["GET", "/v1/health/service/a"],
       ["PUT", "/v1/session/create"],
@@ -90,7 +92,6 @@ test("W6: without a leader, reads and writes are told No cluster leader", async 
       await alone.advance(60_000);
       assertText(await waiting.reply, 500, /^No cluster leader$/);
     }
-    assert.equal((await alone.fetch("GET", "/v1/kv/a?stale")).status, 404, "a stale read needs none");
   } finally {
     await alone.stop();
   }
