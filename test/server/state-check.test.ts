@@ -71,8 +71,12 @@ for (const role of ["a follower", "the leader"]) {
       wrong.server.state.apply = () => {
         throw new TypeError("unknown command");
       };
-      await put(cluster, cluster.nodes.find((node) => node !== leader && node !== wrong) as Node, "a");
+      const other = cluster.nodes.find((node) => node !== leader && node !== wrong) as Node;
+      const first = other.fetch("PUT", "/v1/kv/first", "v");
       await cluster.until(() => wrong.stoppedWith === 1, "it stops", 500);
+      // A leader that stops cannot say what became of the write.
+      assert.match((await cluster.run(first)).text, wrong === leader ? /^true$|^leadership lost/ : /^true$/);
+      await put(cluster, other, "a");
       await wrong.restart();
       await cluster.untilEqual();
       assert.equal((await cluster.run(wrong.fetch("GET", "/v1/kv/a?raw"))).text, "v");
