@@ -57,7 +57,8 @@ test("a snapshot stands under the name that was given, whatever is in it, and is
     well(await snapshot(["inspect", `s3://b/${key}`]));
     const restored = await snapshot(["restore", `s3://b/${key}`]);
     well(restored);
-    assert.deepEqual(Buffer.from(restored.io.agent.asked[0]?.bytes ?? []), SNAPSHOT);
+    const sent = restored.io.agent.asked.find(({ method }) => method === "PUT");
+    assert.deepEqual(Buffer.from(sent?.bytes ?? []), SNAPSHOT);
   }
   well(await snapshot(["save", "-append-filename=dc", `s3://b/x.snap?endpoint=${bucket.endpoint}`]));
   assert.ok(bucket.objects.has("x-dc1.snap"));
