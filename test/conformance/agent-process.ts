@@ -2,7 +2,7 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { createServer } from "node:net";
+import { createServer, type Server } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -172,22 +172,42 @@ async function end(child: ChildProcess, kill: () => void): Promise<void> {
 /** Stay below the ephemeral range, where an outgoing connection can take any port at any time. */
 const PORT_MIN = 10_000;
 const PORT_MAX = 32_000;
+const BLOCK = 20;
 
-/** TCP ports that nothing listens on now, all different. */
+/** The ports of this process's blocks that it has not handed out yet. */
+const ownPorts: number[] = [];
+
+/** TCP ports that nothing listens on now, and that no other test gets while this process runs. */
 export async function freePorts(count: number): Promise<number[]> {
-  const found = new Set<number>();
-  while (found.size < count) {
-    const port = PORT_MIN + Math.floor(Math.random() * (PORT_MAX - PORT_MIN));
-    if (!found.has(port) && (await isFree(port))) found.add(port);
+  const found: number[] = [];
+  while (found.length < count) {
+    const port = ownPorts.pop();
+    if (port === undefined) await claimBlock();
+    else if (await isFree(port)) found.push(port);
   }
-  return [...found];
+  return found;
 }
 
-function isFree(port: number): Promise<boolean> {
+/** Test files run side by side. A block belongs to the process that listens on its first port. */
+async function claimBlock(): Promise<void> {
+  const first = PORT_MIN + BLOCK * Math.floor((Math.random() * (PORT_MAX - PORT_MIN)) / BLOCK);
+  const claim = await listenOn(first);
+  if (claim === null) return;
+  claim.unref();
+  for (let port = first + 1; port < first + BLOCK; port++) ownPorts.push(port);
+}
+
+async function isFree(port: number): Promise<boolean> {
+  const server = await listenOn(port);
+  if (server !== null) await new Promise((closed) => server.close(closed));
+  return server !== null;
+}
+
+function listenOn(port: number): Promise<Server | null> {
   const server = createServer();
   return new Promise((resolve) => {
     server
-      .once("error", () => resolve(false))
-      .listen({ port, host: "127.0.0.1", exclusive: true }, () => server.close(() => resolve(true)));
+      .once("error", () => resolve(null))
+      .listen({ port, host: "127.0.0.1", exclusive: true }, () => resolve(server));
   });
 }
