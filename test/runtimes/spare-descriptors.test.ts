@@ -1,10 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { keepSpareDescriptors, withSpare } from "../../runtimes/node/spare-descriptors.ts";
 
 const failing = (code: string) => (): Promise<string> => Promise.reject(Object.assign(new Error(code), { code }));
 
 test("without a descriptor a file is opened with one that was held back, as long as there are any", async () => {
+  // Test files share modules, and any agent holds descriptors back. The query gives this test its own copy.
+  const { keepSpareDescriptors, withSpare } = await import("../../runtimes/node/spare-descriptors.ts?own");
   const again = (): string => "opened";
   await assert.rejects(withSpare(failing("EMFILE"), again), { code: "EMFILE" });
   keepSpareDescriptors();
