@@ -1,4 +1,6 @@
 // Builds dist/: the library entry points with their types, and the self-contained `proconsul` command.
+import { readFile } from "node:fs/promises";
+import { type Plugin, transform } from "esbuild";
 import type { Options } from "tsup";
 
 const shared: Options = {
@@ -35,9 +37,24 @@ export const commandEntry: Record<string, string> = { cli: "runtimes/cli.ts" };
 /** yaml's build for Node calls `require`, which fails inside an ES module bundle. */
 export const commandAliases: Record<string, string> = { yaml: "./node_modules/yaml/browser/index.js" };
 
+/** Editors read the comments from the type files, so the code needs no second copy of them. */
+const withoutComments: Plugin = {
+  name: "without-comments",
+  setup: (build) =>
+    build.onLoad({ filter: /\.ts$/ }, async ({ path }) => {
+      const { code } = await transform(await readFile(path, "utf8"), { loader: "ts", minifyWhitespace: true });
+      return { contents: code, loader: "js" };
+    }),
+};
+
 const builds: Options[] = [
-  // The API uses `await using`. The banner supplies its types to programs whose tsconfig lacks them.
-  { ...shared, entry: libraryEntries, dts: { banner: '/// <reference lib="esnext.disposable" />' } },
+  {
+    ...shared,
+    entry: libraryEntries,
+    esbuildPlugins: [withoutComments],
+    // The API uses `await using`. The banner supplies its types to programs whose tsconfig lacks them.
+    dts: { banner: '/// <reference lib="esnext.disposable" />' },
+  },
   {
     ...shared,
     entry: commandEntry,
