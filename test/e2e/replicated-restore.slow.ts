@@ -76,4 +76,5 @@ test("a restore says what replication will undo, and how to make it hold", { tim
   await damage();
   await follow(await runTool(dc2, "snapshot", "restore", file), NEW, OLD);
   await follow(await runTool(dc2, "undo", "-yes", "restore"), OLD, NEW);
+  assert.match(dc2.log, /part of this restore will not hold.*dc1/);
 });

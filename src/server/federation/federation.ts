@@ -177,6 +177,10 @@ export class Federation implements FederationView {
       server
         .write({ type: "federation.set", datacenter })
         .catch((error: unknown) => log("error", "failed to store this datacenter's name", { error }));
+    // The command line warns beforehand, but a plain HTTP client has no preview.
+    const sources = [...new Set(this.status.links.flatMap(({ kind, source }) => (kind === "primary" ? [] : source)))];
+    if (sources.length > 0)
+      log("warn", "replicated data will return from its sources, so part of this restore will not hold", { sources });
     void this.#setRules();
     for (const link of this.#links.values()) link.stop();
     this.#links.clear();
