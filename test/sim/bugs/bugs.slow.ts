@@ -6,7 +6,7 @@ import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { stripTypeScriptTypes } from "node:module";
 import { heartbeatRace, twoWriteVote } from "./directed.ts";
-import { callComesAgain, copyBegins, hearsay } from "./federation-scripts.ts";
+import { callComesAgain, copyBegins, hearsay, replicatedRestore } from "./federation-scripts.ts";
 import type { Hunt } from "./hunt.ts";
 import { clockAhead, historyFillsDisk, hotKey } from "./journal-scripts.ts";
 import { mutated } from "./plant.ts";
@@ -89,6 +89,7 @@ test("consul's raft #661: a server that crashes while it votes does not vote aga
 for (const [script, bug, checker] of [
   [hearsay, "given-up-by-hearsay", "only who needs it is hurt"],
   [copyBegins, "copy-keeps-deleted-keys", "progress"],
+  [replicatedRestore, "restore-undone-silently", "a restore holds, or says so"],
   [callComesAgain, "write-named-anew", "a write happens once"],
   [clockAhead, "journal-believes-clock", "history is kept"],
   [hotKey, "hot-key-pushes-out", "history is kept"],

@@ -7,7 +7,7 @@ const [bugName = "", from = "1", seeds = "40"] = process.argv.slice(2);
 const bug = bugNamed(bugName);
 if (bug !== undefined) plant(bug);
 const { heartbeatRace, twoWriteVote } = await import("./directed.ts");
-const { callComesAgain, copyBegins, hearsay } = await import("./federation-scripts.ts");
+const { callComesAgain, copyBegins, hearsay, replicatedRestore } = await import("./federation-scripts.ts");
 const { clockAhead, historyFillsDisk, hotKey } = await import("./journal-scripts.ts");
 const { askedWhileStarting, heldQuery, tokenInSnapshot } = await import("./start-scripts.ts");
 const { runScript } = await import("./script.ts");
@@ -16,6 +16,7 @@ const scripts: Record<string, Directed> = {
   "two-write-vote": twoWriteVote,
   "given-up-by-hearsay": hearsay,
   "copy-keeps-deleted-keys": copyBegins,
+  "restore-undone-silently": replicatedRestore,
   "write-named-anew": callComesAgain,
   "journal-believes-clock": clockAhead,
   "hot-key-pushes-out": hotKey,

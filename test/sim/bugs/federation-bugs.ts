@@ -144,4 +144,9 @@ export const FEDERATION_BUGS: readonly Bug[] = [
       'const gone = isTwoWay || at.After === "" ? [] : this.#gone(feed, at.After);',
     ),
   ),
+  bug(
+    "restore-undone-silently",
+    "the preview of a restore does not say that two-way keys will return, as in version 0.2.0",
+    edit("cli/restore-warning.ts", 'Mode === "two-way" ? [Prefix] : []', "[]"),
+  ),
 ];

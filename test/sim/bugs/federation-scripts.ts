@@ -1,7 +1,12 @@
 // Cross-datacenter scripts: servers that the WAN pool wrongly reports as failed, and key replication.
+import type { Invocation } from "../../../src/cli/command.ts";
+import { warnOfReplication } from "../../../src/cli/restore-warning.ts";
+import type { Client } from "../../../src/client/client.ts";
+import { encodeSnapshot } from "../../../src/server/snapshots/snapshot-store.ts";
 import { text } from "../../../src/util/bytes.ts";
-import { COPIED, COPY } from "../federation/replicated.ts";
+import { COPIED, COPY, SHARED } from "../federation/replicated.ts";
 import { siteOf } from "../network.ts";
+import type { SimAgent } from "../sim-agent.ts";
 import type { World } from "../world.ts";
 import type { Asked, Directed, Script } from "./script.ts";
 
@@ -94,6 +99,48 @@ export const copyBegins: Directed = {
   },
 };
 
+/** What the command line prints before a restore at this agent. */
+async function preview(script: Script, agent: SimAgent): Promise<string> {
+  const asked = script.ask(agent, "GET", "/v1/operator/replication");
+  await script.until(() => asked.reply !== undefined, 5000);
+  const client = { operator: { replication: async () => JSON.parse(asked.reply?.body ?? "") } };
+  let printed = "";
+  await warnOfReplication({ warn: (line: string) => void (printed += line) } as Invocation, client as Client);
+  return printed;
+}
+
+/** Restored keys stay as they were restored, unless the preview has named their prefix. */
+export const replicatedRestore: Directed = {
+  name: "a datacenter that replicates keys is restored",
+  settings: { datacenters: 2, linkMs: LINK_MS, isReplicating: true },
+  async run(script) {
+    const [first, second] = script.worlds as [World, World];
+    if (!(await script.federated())) return false;
+    const prefixes = [SHARED, COPY, "own/"];
+    const write = async (value: string): Promise<boolean> =>
+      (await script.done(first.nodes[0]!, "PUT", `/v1/kv/${SHARED}x`, value)) &&
+      (await script.done(first.nodes[0]!, "PUT", `/v1/kv/${COPIED}x`, value)) &&
+      (await script.done(second.nodes[0]!, "PUT", "/v1/kv/own/x", value)) &&
+      script.until(() => prefixes.every((prefix) => keysOf(second, prefix) === `x=${value}`), COPIED_MS);
+    if (!(await write("old"))) return false;
+    const leader = second.leader as SimAgent;
+    const { server, serverRole } = leader.running!.agent;
+    const { appliedIndex: index, raft } = server;
+    const point = { index, term: raft.term, ...raft.configurationAt(index) };
+    const snapshot = encodeSnapshot(server.timers, point, server.state.snapshot());
+    if (!(await write("new"))) return false;
+    const warning = await preview(script, leader);
+    let isRestored = false;
+    void serverRole.restore(snapshot, { asker: "", datacenter: "" }).then(() => (isRestored = true));
+    if (!(await script.until(() => isRestored, 10_000))) return false;
+    await script.pass(10_000);
+    const undone = prefixes.filter((prefix) => keysOf(second, prefix) !== "x=old");
+    for (const prefix of undone)
+      if (!warning.includes(prefix)) script.world.found("a restore holds, or says so", `${prefix} was undone silently`);
+    return undone.includes(SHARED);
+  },
+};
+
 /** A write is applied once, even if its receiver restarts before replying and the network delivers it again. */
 export const callComesAgain: Directed = {
   name: "a call comes again after its receiver was restarted",
@@ -128,4 +175,4 @@ export const callComesAgain: Directed = {
 };
 
 /** The scripts that need several datacenters. */
-export const scripts: readonly Directed[] = [hearsay, copyBegins, callComesAgain];
+export const scripts: readonly Directed[] = [hearsay, copyBegins, replicatedRestore, callComesAgain];

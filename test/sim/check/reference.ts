@@ -193,7 +193,7 @@ export class Reference implements Checker {
       this.state.skip(index);
       return;
     }
-    if (index > store.lastIndex) store.skip(index);
+    store.restored(index, this.state.lasting());
     this.#offset = store.lastIndex - this.logIndex;
     this.state = store;
   }
