@@ -16,7 +16,7 @@ export { decode, encode } from "./src/codec/value.ts";
 export { StateStore } from "./src/state/store.ts";
 `;
 
-await keep(["src", "runtimes"], async (dir) => {
+await keep(["src", "runtimes", "tsconfig.json"], async (dir) => {
   writeFileSync(join(dir, "entry.ts"), ENTRY);
   const { outputFiles } = await build({
     absWorkingDir: dir,

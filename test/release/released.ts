@@ -1,5 +1,5 @@
-// The released version 0.1.0 (commit 6d2ec94), as a module and as the `proconsul` command, for tests that run both
-// versions together. scripts/keep-release.ts created the file.
+// The released versions, as modules and as the `proconsul` command, for tests that run several versions together.
+// scripts/keep-release.ts created the files, from the commits 6d2ec94 and 95ee2ee1.
 import { createHash } from "node:crypto";
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -19,13 +19,13 @@ export interface Release {
   readonly decode: typeof decode;
 }
 
-const COMPRESSED = new URL("0.1.0.mjs.br", import.meta.url);
+export type Version = "0.1.0" | "0.2.0";
 
 /** The file that runs the released command, on any runtime. */
-export function releasedTool(): string {
-  const compressed = readFileSync(COMPRESSED);
+export function releasedTool(version: Version = "0.1.0"): string {
+  const compressed = readFileSync(new URL(`${version}.mjs.br`, import.meta.url));
   const name = createHash("sha256").update(compressed).digest("hex").slice(0, 16);
-  const dir = join(tmpdir(), `proconsul-0.1.0-${name}`);
+  const dir = join(tmpdir(), `proconsul-${version}-${name}`);
   const tool = join(dir, "cli.mjs");
   if (existsSync(tool)) return tool;
   // Create the folder atomically, because other test files may be doing the same.
@@ -41,7 +41,7 @@ export function releasedTool(): string {
   return tool;
 }
 
-/** The released version as a module. */
+/** Version 0.1.0 as a module. */
 export async function loadRelease(): Promise<Release> {
   return (await import(pathToFileURL(join(dirname(releasedTool()), "module.mjs")).href)) as Release;
 }

@@ -6,6 +6,7 @@ import { appendFileSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { pathToFileURL } from "node:url";
+import { releasedTool } from "../release/released.ts";
 import { toolFile } from "../support/built.ts";
 import { type AgentProcess, eventually, RUNTIMES, startAgent, temporaryDir } from "../support/process.ts";
 
@@ -62,6 +63,30 @@ for (const runtime of RUNTIMES)
       assert.ok((await valueAt(agent, "app/hot", written.at(-5)![0])) === written.at(-5)![1]);
     },
   );
+
+test("0.2.0 starts on a journal from which a hot key's rows were dropped, and gives no wrong past", async (t) => {
+  const { start } = home(t, false);
+  const small = { config: { ...config, journal: { max_size: "8MB" } } };
+  let agent = await start(small);
+  await put(agent, "cold", "old");
+  const written: [number, string][] = [];
+  while (!/changes so often/.test(agent.log())) {
+    const value = noise();
+    written.push([await put(agent, "hot", value), value]);
+  }
+  for (const options of [{ ...small, tool: releasedTool("0.2.0") }, small]) {
+    agent = await start(options);
+    assert.equal((await agent.send("GET", "/v1/kv/cold?raw")).text, "old");
+    const statuses = new Set<number>();
+    for (const [index, value] of written.filter((_, at) => (written.length - at) % 16 === 1)) {
+      const { status, text } = await agent.send("GET", `/v1/kv/hot?raw&at=${index}`);
+      statuses.add(status);
+      assert.ok(status !== 200 || text === value, `another value at ${index}`);
+    }
+    assert.deepEqual([...statuses].toSorted(), [200, 410]);
+    await put(agent, "next", "x");
+  }
+});
 
 test("when something else fills the disk, history gives way and writes resume", { skip: !canMount }, async (t) => {
   const { path, start } = home(t, true);
