@@ -2,13 +2,21 @@
 import { concat } from "../util/bytes.ts";
 import { encode } from "./value.ts";
 
-/** Encodes an object whose last field is a list of `length` items, up to where the items begin. */
-export function encodeListHead(fields: object, name: string, length: number): Uint8Array {
+/**
+ * Encodes an object whose last field is a list of `length` items, up to where the items begin.
+ * @param inner if set, that field is an object, and the list is its field of this name.
+ */
+export function encodeListHead(fields: object, name: string, length: number, inner?: string): Uint8Array {
+  const value = inner === undefined ? null : withLast((fields as Record<string, object>)[name]!, inner, null);
+  // The null is the last byte. The head of the array takes its place.
+  return concat([encode(withLast(fields, name, value)).subarray(0, -1), arrayHead(length)]);
+}
+
+function withLast(fields: object, name: string, value: unknown): object {
   const object: Record<string, unknown> = { ...fields };
   delete object[name];
-  object[name] = null;
-  // The null is the last byte. The head of the array takes its place.
-  return concat([encode(object).subarray(0, -1), arrayHead(length)]);
+  object[name] = value;
+  return object;
 }
 
 /** Encodes some items of a list. */

@@ -6,6 +6,7 @@ import type { JournalView } from "../state/journal.ts";
 import type { Read } from "../state/read.ts";
 import type { StateStore } from "../state/store.ts";
 import type { Session } from "../types/records.ts";
+import type { Work } from "../util/work.ts";
 import type { AclPlacement, AclView } from "./acl/view.ts";
 import type { FederationView } from "./federation.ts";
 import type { ServerGroup } from "./server-group.ts";
@@ -15,6 +16,8 @@ import type { WideRead } from "./wide.ts";
 export interface Guarded<A, R, S> {
   /** Area and verb, such as `kv.get`. */
   readonly name: string;
+  /** The field of the result that can be a long list, unless the result itself is the list. */
+  readonly list?: string;
   /** The permissions that the asker must have, all of them. See also `noToken` and `anyToken`. */
   needs(args: A, subject: S): readonly Need[];
   /** The part of a result that the asker may see. Returns `value` itself if nothing is hidden. */
@@ -83,6 +86,15 @@ export interface CommandEndpoint<A, R> extends Guarded<A, R, StateStore> {
   readonly isForPrimary?: true;
   /** The command waits for at most one log entry, so a follower can batch it with others without delaying them. */
   readonly isBatchable?: true;
+  /** For a command whose result can grow with the store. */
+  readonly wide?: {
+    /** False if the result for these arguments is always small. The rest is then not used. */
+    applies(args: A): boolean;
+    /** Work that refuses too large a result, before anything is written. Null if the result is small. */
+    check(state: StateStore, args: A, rights: Rights): Work<unknown> | null;
+    /** Builds what the asker gets. The command has been applied by now, so this must not refuse it. */
+    complete(result: R, rights: Rights): Work<R>;
+  };
   /** The command changes nothing, so any server may answer a `stale` request for it. */
   readonly allowsStale?: true;
   /**
@@ -97,6 +109,10 @@ export interface CommandEndpoint<A, R> extends Guarded<A, R, StateStore> {
     request?: { readonly asker: Asker; readonly write: WriteName | null; readonly by?: Author | undefined },
   ): Prepared<R>;
 }
+
+/** Whether a command may share a call with others. It must neither delay them nor make their reply large. */
+export const mayBatch = <A>({ isBatchable, wide }: CommandEndpoint<A, unknown>, args: A): boolean =>
+  isBatchable === true && wide?.applies(args) !== true;
 
 /** A command to propose with the function that reads its result, or an answer that needs no log entry. */
 export type Prepared<R> =

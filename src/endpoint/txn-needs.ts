@@ -47,15 +47,20 @@ function operationNeeds(operation: TxnOperation, all: readonly TxnOperation[], s
   return [verb === "delete-tree" ? { ...toWrite("key", key), scope: "prefix" } : toWrite("key", key)];
 }
 
-function seesResult(rights: Rights, result: TxnResult): boolean {
+/** True if the asker may read the result. A tree is filtered when it is read. */
+export function seesResult(rights: Rights, result: TxnResult): boolean {
+  if ("Tree" in result) return true;
   if ("KV" in result) return seesKey(rights, result.KV.Key);
   if ("Node" in result) return seesNode(rights, result.Node.Node);
   if ("Service" in result) return seesService(rights, result.Service.Service);
   return rights.meets({ ...checkOwner(result.Check), access: "read" });
 }
 
+/** The outcomes that were filtered in steps, with the rights that this was done for. */
+export const filteredFor: WeakMap<TxnOutcome, Rights> = new WeakMap();
+
 function visibleResults(outcome: TxnOutcome, rights: Rights): TxnOutcome {
-  if (outcome.Results === null) return outcome;
+  if (outcome.Results === null || filteredFor.get(outcome) === rights) return outcome;
   const Results = outcome.Results.filter((result) => seesResult(rights, result));
   return Results.length === outcome.Results.length ? outcome : { ...outcome, Results };
 }
@@ -78,8 +83,8 @@ export function checkTxnLength({ length }: readonly unknown[]): void {
 const OVERLAP_MAX = 4;
 
 /**
- * Keeps a result from being many times the size of the store. It looks only at the prefixes, because a limit on rows
- * would reveal how many hidden keys there are. @throws OperationalError `payload-too-large`
+ * Keeps a result from being many times the size of the store. It looks only at the prefixes, so it also bounds the
+ * work on hidden keys. @throws OperationalError `payload-too-large`
  */
 export function checkOverlap(operations: readonly TxnOperation[]): void {
   if (operations.length <= OVERLAP_MAX) return;
@@ -123,15 +128,30 @@ function guard(
  */
 export const txnWriteGuard: TxnGuard = guard((operation, state) => [getNeed(operation, state)], visibleResults);
 
-/** A `get` without read access is skipped, so the answer is the same whether or not its target exists. */
+/**
+ * Runs a transaction that only reads. A `get` without read access is skipped, so the answer is the same whether or not
+ * its target exists. Returns null if there is no such `get`.
+ */
+export function withoutRefusedGets(
+  state: StateStore,
+  operations: readonly TxnOperation[],
+  rights: Rights,
+  atOnce: number,
+): TxnOutcome | null {
+  const kept = [...operations.entries()].filter(
+    ([, each]) => each.verb !== "get" || rights.meets(getNeed(each, state)),
+  );
+  if (kept.length === operations.length) return null;
+  const { Results, Errors } = state.txnRead(
+    kept.map(([, each]) => each),
+    atOnce,
+  );
+  return { Results, Errors: Errors?.map(({ OpIndex, What }) => ({ OpIndex: kept[OpIndex]![0], What })) ?? null };
+}
+
+/** The permissions of a transaction that only reads. */
 export const txnReadGuard: TxnGuard = guard(
   () => [],
-  (outcome, rights, operations, state) => {
-    const kept = [...operations.entries()].filter(
-      ([, each]) => each.verb !== "get" || rights.meets(getNeed(each, state)),
-    );
-    if (kept.length === operations.length) return visibleResults(outcome, rights);
-    const { Results, Errors } = visibleResults(state.txnRead(kept.map(([, each]) => each)), rights);
-    return { Results, Errors: Errors?.map(({ OpIndex, What }) => ({ OpIndex: kept[OpIndex]![0], What })) ?? null };
-  },
+  (outcome, rights, operations, state) =>
+    visibleResults(withoutRefusedGets(state, operations, rights, Infinity) ?? outcome, rights),
 );

@@ -1,11 +1,14 @@
 // Atomic transactions: https://developer.hashicorp.com/consul/api-docs/txn.
 import type { TxnError, TxnOperation, TxnOutcome, TxnResult } from "../state/command.ts";
 import { OperationalError } from "../types/error.ts";
+import type { Work } from "../util/work.ts";
 import { checkNode, checkService } from "./catalog.ts";
 import type { CommandEndpoint, PrepareContext, Prepared, QueryEndpoint } from "./endpoint.ts";
 import { copyProblem, lockSeen } from "./kv.ts";
 import { nodeServiceShape } from "./shape.ts";
-import { txnReadGuard, txnWriteGuard } from "./txn-needs.ts";
+import { filteredFor, txnReadGuard, txnWriteGuard, withoutRefusedGets } from "./txn-needs.ts";
+import { hasTrees, HELD_LIMITS, READ_LIMITS, shownOutcome } from "./txn-results.ts";
+import type { Shown } from "./wide.ts";
 
 const KV_READS: ReadonlySet<string> = new Set([
   "get",
@@ -51,12 +54,28 @@ function faultOf(operation: TxnOperation): string | null {
   }
 }
 
+const isTree = (operation: TxnOperation): operation is TxnOperation & { kind: "kv" } =>
+  operation?.kind === "kv" && operation.verb === "get-tree";
+
 /** A transaction that may write. The outcome holds either the results or the errors that aborted it. */
 export const txnApply: CommandEndpoint<TxnOperation[], TxnOutcome> = {
   kind: "command",
   name: "txn.apply",
   isBatchable: true,
+  list: "Results",
   ...txnWriteGuard,
+  wide: {
+    applies: (operations) => Array.isArray(operations) && operations.some(isTree),
+    check(state, operations, rights) {
+      const trees = operations.filter(isTree);
+      return hasTrees(state.txnRead(trees)) ? shownOutcome(state.txnRead(trees, 0), rights, HELD_LIMITS) : null;
+    },
+    *complete(outcome, rights) {
+      const { value } = yield* shownOutcome(outcome, rights);
+      filteredFor.set(value, rights);
+      return value;
+    },
+  },
   prepare(context, operations): Prepared<TxnOutcome> {
     const faults = txnFaults(operations);
     for (const [at, operation] of operations.entries()) {
@@ -100,15 +119,37 @@ const withDatacenter = (operation: TxnOperation, datacenter: string): TxnOperati
 export const txnRead: QueryEndpoint<TxnOperation[], TxnOutcome> = {
   kind: "query",
   name: "txn.read",
+  list: "Results",
   ...txnReadGuard,
-  run(state, operations) {
-    // Do not trust the forwarding agent: a write made here would not be replicated.
-    if (!txnIsRead(operations))
-      throw new OperationalError("invalid-request", "a read-only transaction cannot contain writes");
-    return { value: state.txnRead(operations), index: 1, topics: [] };
+  run: (state, operations) => ({ value: state.txnRead(onlyReads(operations), Infinity), index: 1, topics: [] }),
+  wide: {
+    rows: (state, operations, max) =>
+      operations.reduce(
+        (sum, each) => (sum < max && isTree(each) ? sum + state.kvCountInMemory(each.key, max - sum) : sum),
+        0,
+      ),
+    read(state, operations, rights) {
+      const partial = withoutRefusedGets(state, onlyReads(operations), rights, 0);
+      const work = shownOutcome(
+        partial ?? state.txnRead(operations, 0),
+        rights,
+        state.isStored ? HELD_LIMITS : READ_LIMITS,
+      );
+      return { value: partial === null ? work : asFiltered(work), index: 1, topics: [] };
+    },
   },
   key: () => null,
 };
+
+/** Does not trust the forwarding agent: a write made by a query would not be replicated. */
+function onlyReads(operations: TxnOperation[]): TxnOperation[] {
+  if (txnIsRead(operations)) return operations;
+  throw new OperationalError("invalid-request", "a read-only transaction cannot contain writes");
+}
+
+function* asFiltered<R>(work: Work<Shown<R>>): Work<Shown<R>> {
+  return { value: (yield* work).value, isFiltered: true };
+}
 
 /** A result in the API's format, where empty tags and values are null. */
 export function txnResultShape(result: TxnResult): Record<string, unknown> {

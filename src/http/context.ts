@@ -232,8 +232,9 @@ export class Context implements Origin {
   }
 
   /** The query options, including cache use. @throws OperationalError with Consul's message. */
-  #readOptions({ effectiveConsistency, cacheControl }: ReadOptions): QueryOptions {
+  #readOptions({ effectiveConsistency, cacheControl, takesRest }: ReadOptions): QueryOptions {
     const options = this.queryOptions();
+    if (takesRest === true) return { ...options, takesRest };
     if (effectiveConsistency !== true || !this.#isCached) return options;
     const use = cacheUse(this.request.header("cache-control"));
     return { ...options, cache: cacheControl === true ? use : ANY_AGE };
@@ -265,16 +266,15 @@ export class Context implements Origin {
   ): Reply | Promise<Reply> {
     const { read, encodings } = answer.shared;
     const wasAsked = encodings.size > 0;
-    const list = LongList.of(read.value, encoding, this);
+    const list = LongList.of(read.value, encoding, this, read.rest);
     if (list === null) return this.#withAge(answer, encoding, asked, options, wasAsked);
     // A Durable Object passes its replies on as whole messages.
     if (list.isHuge && this.agent.platform.tables === undefined) {
       // No text is kept, but `X-Cache` must still know that the answer was asked for.
       encodings.set("streamed", null);
-      const ending = this.query.has("pretty") ? "\n" : "";
       // An answer from another agent has no topics. Each reader has its own copy of it, but they count as one.
       const same = read.topics.length > 0 ? read.value : `${answer.index} ${this.request.target.replace(BLOCKING, "")}`;
-      const streamed: Encoding<R> = { form: "", encode: (_value, headers) => list.streamed(headers, ending, same) };
+      const streamed: Encoding<R> = { form: "", encode: (_value, headers) => list.streamed(headers, same) };
       return this.#withAge(answer, streamed, asked, { ...options, shared: false }, wasAsked);
     }
     const whole = list.whole(options.shared === false ? new Map() : encodings);
@@ -363,6 +363,8 @@ export interface ReadOptions {
   readonly shared?: boolean;
   /** Honour `Cache-Control` with `?cached`. For answers that are not refreshed in the background. */
   readonly cacheControl?: boolean;
+  /** The list may come in pages. The encoding must write it as an array, and the route must not take `?cached`. */
+  readonly takesRest?: boolean;
 }
 
 /** The headers that every read of replicated state carries. */

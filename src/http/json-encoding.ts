@@ -5,6 +5,8 @@ import { jsonReply, reply, type Reply } from "./reply.ts";
 
 export interface Encoding<R> {
   readonly form: string;
+  /** The field of the value that can be a long list. It must be the first array in the JSON. */
+  readonly list?: string;
   /** Builds the reply. It must include `headers` (index, leader, last contact, consistency) unchanged. */
   encode(value: R, headers: readonly string[]): Reply;
 }

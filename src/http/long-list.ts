@@ -1,14 +1,18 @@
-// Encodes a long list in steps, so that no request holds the thread. It works with every encoding that writes one JSON
-// array, by encoding a few rows at a time and joining the arrays.
+// Encodes a long list in steps, so that no request holds the thread. It works with every encoding that writes the rows
+// as one JSON array, by encoding a few at a time and joining the arrays.
 import type { Timers } from "../host/timers.ts";
 import { type TurnScheduler, turnsOf } from "../host/turns.ts";
 import { rowsWorth } from "../rpc/answer-weight.ts";
+import type { Rest } from "../rpc/answer.ts";
 import { gzipChunks } from "../server/snapshots/gzip-chunks.ts";
 import { OperationalError } from "../types/error.ts";
 import { concat, utf8 } from "../util/bytes.ts";
+import { andThen } from "../util/and-then.ts";
+import { listIn, withList } from "../util/list-in.ts";
 import { SharedWork, type Work } from "../util/work.ts";
 import { acceptsGzip } from "./gzip.ts";
 import type { Encoding } from "./json-encoding.ts";
+import type { QueryString } from "./query-string.ts";
 import { readable, type Reply } from "./reply.ts";
 import type { HttpRequest } from "./request.ts";
 
@@ -31,37 +35,73 @@ type Bytes = Uint8Array<ArrayBuffer>;
 export interface ListRequest {
   readonly asker: string;
   readonly request: HttpRequest;
+  readonly query: QueryString;
   readonly agent: { readonly timers: Timers };
+}
+
+/**
+ * Replies with a value that no other request shares.
+ * @param isWritten it is the result of a write, which must be sent even if the agent is busy.
+ * @throws OperationalError `rate-limited`
+ */
+export function listReply<R>(
+  asked: ListRequest,
+  value: R,
+  encoding: Encoding<R>,
+  isWritten = false,
+): Reply | Promise<Reply> {
+  const list = LongList.of(value, encoding, asked);
+  if (list === null) return encoding.encode(value, []);
+  if (list.isHuge) return list.streamed([], list, isWritten);
+  return andThen(list.whole(new Map()), (ready) => ready.encode(value, []));
 }
 
 /** The rows of one answer, and the encoding that they are asked in. */
 export class LongList {
   #rows: readonly unknown[];
+  readonly #rest: Rest | undefined;
+  /** The value without its rows. */
+  readonly #frame: unknown;
   readonly #encoding: Encoding<unknown>;
   readonly #asked: ListRequest;
   readonly #turns: TurnScheduler;
   #takenAtMs = 0;
+  /** The JSON up to the first row, and from the end of the array on. */
+  #head = "[";
+  #tail = "]";
+  /** The white space after the last row. Null until a row is written. */
+  #space: string | null = null;
 
-  private constructor(rows: readonly unknown[], encoding: Encoding<unknown>, asked: ListRequest) {
-    this.#rows = rows;
+  private constructor(value: unknown, encoding: Encoding<unknown>, asked: ListRequest, rest: Rest | undefined) {
+    this.#rows = listIn(value, encoding.list)!;
+    this.#rest = rest;
+    this.#frame = withList(value, encoding.list, []);
     this.#encoding = encoding;
     this.#asked = asked;
     this.#turns = turnsOf(asked.agent.timers);
+    if (encoding.list === undefined) return;
+    const empty = this.#encode(0, 0, []).body as string;
+    const at = empty.indexOf("[") + 1;
+    [this.#head, this.#tail] = [empty.slice(0, at), empty.slice(at)];
   }
 
-  /** Null unless the value is a long list, and is encoded as an array. */
-  static of<R>(value: R, encoding: Encoding<R>, asked: ListRequest): LongList | null {
-    if (!Array.isArray(value) || value.length < 2) return null;
-    const { rowsAtOnce } = turnsOf(asked.agent.timers);
-    if (rowsWorth(value, 0, rowsAtOnce).end === value.length) return null;
-    const list = new LongList(value, encoding as Encoding<unknown>, asked);
+  /** Null unless the value has a long list, which is encoded as an array. */
+  static of<R>(value: R, encoding: Encoding<R>, asked: ListRequest, rest?: Rest): LongList | null {
+    const rows = listIn(value, encoding.list);
+    if (rows === null) return null;
+    if (
+      rest === undefined &&
+      (rows.length < 2 || rowsWorth(rows, 0, turnsOf(asked.agent.timers).rowsAtOnce).end === rows.length)
+    )
+      return null;
+    const list = new LongList(value, encoding as Encoding<unknown>, asked, rest);
     const { body } = list.#encode(0, 1, []);
-    return typeof body === "string" && body.startsWith("[") ? list : null;
+    return typeof body === "string" && body.startsWith(list.#head) ? list : null;
   }
 
   /** True if the reply is too large to keep, so that each reader gets a stream of its own. */
   get isHuge(): boolean {
-    return rowsWorth(this.#rows, 0, this.#turns.rowsMax).end < this.#rows.length;
+    return this.#rest !== undefined || rowsWorth(this.#rows, 0, this.#turns.rowsMax).end < this.#rows.length;
   }
 
   /**
@@ -86,73 +126,94 @@ export class LongList {
 
   /**
    * A reply that is encoded as fast as its reader takes it.
-   * @param ending follows the JSON.
    * @param answer is equal for all readers of one answer.
+   * @param isOwed it takes no place, and so is never refused.
    * @throws OperationalError `rate-limited`
    */
-  streamed(headers: readonly string[], ending: string, answer: unknown): Reply {
+  streamed(headers: readonly string[], answer: unknown, isOwed = false): Reply {
     const { status, headers: all } = this.#encode(0, 1, headers);
-    const { asker, request, agent } = this.#asked;
-    this.#takenAtMs = agent.timers.now;
-    const leave = this.#turns.streams.take(answer, {
-      asker,
-      size: Math.ceil(this.#rows.length / ROWS_A_PLACE),
-      givesUp: () => {
-        if (agent.timers.now - this.#takenAtMs < STALLED_MS) return false;
-        this.#rows = [];
-        return true;
-      },
-    });
-    const pieces = this.#pieces(ending);
-    if (!acceptsGzip(request)) return { status, headers: all, body: readable(pieces, leave) };
-    return { status, headers: [...all, "Content-Encoding", "gzip"], body: readable(gzipChunks(pieces), leave) };
+    const { request } = this.#asked;
+    const leave = isOwed ? null : this.#place(answer);
+    const done = (): void => {
+      leave?.();
+      this.#rest?.close();
+    };
+    const pieces = this.#pieces();
+    if (!acceptsGzip(request)) return { status, headers: all, body: readable(pieces, done) };
+    return { status, headers: [...all, "Content-Encoding", "gzip"], body: readable(gzipChunks(pieces), done) };
   }
 
-  async *#pieces(ending: string): AsyncGenerator<Uint8Array> {
-    const texts = this.#texts(ending);
-    for (;;) {
-      this.#takenAtMs = this.#asked.agent.timers.now;
-      const piece = await this.#turns.run(nextPiece(texts), { asker: this.#asked.asker, name: NAME });
+  #place(answer: unknown): () => void {
+    const { asker, agent } = this.#asked;
+    this.#takenAtMs = agent.timers.now;
+    try {
+      return this.#turns.streams.take(answer, {
+        asker,
+        size: Math.ceil(this.#rows.length / ROWS_A_PLACE),
+        givesUp: () => {
+          if (agent.timers.now - this.#takenAtMs < STALLED_MS) return false;
+          this.#rows = [];
+          this.#rest?.close();
+          return true;
+        },
+      });
+    } catch (error) {
+      this.#rest?.close();
+      throw error;
+    }
+  }
+
+  async *#pieces(): AsyncGenerator<Uint8Array> {
+    const { asker, agent, query } = this.#asked;
+    for (let texts = this.#texts(); ;) {
+      this.#takenAtMs = agent.timers.now;
+      const piece = await this.#turns.run(nextPiece(texts), { asker, name: NAME });
       // The reply must break off. With a proper end, it would look like the whole list.
       if (this.#rows.length === 0) throw new OperationalError("timeout", "the reader of a long list has stalled");
-      if (piece.length === 0) return;
-      yield piece;
+      if (piece.length > 0) yield piece;
+      else if ((this.#rows = (await this.#rest?.next()) ?? []).length > 0) texts = this.#texts();
+      else break;
     }
+    yield utf8(this.#end + (query.has("pretty") ? "\n" : ""));
   }
 
   *#joined(): Work<Bytes> {
-    const [texts, pieces] = [this.#texts(""), [] as Uint8Array[]];
+    const [texts, pieces] = [this.#texts(), [] as Uint8Array[]];
     do pieces.push(yield* nextPiece(texts));
     while (pieces.at(-1)!.length > 0);
-    return concat(pieces) as Bytes;
+    return concat([...pieces, utf8(this.#end)]) as Bytes;
   }
 
-  /** The body in parts, each with the number of rows that it took. */
-  *#texts(ending: string): Generator<Text> {
+  /** The rows at hand in parts, each with the number of rows that it took. */
+  *#texts(): Generator<Text> {
     const stepRows = Math.min(STEP_ROWS, this.#turns.rowsAtOnce);
-    let [before, after] = ["[", "[]"];
     for (let at = 0; at < this.#rows.length;) {
       const { end, worth } = rowsWorth(this.#rows, at, stepRows);
-      const array = this.#encode(at, end, []).body as string;
+      const spaced = (this.#encode(at, end, []).body as string).slice(this.#head.length, -this.#tail.length);
+      const items = spaced.trimEnd();
       at = end;
-      if (array === "[]") yield ["", worth];
+      if (items === "") yield ["", worth];
       else {
-        after = array.endsWith("\n]") ? "\n]" : "]";
-        yield [before + array.slice(1, -after.length), worth];
-        before = ",";
+        const before = this.#space === null ? this.#head : ",";
+        this.#space = spaced.slice(items.length);
+        yield [before + items, worth];
       }
     }
-    yield [after + ending, 0];
+  }
+
+  /** What follows the last row. */
+  get #end(): string {
+    return (this.#space ?? this.#head) + this.#tail;
   }
 
   #encode(from: number, to: number, headers: readonly string[]): Reply {
-    return this.#encoding.encode(this.#rows.slice(from, to), headers);
+    return this.#encoding.encode(withList(this.#frame, this.#encoding.list, this.#rows.slice(from, to)), headers);
   }
 }
 
 type Text = readonly [text: string, rows: number];
 
-/** The next piece of a body, which is empty at its end. */
+/** The next piece of the texts, which is empty at their end. */
 function* nextPiece(texts: Iterator<Text>): Work<Uint8Array> {
   let piece = "";
   while (piece.length < PIECE_CHARS) {

@@ -10,6 +10,7 @@ import { stringifyJson } from "../util/json.ts";
 import { record, tenancy } from "./body.ts";
 import { checkBody, checkOf, nodeBody, nodeOf, serviceBody, serviceFault, serviceOf } from "./catalog-body.ts";
 import type { Context } from "./context.ts";
+import { listReply } from "./long-list.ts";
 import { jsonReply, reply, type Reply } from "./reply.ts";
 import type { RouteRow } from "./route-table.ts";
 
@@ -141,19 +142,23 @@ interface ReadMeta {
 const UNREAD: ReadMeta = { Index: 0, KnownLeader: false, LastContact: 0 };
 
 /** As in Consul, a read-only transaction returns its read metadata in both the headers and the body. */
-function readReply(c: Context, outcome: TxnOutcome, meta: ReadMeta, isFiltered = false): Reply {
+function readReply(c: Context, outcome: TxnOutcome, meta: ReadMeta, isFiltered = false): Reply | Promise<Reply> {
   const headers = ["X-Consul-Knownleader", String(meta.KnownLeader), "X-Consul-Lastcontact", String(meta.LastContact)];
   const more = { ...meta, ConsistencyLevel: "", NotModified: false, Backend: 0, ResultsFilteredByACLs: isFiltered };
   return outcomeReply(c, outcome, more, headers);
 }
 
+/** @param more the read metadata. Only a transaction that may write has none. */
 function outcomeReply(
   c: Context,
-  { Results, Errors }: TxnOutcome,
-  more: object = {},
+  outcome: TxnOutcome,
+  more?: object,
   headers: readonly string[] = [],
-): Reply {
-  const text = stringifyJson({ Results: Results?.map(txnResultShape) ?? null, Errors, ...more }, c.pretty);
-  if (Errors === null) return jsonReply(text, headers);
-  return reply(409, ["Content-Type", "application/json; charset=utf-8", ...headers], text);
+): Reply | Promise<Reply> {
+  const encode = ({ Results, Errors }: TxnOutcome): Reply => {
+    const text = stringifyJson({ Results: Results?.map(txnResultShape) ?? null, Errors, ...more }, c.pretty);
+    if (Errors === null) return jsonReply(text, headers);
+    return reply(409, ["Content-Type", "application/json; charset=utf-8", ...headers], text);
+  };
+  return listReply(c, outcome, { form: "", list: "Results", encode }, more === undefined);
 }

@@ -6,10 +6,17 @@ const BYTES_AN_ANSWER = 16 * 1024;
 const RECORD_BYTES = 1024;
 
 /** The parts that make a record larger: a key's value, or a node's instances, each of which usually has a check. */
-type Sized = { readonly Value?: ArrayLike<unknown>; readonly Services?: ArrayLike<unknown> } | null | undefined;
+type Sized =
+  | { readonly Value?: ArrayLike<unknown>; readonly Services?: ArrayLike<unknown>; readonly KV?: Sized }
+  | null
+  | undefined;
 
 const bytesOf = (record: unknown): number =>
-  RECORD_BYTES * (1 + ((record as Sized)?.Services?.length ?? 0)) + ((record as Sized)?.Value?.length ?? 0);
+  RECORD_BYTES * (1 + ((record as Sized)?.Services?.length ?? 0)) +
+  (((record as Sized)?.KV ?? (record as Sized))?.Value?.length ?? 0);
+
+/** How many ordinary rows a record is worth. */
+export const rowWorth = (record: unknown): number => bytesOf(record) / RECORD_BYTES;
 
 /** The weight of an answer: its size in units of one small answer. At least 1. */
 export function answerWeight(value: unknown): number {
@@ -29,6 +36,6 @@ export const weightOfRows = (rows: number): number => 1 + (rows * RECORD_BYTES) 
  */
 export function rowsWorth(rows: readonly unknown[], from: number, max: number): { end: number; worth: number } {
   let [end, worth] = [from, 0];
-  while (end < rows.length && worth < max) worth += bytesOf(rows[end++]) / RECORD_BYTES;
+  while (end < rows.length && worth < max) worth += rowWorth(rows[end++]);
   return { end, worth };
 }

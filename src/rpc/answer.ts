@@ -23,6 +23,8 @@ export interface QueryOptions {
   readonly cache?: CacheUse;
   /** Answer for this earlier moment (util/moment.ts). The answer's index is then that of the moment. */
   readonly at?: string;
+  /** The caller reads `rest`, so a long list need not be held whole. Not for a cached answer. */
+  readonly takesRest?: boolean;
   /** How long to look for a server that answers. The default is `rpc_hold_timeout`. */
   readonly holdMs?: number;
 }
@@ -38,9 +40,17 @@ export interface CacheUse {
 /** Accepts a cached answer of any age. */
 export const ANY_AGE: CacheUse = { maxAgeMs: Infinity, staleIfErrorMs: Infinity };
 
+/** The rows of a list that follow those in the value. They are of the same index, and one caller reads them once. */
+export interface Rest {
+  /** Some more rows, or none at the end. @throws OperationalError if they can no longer be read. */
+  next(): Promise<readonly unknown[]>;
+  /** Gives up the remaining rows. */
+  close(): void;
+}
+
 /** The result of a query. Equal requests share it until the data changes. */
 export interface SharedRead<R> {
-  readonly read: Read<R>;
+  readonly read: Read<R> & { readonly rest?: Rest };
   /** True while it may be reused for the same request by the same asker. */
   readonly fresh: boolean;
   /** Its approximate size, in the units of `answerWeight`. The default is 1. */

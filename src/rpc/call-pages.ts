@@ -7,8 +7,10 @@ import { type TurnScheduler, turnsOf } from "../host/turns.ts";
 import { OperationalError } from "../types/error.ts";
 import { assert } from "../util/assert.ts";
 import { hex } from "../util/bytes.ts";
+import { listIn } from "../util/list-in.ts";
 import type { Work } from "../util/work.ts";
 import { rowsWorth } from "./answer-weight.ts";
+import type { Rest } from "./answer.ts";
 import { readable } from "./envelope.ts";
 import { malformedCall } from "./legacy-calls.ts";
 
@@ -17,6 +19,9 @@ export const PAGE = "page";
 
 /** Follows the first page of a list: the id of the open answer, and its number of rows. */
 export type More = readonly [id: string, rows: number];
+
+/** Whether a caller takes pages. With "paced", it asks for them only as fast as its own client reads. */
+export type Paging = boolean | "paced";
 
 /** Asks for a page that starts at `from`, and ends at `to` or before. The id alone closes the answer. */
 type PageArgs = readonly [id: string, from: number, to: number] | readonly [id: string];
@@ -27,9 +32,12 @@ const STEP_ROWS = 16;
 /** Copying this many bytes takes about as long as encoding a row. */
 const COPIED_BYTES_A_ROW = 2048;
 /** How many pages a caller asks for at a time, so that a distant one does not wait a round trip for each. */
-const LANES = 4;
+const PAGES_AHEAD = 4;
 const OPEN_MAX = 64;
-/** An answer is closed when nobody has read it for this long, and in any case after `LIFE_MS`. */
+/**
+ * An answer is closed when nobody has read it for this long, and in any case after `LIFE_MS`. A paced one may
+ * rest for `LIFE_MS`, unless its place is needed.
+ */
 const IDLE_MS = 15_000;
 const LIFE_MS = 300_000;
 const ID_BYTES = 16;
@@ -42,7 +50,9 @@ export interface Reader {
 
 interface OpenAnswer extends Reader {
   readonly rows: readonly unknown[];
-  readonly endMs: number;
+  /** Null if it is paced. */
+  readonly endMs: number | null;
+  readMs: number;
   timer: Timer | null;
 }
 
@@ -66,10 +76,15 @@ export class OpenAnswers {
   }
 
   /** Encodes the reply to a query, in turns if it is a long list. A caller that takes pages gets only the first. */
-  reply(reply: { readonly value: unknown }, reader: Reader, takesPages: boolean): Uint8Array | Promise<Uint8Array> {
-    const { value } = reply;
-    if (!Array.isArray(value) || rowsWorth(value, 0, this.#turns.rowsAtOnce).end === value.length) return encode(reply);
-    return this.#turns.run(this.#longReply(reply, value, reader, takesPages), reader);
+  reply(
+    reply: { readonly value: unknown },
+    field: string | undefined,
+    reader: Reader,
+    paging: Paging,
+  ): Uint8Array | Promise<Uint8Array> {
+    const rows = listIn(reply.value, field);
+    if (rows === null || rowsWorth(rows, 0, this.#turns.rowsAtOnce).end === rows.length) return encode(reply);
+    return this.#turns.run(this.#longReply(reply, field, rows, reader, paging), reader);
   }
 
   /** Answers a `PAGE` call. @throws OperationalError unless this reader has the answer open. */
@@ -89,18 +104,30 @@ export class OpenAnswers {
     return this.#turns.run(this.#pageReply(answer.rows, from, to), reader);
   }
 
-  *#longReply(reply: object, rows: readonly unknown[], reader: Reader, takesPages: boolean): Work<Uint8Array> {
+  *#longReply(
+    reply: object,
+    field: string | undefined,
+    rows: readonly unknown[],
+    reader: Reader,
+    paging: Paging,
+  ): Work<Uint8Array> {
     const first = yield* this.#page(rows, 0, rows.length);
     // Without room for another open answer, the caller gets all of it now.
-    if (first.count < rows.length && takesPages && this.#open.size < OPEN_MAX) {
+    if (first.count < rows.length && paging !== false && this.#hasRoom()) {
       const id = hex(this.#random(ID_BYTES));
-      this.#keep(id, { ...reader, rows, endMs: this.#timers.now + LIFE_MS, timer: null });
-      return yield* joined({ ...reply, more: [id, rows.length] satisfies More }, [first]);
+      this.#keep(id, {
+        ...reader,
+        rows,
+        endMs: paging === "paced" ? null : this.#timers.now + LIFE_MS,
+        readMs: 0,
+        timer: null,
+      });
+      return yield* joined({ ...reply, more: [id, rows.length] satisfies More }, [first], field);
     }
     const pages = [first];
     for (let at = first.count; at < rows.length; at += pages.at(-1)!.count)
       pages.push(yield* this.#page(rows, at, rows.length));
-    return yield* joined(reply, pages);
+    return yield* joined(reply, pages, field);
   }
 
   *#pageReply(rows: readonly unknown[], from: number, to: number): Work<Uint8Array> {
@@ -121,10 +148,18 @@ export class OpenAnswers {
     return { parts, count: at - from };
   }
 
+  #hasRoom(): boolean {
+    for (const [id, { readMs }] of this.#open)
+      if (this.#open.size >= OPEN_MAX && this.#timers.now - readMs > IDLE_MS) this.#close(id);
+    return this.#open.size < OPEN_MAX;
+  }
+
   #keep(id: string, answer: OpenAnswer): void {
     const timers = this.#timers;
     timers.cancel(answer.timer);
-    answer.timer = timers.at(Math.min(timers.now + IDLE_MS, answer.endMs), () => this.#close(id));
+    const [{ now }, { endMs }] = [timers, answer];
+    answer.readMs = now;
+    answer.timer = timers.at(endMs === null ? now + LIFE_MS : Math.min(now + IDLE_MS, endMs), () => this.#close(id));
     this.#open.set(id, answer);
   }
 
@@ -134,10 +169,10 @@ export class OpenAnswers {
   }
 }
 
-/** Encodes a reply whose `value` is the rows of these pages. */
-function* joined(fields: object, pages: readonly Page[]): Work<Uint8Array> {
+/** Encodes a reply whose list is the rows of these pages. */
+function* joined(fields: object, pages: readonly Page[], field?: string): Work<Uint8Array> {
   const count = pages.reduce((sum, page) => sum + page.count, 0);
-  const parts = [encodeListHead(fields, "value", count), ...pages.flatMap((page) => page.parts)];
+  const parts = [encodeListHead(fields, "value", count, field), ...pages.flatMap((page) => page.parts)];
   const bytes = new Uint8Array(parts.reduce((sum, part) => sum + part.length, 0));
   let at = 0;
   for (const part of parts) {
@@ -148,41 +183,74 @@ function* joined(fields: object, pages: readonly Page[]): Work<Uint8Array> {
   return bytes;
 }
 
-/**
- * Reads the rest of a list, and then closes its answer.
- * @param ask makes a `PAGE` call.
- * @throws what `ask` throws, or OperationalError `outcome-unknown` if a reply is malformed.
- */
-export async function readPages(
-  first: unknown,
-  more: More,
-  ask: (args: PageArgs) => Promise<Uint8Array>,
-): Promise<unknown[]> {
-  const [id, start, total] = readable(() => {
-    assert(Array.isArray(first) && Number.isSafeInteger(more[1]) && more[1] > first.length, "a list has more rows");
-    return [more[0], first.length, more[1]] as const;
-  });
-  let isOver = false;
-  const border = (lane: number): number => start + Math.ceil(((total - start) * lane) / LANES);
-  const read = async (lane: number): Promise<unknown[]> => {
-    const [from, to] = [border(lane), border(lane + 1)];
-    const rows: unknown[] = [];
-    while (from + rows.length < to) {
-      const bytes = await ask([id, from + rows.length, to]);
-      if (isOver) break;
-      readable(() => {
-        const { value } = decode(bytes) as { value: unknown };
-        assert(Array.isArray(value) && value.length > 0 && from + rows.length + value.length <= to, "a page fits");
-        for (const row of value) rows.push(row);
-      });
-    }
+/** Makes a `PAGE` call. */
+type Ask = (args: PageArgs) => Promise<Uint8Array>;
+
+/** Reads the pages that follow the first, in order and a few ahead of its caller. */
+export class PageReader implements Rest {
+  readonly #ask: Ask;
+  readonly #id: string;
+  readonly #total: number;
+  readonly #asked: { readonly from: number; readonly to: number; readonly reply: Promise<Uint8Array> }[] = [];
+  /** The first row that has not been asked for. */
+  #at: number;
+  /** About how many rows a page has. */
+  #pageRows: number;
+  #isClosed = false;
+
+  /** @throws OperationalError `outcome-unknown` if the first reply is malformed. */
+  constructor(first: unknown, more: More, ask: Ask) {
+    [this.#id, this.#at, this.#total] = readable(() => {
+      assert(Array.isArray(first) && Number.isSafeInteger(more[1]) && more[1] > first.length, "a list has more rows");
+      return [more[0], first.length, more[1]] as const;
+    });
+    this.#pageRows = Math.max(1, this.#at);
+    this.#ask = ask;
+  }
+
+  /** @throws what `ask` throws, or OperationalError `outcome-unknown` if a reply is malformed. */
+  async next(): Promise<readonly unknown[]> {
+    const asked = this.#asked;
+    while (asked.length < PAGES_AHEAD && this.#at < this.#total)
+      this.#askFor(asked.length, this.#at, (this.#at = Math.min(this.#total, this.#at + this.#pageRows)));
+    if (asked.length === 0) return [];
+    const { from, to, reply } = asked.shift()!;
+    const bytes = await reply;
+    const rows = readable(() => {
+      const { value } = decode(bytes) as { value: unknown };
+      assert(Array.isArray(value) && value.length > 0 && from + value.length <= to, "a page fits");
+      return value as unknown[];
+    });
+    if (from + rows.length < to) {
+      this.#pageRows = rows.length;
+      this.#askFor(0, from + rows.length, to);
+    } else if (rows.length >= this.#pageRows && bytes.length < PAGE_BYTES / 2) this.#pageRows *= 2;
     return rows;
-  };
-  try {
-    return (first as unknown[]).concat(...(await Promise.all(Array.from({ length: LANES }, (_, lane) => read(lane)))));
-  } finally {
-    isOver = true;
+  }
+
+  close(): void {
     // If this call is lost, the answer expires.
-    ask([id]).catch(() => {});
+    if (!this.#isClosed) this.#ask([this.#id]).catch(() => {});
+    this.#isClosed = true;
+  }
+
+  #askFor(position: number, from: number, to: number): void {
+    const reply = this.#ask([this.#id, from, to]);
+    // It may fail before its turn, or after the reader has left.
+    reply.catch(() => {});
+    this.#asked.splice(position, 0, { from, to, reply });
+  }
+}
+
+/** Reads the whole list, and then closes its answer. @throws as `PageReader` */
+export async function readPages(first: unknown, more: More, ask: Ask): Promise<unknown[]> {
+  const reader = new PageReader(first, more, ask);
+  const rows = [...(first as unknown[])];
+  try {
+    for (let page = await reader.next(); page.length > 0; page = await reader.next())
+      for (const row of page) rows.push(row);
+    return rows;
+  } finally {
+    reader.close();
   }
 }

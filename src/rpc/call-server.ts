@@ -2,7 +2,7 @@
 // and is then routed like one of this agent's own.
 import { sha256 } from "@noble/hashes/sha2.js";
 import { decode, encode } from "../codec/value.ts";
-import { noToken } from "../endpoint/endpoint.ts";
+import { mayBatch, noToken } from "../endpoint/endpoint.ts";
 import { valueForm } from "../endpoint/registry.ts";
 import { OperationalError } from "../types/error.ts";
 import { encodeBase64 } from "../util/base64.ts";
@@ -100,7 +100,7 @@ function answerBatch(door: PeerDoor, host: CallServer, { id, args: items }: Wire
       const [name, args, token, write, address, agent] = fields;
       if (typeof name !== "string" || typeof token !== "string" || !isWriteName(write)) throw malformedCall();
       const request = requestOf(host, { name, args, token, write, address, agent });
-      if (request.endpoint.kind !== "command" || request.endpoint.isBatchable !== true) return null;
+      if (request.endpoint.kind !== "command" || !mayBatch(request.endpoint, request.args)) return null;
       // Fetching a token from another datacenter would delay the whole batch.
       const loading = gate.load(request);
       loading?.catch(() => {});
@@ -159,11 +159,14 @@ async function answerCall(
     return write({ value: endpoint.wire === undefined ? (value ?? null) : endpoint.wire.pack(value, host.agent) });
   }
   const { pack } = valueForm(endpoint.name);
+  const reader = { agentId, asker: call.token ?? "" };
   if (endpoint.kind === "command") {
     const run = (): unknown => drain.run(() => answerer.command(admitted() as CommandRequest<unknown, unknown>));
     if (call.local === true) return write({ value: pack(await run()) });
     if (!isRequestId(id)) throw new OperationalError("invalid-request", `${name} was called without an id`);
-    return write({ value: pack(await outcomes.once(id, run, callerOf(host, request))) });
+    const value = pack(await outcomes.once(id, run, callerOf(host, request)));
+    // A write cannot be repeated if a page is lost, so its result travels in one reply.
+    return endpoint.list === undefined ? write({ value }) : host.answers.reply({ value }, endpoint.list, reader, false);
   }
   drain.admit();
   route.limits.admit(request);
@@ -172,7 +175,7 @@ async function answerCall(
   if (shared.replaced === true) reply.replaced = true;
   if (shared.isFiltered === true) reply.filtered = true;
   if (shared.fingerprint !== undefined) reply.fingerprint = shared.fingerprint;
-  return host.answers.reply(reply, { agentId, asker: call.token ?? "" }, call.pages === true);
+  return host.answers.reply(reply, endpoint.list, reader, call.pages ?? false);
 }
 
 /** @throws OperationalError if the call is incomplete, or its endpoint is not available to the caller. */

@@ -5,10 +5,11 @@ import { valueForm } from "../endpoint/registry.ts";
 import type { WriteName } from "../state/command.ts";
 import { OperationalError } from "../types/error.ts";
 import { assert } from "../util/assert.ts";
+import { listIn, withList } from "../util/list-in.ts";
 import { LEVELS } from "../version.ts";
 import type { Callee } from "./action.ts";
 import { type Answer, asReplaced, type QueryOptions, unshared } from "./answer.ts";
-import { type More, PAGE, readPages } from "./call-pages.ts";
+import { type More, PAGE, PageReader, type Paging, readPages } from "./call-pages.ts";
 import { decodeReply, readable } from "./envelope.ts";
 import { legacyCallOf } from "./legacy-calls.ts";
 import type { RequestId } from "./request-ids.ts";
@@ -29,6 +30,9 @@ export const PAST_SUFFIX = "@past";
 const COMMAND_TIMEOUT_MS = 15_000;
 /** A blocking query waits up to a sixteenth longer than requested. */
 const JITTER_SHARE = 1 / 16;
+
+/** A list of up to about this many pages is read whole, even by a caller that takes a rest. */
+const WHOLE_PAGES_MAX = 8;
 
 /** Where a call goes. */
 export interface CallTarget extends Callee {
@@ -62,7 +66,7 @@ export interface WireRequest {
   /** The read options of a query. */
   options?: Pick<QueryOptions, "consistency" | "index" | "waitMs" | "fingerprint" | "at">;
   /** The caller of a query can read a long list in pages. */
-  pages?: boolean;
+  pages?: Paging;
 }
 
 /** A reply on the wire. Only queries have more than a value. */
@@ -89,14 +93,32 @@ export async function callQuery<A, R>(target: CallTarget, request: QueryRequest<
     call.name += PAST_SUFFIX;
     call.options = { ...call.options, at };
   }
-  const { name, search } = request.endpoint;
+  const { name, search, list } = request.endpoint;
   const isSearch = at !== undefined || (search !== undefined && search.after === undefined);
   const timeoutMs = timeoutOf(target, isSearch ? SEARCH_TIMEOUT_MS : QUERY_TIMEOUT_MS);
-  call.pages = true;
-  const first = replyOf(await send(target, call, timeoutMs + blockedMs));
-  const reply = first.more === undefined ? first : await completed(target, call, first, timeoutMs);
+  // A gateway's address may lead to several servers, and a list that is partly sent cannot start over.
+  call.pages = request.read.takesRest === true && !target.peer.address.includes("://") ? "paced" : true;
+  const ask = (args: unknown): Promise<Uint8Array> => send(target, { name: PAGE, args, token: call.token }, timeoutMs);
+  let reply = replyOf(await send(target, call, timeoutMs + blockedMs));
+  let rest: PageReader | undefined;
+  const { value, more } = reply;
+  if (more !== undefined) {
+    const first = listIn(value, list);
+    if (call.pages === "paced" && more?.[1] > WHOLE_PAGES_MAX * (first?.length ?? 0))
+      rest = new PageReader(first, more, ask);
+    else
+      reply = await readPages(first, more, ask).then(
+        (rows) => ({ ...reply, value: withList(value, list, rows) }),
+        (error: unknown) => repeated(error, reply, () => send(target, withoutPages(call), timeoutMs)),
+      );
+  }
   return readable(() => {
-    const read = { value: valueForm(name).unpack(reply.value) as R, index: reply.index as number, topics: [] };
+    const read = {
+      value: valueForm(name).unpack(reply.value) as R,
+      index: reply.index as number,
+      topics: [],
+      ...(rest && { rest }),
+    };
     let shared = unshared(read, reply.filtered === true);
     if (typeof reply.fingerprint === "string") shared = { ...shared, fingerprint: reply.fingerprint };
     return {
@@ -115,23 +137,18 @@ const replyOf = (bytes: Uint8Array): WireReply =>
     return reply;
   });
 
-/** Adds the other pages of a list to its first. */
-async function completed(
-  target: CallTarget,
-  call: WireRequest,
-  first: WireReply,
-  timeoutMs: number,
-): Promise<WireReply> {
-  const ask = (args: unknown): Promise<Uint8Array> => send(target, { name: PAGE, args, token: call.token }, timeoutMs);
-  try {
-    return { ...first, value: await readPages(first.value, first.more!, ask) };
-  } catch (error) {
-    if (!(error instanceof OperationalError && error.isAnswer)) throw error;
-    // The answer has expired, or a gateway's address leads to several servers. The query has already done its waiting.
-    const again = { ...call, pages: false, options: { ...call.options!, index: 0 } };
-    const whole = replyOf(await send(target, again, timeoutMs));
-    return first.replaced === true ? { ...whole, replaced: true } : whole;
-  }
+/** The query has already done its waiting. */
+const withoutPages = (call: WireRequest): WireRequest => ({
+  ...call,
+  pages: false,
+  options: { ...call.options!, index: 0 },
+});
+
+/** Repeats a query whose page was refused: its answer has expired, or a gateway's address leads to several servers. */
+async function repeated(error: unknown, first: WireReply, again: () => Promise<Uint8Array>): Promise<WireReply> {
+  if (!(error instanceof OperationalError && error.isAnswer)) throw error;
+  const whole = replyOf(await again());
+  return first.replaced === true ? { ...whole, replaced: true } : whole;
 }
 
 /** Has another server run a command. A command without a write name only reads. @throws as `PeerClient.call`. */

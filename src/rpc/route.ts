@@ -216,6 +216,7 @@ export class Route {
   #unlessTooStale<A, R>(request: QueryRequest<A, R>, answer: Answer<R>): Answer<R> | Promise<Answer<R>> {
     const { maxStaleMs = Infinity, ...read } = request.read;
     if (answer.lastContactMs <= maxStaleMs) return answer;
+    answer.shared.read.rest?.close();
     const again = this.#query({ ...request, read: { ...read, consistency: "default" } });
     return andThen(again, (current): Answer<R> => ({ ...current, consistency: "default" }));
   }
@@ -237,6 +238,7 @@ export class Route {
         const answer = await this.#read({ ...request, read: { ...read, waitMs, fingerprint } });
         ({ fingerprint } = answer.shared);
         if (isGone || answer.index > read.index || answer.shared.replaced === true || now() >= until) return answer;
+        answer.shared.read.rest?.close();
       }
     } finally {
       forget?.();

@@ -1,6 +1,7 @@
 // A follower collects the writes from one turn of the event loop and forwards them to its leader in one call. Each
 // write keeps its own name, asker and result. A leader of version 0.1.0 does not support batches, so it gets the writes
 // one by one.
+import { mayBatch } from "../endpoint/endpoint.ts";
 import { batchItem, type BatchOutcome, batchResult, callBatch, callCommand, type CallTarget } from "./call.ts";
 import { notLeader } from "./errors.ts";
 import type { CommandRequest } from "./request.ts";
@@ -37,7 +38,7 @@ export class WriteBatcher {
 
   /** Forwards a named write to the leader. @throws as `callCommand` and `whileUpstream`. */
   send<A, R>(target: CallTarget, request: CommandRequest<A, R>): Promise<R> {
-    if (this.#isLeaderOld || request.endpoint.isBatchable !== true) return this.#sendAlone(target, request);
+    if (this.#isLeaderOld || !mayBatch(request.endpoint, request.args)) return this.#sendAlone(target, request);
     const bytes = batchItem(request);
     let batch = this.#open;
     if (batch === null || batch.target.peer.id !== target.peer.id || batch.bytes + bytes.length > BATCH_BYTES_MAX)

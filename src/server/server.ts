@@ -231,7 +231,7 @@ export class Server implements Authority, BlockingHost {
     this.#instruments.requests.add(1);
     const run = (): R | Promise<R> => {
       checkFence(this.state, endpoint, endpoint.allowsStale !== true);
-      return gate.run(request, this.state, ({ accessorId }) => writes.run(request, accessorId));
+      return gate.run(request, this.state, (rights) => writes.runFor(request, rights, () => this.command(request)));
     };
     return this.sure ? run() : this.reads.confirmed(run);
   }

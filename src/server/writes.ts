@@ -1,8 +1,11 @@
 // Turns commands into entries of the log: it runs the endpoint's `prepare`, checks the result and proposes it.
+import type { Rights } from "../acl/rights.ts";
 import { encode } from "../codec/value.ts";
 import type { AclView } from "../endpoint/acl/view.ts";
 import type { PrepareContext } from "../endpoint/endpoint.ts";
 import type { ForPrimary } from "../endpoint/federation.ts";
+import { soon } from "../host/soon.ts";
+import { turnsOf } from "../host/turns.ts";
 import type { ConfigurationChange } from "../raft/types.ts";
 import { notLeader } from "../rpc/errors.ts";
 import type { CommandRequest } from "../rpc/request.ts";
@@ -27,7 +30,7 @@ import type { LoggedCommand } from "./snapshots/restore-through-log.ts";
 /** The server that writes. */
 export interface WritesHost extends Pick<
   ServerOptions,
-  "platform" | "nodeName" | "journal" | "datacenter" | "sessionTtlMinMs"
+  "platform" | "timers" | "nodeName" | "journal" | "datacenter" | "sessionTtlMinMs"
 > {
   readonly store: AppliedStore;
   readonly group: RaftMembers;
@@ -49,10 +52,33 @@ export class Writes {
   isReadOnly = false;
   readonly #host: WritesHost;
   readonly #context: PrepareContext;
+  /** The wide commands whose results are within their limits. */
+  readonly #checked = new WeakSet<object>();
 
   constructor(host: WritesHost) {
     this.#host = host;
     this.#context = prepareContext(host);
+  }
+
+  /**
+   * Like `run`, for an asker. A large result is checked in turns before the command, and built in turns after it.
+   * @param again submits the request anew, because the leader or the rights may have changed during the check.
+   */
+  runFor<A, R>(request: CommandRequest<A, R>, rights: Rights, again: () => R | Promise<R>): R | Promise<R> {
+    const { endpoint, args, asker, write } = request;
+    const { wide, name } = endpoint;
+    if (wide?.applies(args) !== true) return this.run(request, rights.accessorId);
+    const { state } = this.#host.store;
+    const turns = turnsOf(this.#host.timers);
+    // The duplicate of an applied write must not be reported as refused.
+    const isPassed = this.#checked.has(request) || (write !== null && state.resultOf(write) !== undefined);
+    const check = isPassed ? null : wide.check(state, args, rights);
+    if (check === null)
+      return andThen(this.run(request, rights.accessorId), (result) =>
+        soon(turns, wide.complete(result, rights), { asker, name }),
+      );
+    this.#checked.add(request);
+    return turns.runIn(turns.reads, check, check, { asker, name }).then(again);
   }
 
   /** Runs a command on the leader. */

@@ -22,6 +22,7 @@ import type {
   UserMap,
 } from "../types/records.ts";
 import type { AclAction, AclReceipt } from "./acl/command.ts";
+import type { OrderedMapSnapshot } from "./ordered-map.ts";
 
 /** A row without its indexes, which only the store sets. */
 export type Unindexed<T extends Indexed> = Omit<T, keyof Indexed>;
@@ -354,7 +355,13 @@ export type TxnOperation =
 /** A KV result. `Value` is null unless the verb reads it. */
 export type TxnKV = Omit<KVEntry, "Value"> & { Value: Uint8Array | null };
 
-export type TxnResult = { KV: TxnKV } | { Node: Node } | { Service: NodeService } | { Check: HealthCheck };
+/** `Tree` stands for the results of a large `get-tree`: a snapshot of the keys, which the endpoint reads in steps. */
+export type TxnResult =
+  | { KV: TxnKV }
+  | { Node: Node }
+  | { Service: NodeService }
+  | { Check: HealthCheck }
+  | { Tree: OrderedMapSnapshot<KVEntry>; prefix: string };
 
 export interface TxnError {
   OpIndex: number;

@@ -169,10 +169,10 @@ export class StateStore extends AclReads {
     return topics;
   }
 
-  /** Runs a read-only transaction outside the log. Returns the same result as the `txn` command. */
-  txnRead(operations: readonly TxnOperation[]): TxnOutcome {
+  /** Runs a read-only transaction outside the log. See `runTxn`. */
+  txnRead(operations: readonly TxnOperation[], atOnce?: number): TxnOutcome {
     const tx = new Transaction(this.tables, this.appliedIndex);
-    const outcome = runTxn(tx, operations);
+    const outcome = runTxn(tx, operations, atOnce);
     const writes = tx.changes.length > 0;
     if (writes) tx.rollback();
     assert(!writes, "a read-only transaction does not write");

@@ -25,18 +25,42 @@ type Operation<K extends TxnOperation["kind"]> = Extract<TxnOperation, { kind: K
 /** An operation's results (possibly none), or its error message. */
 type Outcome = TxnResult[] | string;
 
-/** Runs the operations. The caller must roll back if there are errors. */
-export function runTxn(tx: Transaction, operations: readonly TxnOperation[]): TxnOutcome {
+/** The `get-tree` operations of a command read this many KiB at once. A key counts as one more than its value. */
+const TREES_AT_ONCE = 256;
+
+/**
+ * Runs the operations. The caller must roll back if there are errors.
+ * @param atOnce once the trees have used this up, each is returned as a snapshot. No server then walks a large tree
+ * while it applies a command.
+ */
+export function runTxn(
+  tx: Transaction,
+  operations: readonly TxnOperation[],
+  atOnce: number = TREES_AT_ONCE,
+): TxnOutcome {
+  const budget = { left: atOnce };
   const results: TxnResult[] = [];
   const errors: TxnError[] = [];
   for (const [index, operation] of operations.entries()) {
-    const outcome = run(tx, operation);
+    const outcome =
+      operation.kind === "kv" && operation.verb === "get-tree" ? tree(tx, operation.key, budget) : run(tx, operation);
     if (typeof outcome === "string") errors.push({ OpIndex: index, What: outcome });
     else for (const result of outcome) results.push(result);
     // The next operation must not see sessions that this one invalidated.
     endSessions(tx);
   }
   return errors.length > 0 ? { Results: null, Errors: errors } : { Results: results, Errors: null };
+}
+
+function tree({ tables }: Transaction, prefix: string, budget: { left: number }): TxnResult[] {
+  const { entries } = tables.kv;
+  const results: TxnResult[] = [];
+  if (budget.left > 0)
+    entries.visit(prefix, prefixEnd(prefix), (found) => {
+      results.push(shown(found, found.Value));
+      return (budget.left -= 1 + found.Value.length / 1024) > 0;
+    });
+  return budget.left > 0 ? results : [{ Tree: entries.snapshot(), prefix }];
 }
 
 function run(tx: Transaction, operation: TxnOperation): Outcome {
@@ -105,13 +129,6 @@ function runKV(tx: Transaction, operation: Operation<"kv">): Outcome {
     case "get-or-empty":
       if (entry !== undefined) return [shown(entry, entry.Value)];
       return [{ KV: { LockIndex: 0, Key: key, Flags: flags, Value: null, CreateIndex: 0, ModifyIndex: 0 } }];
-    case "get-tree": {
-      const results: TxnResult[] = [];
-      tx.tables.kv.entries.visit(key, prefixEnd(key), (found) => {
-        results.push(shown(found, found.Value));
-      });
-      return results;
-    }
     case "check-index":
       if (entry === undefined) return `failed to check index, key ${quote(key)} doesn't exist`;
       if (entry.ModifyIndex === index) return [shown(entry, null)];

@@ -39,6 +39,11 @@ export class KVReads extends BaseReads {
     return count;
   }
 
+  /** True if the keys are on storage, so that those which are read take memory of their own. */
+  get isStored(): boolean {
+    return this.#kv.isStored;
+  }
+
   /** The number of keys. */
   kvCount(): number {
     return this.#kv.entries.size;

@@ -1,0 +1,51 @@
+// Reads the trees of a transaction in steps, and limits their size. Only visible keys count, because a limit on the
+// others would reveal how many there are.
+import type { Rights } from "../acl/rights.ts";
+import type { TxnOutcome, TxnResult } from "../state/command.ts";
+import { valuesOf } from "../state/ordered-map.ts";
+import { OperationalError } from "../types/error.ts";
+import type { Work } from "../util/work.ts";
+import { seesResult } from "./txn-needs.ts";
+import { seesKey, seesTree } from "./visible.ts";
+import type { Shown } from "./wide.ts";
+
+/** How much the `get-tree` operations of one transaction may return together. */
+export type TreeLimits = readonly [keys: number, mebibytes: number];
+
+/** For a transaction that only reads. */
+export const READ_LIMITS: TreeLimits = [500_000, 256];
+/** For a result that is held whole: one that may be forwarded in one reply, or one that is read from storage. */
+export const HELD_LIMITS: TreeLimits = [100_000, 32];
+
+/** True if the outcome has a tree that is still to be read. */
+export const hasTrees = ({ Results }: TxnOutcome): boolean => Results?.some((result) => "Tree" in result) === true;
+
+/** The visible results, with the keys in place of each tree. @throws OperationalError `payload-too-large` */
+export function* shownOutcome(
+  { Results, Errors }: TxnOutcome,
+  rights: Rights,
+  [keysMax, mebibytesMax]: TreeLimits = [Infinity, Infinity],
+): Work<Shown<TxnOutcome>> {
+  const shown: TxnResult[] = [];
+  let [isFiltered, keys, bytes] = [false, 0, 0];
+  for (const result of Results ?? []) {
+    if (!("Tree" in result)) {
+      if (seesResult(rights, result)) shown.push(result);
+      else isFiltered = true;
+      continue;
+    }
+    const seesAll = seesTree(rights, result.prefix);
+    for (const KV of valuesOf(result.Tree, result.prefix)) {
+      yield 1;
+      if (!seesAll && !seesKey(rights, KV.Key)) isFiltered = true;
+      else if (++keys <= keysMax && (bytes += KV.Key.length + KV.Value.length) <= mebibytesMax * 2 ** 20)
+        shown.push({ KV });
+      else
+        throw new OperationalError(
+          "payload-too-large",
+          `Transaction would return more than ${keys > keysMax ? `${keysMax} keys` : `${mebibytesMax} MiB`} from get-tree: use longer prefixes, or read /v1/kv with ?recurse`,
+        );
+    }
+  }
+  return { value: { Results: Results && shown, Errors }, isFiltered };
+}
