@@ -23,6 +23,16 @@ const ACCEPTED: [string, string][] = [
   ['{"key": ', ""],
   ['{"key": {"a": {"policy":"read"}}', "key=a read"],
   ['{"key": {"a": {"policy":"read"}, "b": {"policy":', "key=a read"],
+  ['{"key": [{"a": {"policy": "read",},},],}', "key=a read"],
+  // Repeated keys, as Consul 1.23 reads them.
+  ['{"acl": "deny", "ACL": "write", "acl": "read"}', "acl* read"],
+  ['{"acl": "write", "acl": null, "mesh": 1, "mesh": "read"}', "mesh* read"],
+  ['{"acl": "write", "acl": "read"', "acl* read"],
+  ['{"key": {"a": {"policy": "deny"}}, "key": {"a": {"policy": "write"}}, "key": {}}', "key=a deny, key=a write"],
+  ['{"key": {"a": {"policy": "deny"}, "a": [{"policy": "write"}]}}', "key=a deny, key=a write"],
+  ['{"key": {"a": {"policy": "write", "Policy": "nonsense", "policy": "read"}}}', "key=a read"],
+  ['key "a" { policy = "read" POLICY = "write" "policy" = "list" }', "key=a list"],
+  ['key "a" { policy = "deny" } key = { b { policy = "read" } } x = 1 x { }', "key=a deny, key=b read"],
 ];
 
 test("policy: accepts both syntaxes and Consul's oddities", () => {
@@ -40,12 +50,24 @@ test("policy: refuses invalid rules and says why", () => {
     ['key = "read"', /write key rules as/],
     ['key { policy = "read" }', /write key rules as/],
     ["key a {", /At 1:8/],
-    ['operator = "read"\noperator = "write"', /once/],
-    ['key "a" { policy = "read" POLICY = "write" }', /once/],
+    ['{"acl": true, "acl": "read"}', /must be a string/],
+    ['{"x": [[1]], "x": 1, "acl": "write"}', /inside another list/],
     ['{"acl": "read" "mesh": "deny"}', /expected ','/],
-    ['{"acl": "read", "acl": "deny"}', /duplicate key/],
   ];
   for (const [source, message] of cases) assert.throws(() => parsePolicy(source), { code: "refused", message }, source);
+});
+
+test("policy: an argument that HCL assigns twice is refused in a new policy, and the last wins in a stored one", () => {
+  const cases: [string, string][] = [
+    ['operator = "write"\noperator = "read"', "operator* read"],
+    ['key "a" { policy = "deny" Policy = "write" policy = "read" }', "key=a read"],
+    ['key = { a { policy = "deny" } } key = { b { policy = "read" } }', "key=a deny, key=b read"],
+  ];
+  for (const [source, rules] of cases) {
+    assert.throws(() => parsePolicy(source, { isNew: true }), { code: "refused", message: /once/ }, source);
+    assert.equal(summary(source), rules);
+  }
+  for (const [source] of ACCEPTED) parsePolicy(source, { isNew: true });
 });
 
 test("policy: damaged text gives frozen rules or a refusal, never another error", () => {

@@ -86,7 +86,7 @@ test("a policy from a restored snapshot keeps its text, and grants no more than 
   const agent = await startTestAgent({ settings: { acl } });
   t.after(() => agent.stop());
   const state = new Packer().value({ LastIndex: 9 });
-  const Rules = 'operator = "Read" acl = "read"';
+  const Rules = 'operator = "write" operator = "Read" acl = "deny" acl = "read"';
   state.byte(TYPE.ACLPolicy).value({ ID, Name: "p", Rules });
   state.byte(TYPE.ACLToken).value({ AccessorID: ID, SecretID, Policies: [{ ID }] });
   const file = await packArchive(state.bytes, 9, 0);

@@ -7,6 +7,7 @@ import {
   BlockList,
   ConfigSyntaxError,
   depthMax,
+  type Members,
   type Position,
   type Positions,
   type RawDocument,
@@ -15,25 +16,27 @@ import {
 } from "./raw-value.ts";
 
 export interface HclOptions {
-  /** Refuses a repeated `key = value` in one object, as ACL rules do. Otherwise the rules above apply. */
+  /** Refuses a repeated `key = value` in one object of HCL. A quoted key and a bare one count as different. */
   refuseDuplicates?: boolean;
+  /** Collects every key, for a caller that merges repeated keys by its own rules. */
+  members?: Members;
 }
 
 /** Parses a document. @throws ConfigSyntaxError with line and column. */
 export function parseHcl(source: string, options: HclOptions = {}): RawDocument {
-  if (/^\s*\{/.test(source)) return parseJson(source);
-  return new HclParser(source, options.refuseDuplicates ?? false).document();
+  if (/^\s*\{/.test(source)) return parseJson(source, options.members);
+  return new HclParser(source, options).document();
 }
 
 class HclParser {
   readonly #scanner: HclScanner;
-  readonly #refuseDuplicates: boolean;
+  readonly #options: HclOptions;
   readonly #positions: Positions = new WeakMap();
   #token: Token;
 
-  constructor(source: string, refuseDuplicates: boolean) {
+  constructor(source: string, options: HclOptions) {
     this.#scanner = new HclScanner(source);
-    this.#refuseDuplicates = refuseDuplicates;
+    this.#options = options;
     this.#token = this.#scanner.next();
   }
 
@@ -53,14 +56,15 @@ class HclParser {
     const object: RawObject = Object.create(null);
     const positions = new Map<string, Position>();
     this.#positions.set(object, positions);
+    const assigned = this.#options.refuseDuplicates ? new Set<string>() : null;
     while (this.#token.type !== closing) {
-      this.#item(object, positions, depth);
+      this.#item(object, positions, assigned, depth);
       if (this.#token.type === ",") this.#advance();
     }
     return object;
   }
 
-  #item(object: RawObject, positions: Map<string, Position>, depth: number): void {
+  #item(object: RawObject, positions: Map<string, Position>, assigned: Set<string> | null, depth: number): void {
     const keys: Token[] = [];
     while (this.#token.type === "identifier" || this.#token.type === "string") keys.push(this.#advance());
     const first = keys[0];
@@ -71,12 +75,13 @@ class HclParser {
       this.#addBlock(object, key, this.#block(keys, depth), first.position);
     } else if (type === "=") {
       if (keys.length > 1) throw new ConfigSyntaxError(position, "nested object expected: '{' got '='");
-      if (this.#refuseDuplicates && key in object) {
+      if (assigned?.has(`${first.type} ${key}`)) {
         throw new ConfigSyntaxError(
           first.position,
           `The argument ${quote(key)} was already set. Each argument can only be defined once`,
         );
       }
+      assigned?.add(`${first.type} ${key}`);
       this.#advance();
       // An object assigned with `=` is still a block.
       if (this.#tokenType() === "{") this.#addBlock(object, key, this.#object(depth), first.position);
@@ -108,6 +113,7 @@ class HclParser {
   }
 
   #addBlock(object: RawObject, key: string, block: RawObject, position: Position): void {
+    if (this.#options.members) return this.#options.members.add(object, key, block);
     const present = object[key];
     if (present !== undefined && !(present instanceof BlockList)) throw mixed(key, position);
     const list = present ?? new BlockList();
@@ -117,6 +123,7 @@ class HclParser {
   }
 
   #assign(object: RawObject, key: string, value: RawValue, position: Position): void {
+    if (this.#options.members) return this.#options.members.add(object, key, value);
     const present = object[key];
     if (present instanceof BlockList) throw mixed(key, position);
     object[key] = Array.isArray(present) && Array.isArray(value) ? [...present, ...value] : value;

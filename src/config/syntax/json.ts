@@ -5,6 +5,7 @@ import { quote } from "../../util/quote.ts";
 import {
   ConfigSyntaxError,
   depthMax,
+  type Members,
   type Position,
   PositionCounter,
   type Positions,
@@ -20,18 +21,24 @@ const literals: ReadonlyMap<string, RawValue> = new Map<string, RawValue>([
   ["null", null],
 ]);
 
-/** Parses a document whose root is an object. @throws ConfigSyntaxError with line and column. */
-export function parseJson(source: string): RawDocument {
-  return new ConfigJsonParser(source).document();
+/**
+ * Parses a document whose root is an object.
+ * @param members collects every key. As in HCL's dialect of JSON, repeated keys and trailing commas are then allowed.
+ * @throws ConfigSyntaxError with line and column.
+ */
+export function parseJson(source: string, members?: Members): RawDocument {
+  return new ConfigJsonParser(source, members).document();
 }
 
 class ConfigJsonParser {
   readonly #source: string;
   readonly #positions: Positions = new WeakMap();
   readonly #counter: PositionCounter;
+  readonly #members: Members | undefined;
   #at = 0;
 
-  constructor(source: string) {
+  constructor(source: string, members: Members | undefined) {
+    this.#members = members;
     this.#source = source;
     this.#counter = new PositionCounter(source);
   }
@@ -91,11 +98,12 @@ class ConfigJsonParser {
       if (this.#peek() !== '"') throw this.#unexpected("a key in double quotes");
       const start = this.#at;
       const key = this.#string();
-      if (key in object) throw this.#error(start, `duplicate key ${quote(key)}`);
+      if (this.#members === undefined && key in object) throw this.#error(start, `duplicate key ${quote(key)}`);
       positions.set(key, this.#counter.position(start));
       if (this.#peek() !== ":") throw this.#unexpected("':'");
       this.#at += 1;
       object[key] = this.#value(depth);
+      this.#members?.add(object, key, object[key]);
       if (!this.#comma("}")) return object;
     }
   }
@@ -123,7 +131,9 @@ class ConfigJsonParser {
     const character = this.#peek();
     if (character !== "," && character !== closing) throw this.#unexpected(`',' or '${closing}'`);
     this.#at += 1;
-    return character === ",";
+    const isTrailing = character === "," && this.#members !== undefined && this.#peek() === closing;
+    if (isTrailing) this.#at += 1;
+    return character === "," && !isTrailing;
   }
 
   #string(): string {

@@ -24,6 +24,21 @@ export class BlockList {
 /** The source position of each object's keys, in order. The key "" holds the position of the object itself. */
 export type Positions = WeakMap<object, Map<string, Position>>;
 
+/** Every key and value of each object in source order, with the repeated keys that the object itself cannot hold. */
+export class Members {
+  readonly #lists = new WeakMap<RawObject, [key: string, value: RawValue][]>();
+
+  add(object: RawObject, key: string, value: RawValue): void {
+    if (!this.#lists.has(object)) this.#lists.set(object, []);
+    this.#lists.get(object)!.push([key, value]);
+    object[key] = value;
+  }
+
+  of(object: RawObject): readonly [key: string, value: RawValue][] {
+    return this.#lists.get(object) ?? Object.entries(object);
+  }
+}
+
 /** A parsed document. */
 export interface RawDocument {
   root: RawObject;
@@ -104,12 +119,12 @@ export interface LabelledBlock {
  * Returns the labelled blocks under one key, in source order: `key "a" { } key "b" { }` in HCL, or
  * `{"key": {"a": {}, "b": {}}}` in JSON. Returns null if any item is not a block with one label.
  */
-export function labelledBlocks(value: RawValue): LabelledBlock[] | null {
+export function labelledBlocks(value: RawValue, members?: Members): LabelledBlock[] | null {
   const outer = blocksOf(value);
   if (outer === null) return null;
   const found: LabelledBlock[] = [];
   for (const labels of outer) {
-    for (const [label, inner] of Object.entries(labels)) {
+    for (const [label, inner] of members?.of(labels) ?? Object.entries(labels)) {
       const bodies = blocksOf(inner);
       if (bodies === null) return null;
       for (const body of bodies) found.push({ label, body });

@@ -48,7 +48,7 @@ export const aclPolicySet: CommandEndpoint<Draft<AclPolicy>, AclPolicy> = aclCom
       throw invalidAcl(`Changing the Datacenters of the ${builtin} policy is not permitted`);
     if (builtin !== undefined && Rules !== state.aclPolicy(id).value?.Rules)
       throw invalidAcl(`Changing the Rules for the builtin ${builtin} policy is not permitted`);
-    parsePolicy(Rules);
+    parsePolicy(Rules, { isNew: true });
     const fields = { ID: id, Name, Description, Rules, ...(Datacenters.length > 0 && { Datacenters }) };
     return { type: "acl.policy-set", policy: { ...fields, Hash: policyHash(fields) }, isNew: ID === "" };
   },
