@@ -51,7 +51,7 @@ export class PolicyText {
     }
   }
 
-  /** Consul compares names as bytes, so an escape can stand for a part of a character there. That could drop a limit. */
+  /** Consul compares names as bytes, so an escape can stand for a part of a character. That could drop a limit. */
   refuseBrokenNames(rules: readonly { name: string; text: string }[]): void {
     if (this.#isJson) return;
     const odd = [
