@@ -52,7 +52,9 @@ function intentionsOf(entry: ConfigEntry): Intention[] {
 }
 
 const byPrecedence = (a: Intention, b: Intention): number =>
-  b.Precedence - a.Precedence || (a.SourceName < b.SourceName ? -1 : a.SourceName > b.SourceName ? 1 : 0);
+  b.Precedence - a.Precedence || byText(a.SourcePeer, b.SourcePeer) || byText(a.SourceName, b.SourceName);
+
+const byText = (a = "", b = ""): number => (a < b ? -1 : a > b ? 1 : 0);
 
 /** All intentions, highest precedence first. */
 export function allIntentions(state: StateStore): Read<Intention[]> {

@@ -59,7 +59,7 @@ agentTest(
       ],
       [true, false, true, false],
     );
-    assert.equal(pairs((await fetch("GET", PATH)).json()), "api>db web>db *>db api>*");
+    assert.equal(pairs((await fetch("GET", PATH)).json()), "web>db api>db *>db api>*");
     assert.equal(pairs((await fetch("GET", `${PATH}?filter=Action==deny`)).json()), "*>db");
     const { api, web } = (await fetch("GET", `${PATH}/match?by=source&name=api&name=web`)).json();
     assert.deepEqual([pairs(api), pairs(web)], ["*>db api>*", "web>db *>db"]);
