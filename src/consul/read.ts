@@ -25,6 +25,8 @@ export interface ConsulState {
   readonly leftOut: LeftOut[];
   /** The records that have no row, each with its type byte. They can be written back unchanged. */
   readonly foreign: readonly Uint8Array[];
+  /** Those of them that clients write, each described, with the index of its last change. */
+  readonly foreignWrites: ReadonlyMap<string, number>;
   /** Consul's own table of indexes and counters. */
   readonly tableIndexes: ReadonlyMap<string, number>;
 }
@@ -69,6 +71,15 @@ type Fields = Record<string, unknown>;
 const namesOf = (fields: Fields): string[] =>
   NAME_FIELDS.map((field) => fields[field]).filter((name): name is string => typeof name === "string" && name !== "");
 
+/** Describes a record of a foreign type if a client wrote it. */
+function clientWrite({ type, value }: ConsulRecord): [what: string, index: unknown] | null {
+  if (!isMap(value)) return null;
+  if (type === TYPE.ConnectCAConfig) return ["CA configuration", value["ModifyIndex"]];
+  if (type === TYPE.ServiceVirtualIP && !isEmpty(value["ManualIPs"]))
+    return ["manual virtual IPs", value["ModifyIndex"]];
+  return null;
+}
+
 const tableIndex = object({ Key: string, Value: raftIndex });
 
 function fieldsOf(value: unknown): Fields {
@@ -96,13 +107,18 @@ class ConsulReader {
   readonly #losses = new Losses();
   readonly #intentions = new IntentionEntries();
   readonly #foreign: Uint8Array[] = [];
+  readonly #foreignWrites = new Map<string, number>();
   readonly #tableIndexes = new Map<string, number>();
   #index = 0;
 
   take(record: ConsulRecord): void {
     const { type, value } = record;
     const what = FOREIGN.get(type);
-    if (what !== undefined) return this.#setAside(record, what);
+    if (what !== undefined) {
+      const write = clientWrite(record);
+      if (write !== null) this.#noteWrite(...write);
+      return this.#setAside(record, what);
+    }
     if (!KNOWN.has(type)) return this.#setAside(record, `records of the unknown type ${type}`);
     if (type === TYPE.ConfigEntry) return this.#entry(record);
     if (type === TYPE.CoordinateBatchUpdate) return this.#coordinates(decode(list(fieldsOf), value));
@@ -129,7 +145,14 @@ class ConsulReader {
       if (node.ModifyIndex === 0) rows.of("nodes").set(key, { ...node, CreateIndex: index, ModifyIndex: index });
     dropOrphans(rows, this.#losses);
     reportUnusable(rows, this.#losses);
-    return { index, rows, leftOut: this.#losses.list(), foreign: this.#foreign, tableIndexes: this.#tableIndexes };
+    return {
+      index,
+      rows,
+      leftOut: this.#losses.list(),
+      foreign: this.#foreign,
+      foreignWrites: this.#foreignWrites,
+      tableIndexes: this.#tableIndexes,
+    };
   }
 
   #saw({ CreateIndex = 0, ModifyIndex = 0 }: Partial<Indexed>): void {
@@ -150,6 +173,10 @@ class ConsulReader {
     if (what !== null) this.#losses.add(what, name);
   }
 
+  #noteWrite(what: string, index: unknown): void {
+    if (typeof index === "number") this.#foreignWrites.set(what, Math.max(index, this.#foreignWrites.get(what) ?? 0));
+  }
+
   #admits(record: ConsulRecord, fields: Fields): boolean {
     const why = whyForeign(fields);
     if (why !== null) this.#setAside(record, why, namesOf(fields)[0]);
@@ -161,8 +188,10 @@ class ConsulReader {
     const isDeleted = record.type === TYPE.Tombstone;
     if (entry.Key.includes("\ufffd")) {
       const { Key } = fieldsOf(new Unpacker(record.bytes.subarray(1)).value({ Key: {} }));
-      if (!isUtf8(Key as Uint8Array))
+      if (!isUtf8(Key as Uint8Array)) {
+        this.#noteWrite(`${isDeleted ? "deleted " : ""}key ${entry.Key}`, entry.ModifyIndex);
         return this.#setAside(record, isDeleted ? null : "keys whose names are not UTF-8", entry.Key);
+      }
     }
     if (!isDeleted) return this.#add("kv", entry);
     this.#rows.tombstones.set(entry.Key, entry.ModifyIndex);
@@ -198,6 +227,7 @@ class ConsulReader {
 
   #entry(record: ConsulRecord): void {
     const { kind, fields } = unpackEntry(record.value);
+    if (!isConfigEntryKind(kind)) this.#noteWrite(`config entry ${kind}/${namesOf(fields)[0]}`, fields["ModifyIndex"]);
     // Consul's gateway controller derives the bound gateways, and we have no such controller.
     if (!isConfigEntryKind(kind) || kind === "bound-api-gateway")
       this.#setAside(record, `${kind} entries`, namesOf(fields)[0]);
@@ -206,6 +236,8 @@ class ConsulReader {
 
   #tableIndex(fields: Fields): void {
     const { Key, Value } = decode(tableIndex, fields);
+    // Peerings are stored as protocol buffers, which we do not read. Their table's index also shows deletions.
+    if (Key === "peering") this.#noteWrite("peerings", Value);
     if (Key === BOOTSTRAP_INDEX) this.#add("aclBootstrap", { CreateIndex: Value, ModifyIndex: Value });
     else this.#tableIndexes.set(Key, Value);
   }

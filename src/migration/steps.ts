@@ -216,7 +216,11 @@ export class Step {
 
   async #back(base: Survey): Promise<void> {
     const { server, platform } = this.#task.agent;
-    const obstacles = [...strayObstacles(base), ...this.#nameClashes(base), ...(await this.#earlierRestore())];
+    const obstacles = [
+      ...strayObstacles(base.erasedByBack),
+      ...this.#nameClashes(base),
+      ...(await this.#earlierRestore()),
+    ];
     const prepare = async ({ pause }: Task): Promise<Return | null> => {
       this.#checkToken();
       const index = Math.max(server.state.lastIndex, base.index) + 1;
@@ -299,9 +303,10 @@ export class Step {
     const task = this.#task;
     const obstacles: Obstacle[] =
       task.record.Phase === "lead"
-        ? await this.#host
-            .survey(task)
-            .then(strayObstacles, (error: unknown): Obstacle[] => [["stray-writes", reasonOf(error)]])
+        ? await this.#host.survey(task).then(
+            ({ strayWrites }) => strayObstacles(strayWrites),
+            (error: unknown): Obstacle[] => [["stray-writes", reasonOf(error)]],
+          )
         : [["last-copy", "Consul is still the source of truth, so all writes since the last copy would be lost"]];
     if (this.#mayProceed(obstacles)) await task.set({ Phase: "done", Locks: [] });
   }
@@ -360,5 +365,5 @@ async function notRestored({ index, rows, isComplete }: Return, found: Rows, pau
 const listed = (check: MigrationCheck, what: string, names: readonly string[]): Obstacle[] =>
   names.length === 0 ? [] : [[check, `${what}: ${some(names)}`]];
 
-const strayObstacles = ({ strayWrites }: Survey): Obstacle[] =>
+const strayObstacles = (strayWrites: readonly string[]): Obstacle[] =>
   listed("stray-writes", "these writes went to Consul after the switch and would be lost", strayWrites);

@@ -19,6 +19,8 @@ export interface Survey {
   readonly leftOut: string[];
   /** Empty before the switch. */
   readonly strayWrites: string[];
+  /** The stray writes that `back` would erase. */
+  readonly erasedByBack: string[];
   /** The version of the copy's ACLs when the snapshot was requested. */
   readonly aclVersion: number;
 }
@@ -57,9 +59,21 @@ export async function takeSurvey(task: Task, aclVersion: number, mirrored: () =>
   const rows = rowsFrom(state.rows);
   const { index } = state;
   const { record } = task;
-  const strays = record.Phase === "lead" ? await strayWrites(task, rows, knownIndex(record, index), mirrored) : [];
+  const strays =
+    record.Phase === "lead"
+      ? await strayWrites(task, rows, state, knownIndex(record, index), mirrored)
+      : { all: [], erased: [] };
   const leftOut = leftOutLines(state.leftOut);
-  return { state, index, rows, unmoved: unmoved(rows), leftOut, strayWrites: strays, aclVersion };
+  return {
+    state,
+    index,
+    rows,
+    unmoved: unmoved(rows),
+    leftOut,
+    strayWrites: strays.all,
+    erasedByBack: strays.erased,
+    aclVersion,
+  };
 }
 
 /** The index up to which the store has Consul's writes. A failed `back` may or may not have restored its snapshot. */

@@ -78,6 +78,75 @@ test("stray writes of nodes and checks, and stray deletions, are found", async (
   await w.refused("back", /Use -ignore=stray-writes/);
 });
 
+test("stray changes to moved machines, locks, sessions and built-in policies are found, and expiry is not", async (t) => {
+  const w = await World.start(t, { acl: true });
+  const { client, consul, cluster } = w;
+  const put = async (path: string, body?: object | string) => (await w.ok(consul, "PUT", `/v1/${path}`, body)).json();
+  const strays = async () => (await w.step("finish?dry-run")).json().StrayWrites.sort();
+  await put("catalog/register", { Node: "db", Address: "10.9.0.2" });
+  const session = async (Name: string, more: object = {}): Promise<string> => {
+    const { ID } = await put("session/create", { Name, Node: "db", Checks: [], NodeChecks: [], ...more });
+    await put(`kv/${Name}?acquire=${ID}`, "held");
+    return ID;
+  };
+  const [ended, released] = [await session("ended"), await session("released")];
+  const expiring = [await session("freed", { TTL: "1h" }), await session("gone", { TTL: "1h", Behavior: "delete" })];
+  const query = { Name: "q", Session: released, Service: { Service: "db" } };
+  const { ID: queryId } = (await w.ok(consul, "POST", "/v1/query", query)).json();
+  const { AccessorID } = await put("acl/token", { ExpirationTTL: "10h" });
+  await w.step("switch");
+  for (const Name of ["web", "api"]) await w.ok(client, "PUT", "/v1/agent/service/register", { Name, Port: 1 });
+  await cluster.until(() => consul.server.state.services().value.has("api"), "api is in Consul");
+  await cluster.advance(500);
+  for (const id of expiring) await put(`session/destroy/${id}`);
+  assert.deepEqual(await strays(), []);
+
+  await put("catalog/register", { Node: consul.name, SkipNodeUpdate: true, Service: { Service: "late" } });
+  assert.deepEqual(await strays(), [`service late on ${consul.name}`]);
+  assert.deepEqual((await w.step("back?dry-run")).json().Checks, []);
+
+  await put("catalog/register", { Node: client.name, Address: "10.9.9.9", Service: { Service: "web", Port: 2 } });
+  await put("catalog/deregister", { Node: client.name, ServiceID: "api" });
+  await put(`session/destroy/${ended}`);
+  await put(`kv/released?release=${released}`, "held");
+  await put("kv/freed", "new");
+  await w.ok(consul, "DELETE", `/v1/query/${queryId}`);
+  await w.ok(consul, "DELETE", `/v1/acl/token/${AccessorID}`);
+  const builtin = "acl/policy/00000000-0000-0000-0000-000000000001";
+  await put(builtin, { Name: "root", Rules: (await w.ok(consul, "GET", `/v1/${builtin}`)).json().Rules });
+  assert.deepEqual(await strays(), [
+    'deleted query "q"',
+    `deleted service api on ${client.name}`,
+    'deleted session "ended" on db',
+    `deleted token ${AccessorID}`,
+    "key freed",
+    "key released",
+    `node ${client.name}`,
+    "policy root",
+    `service late on ${consul.name}`,
+    `service web on ${client.name}`,
+  ]);
+});
+
+test("a stray CA configuration, peering or restore is found", async (t) => {
+  const w = await World.start(t, { steps: ["copy", "front", "switch"] });
+  const newer = { CreateIndex: 900, ModifyIndex: 900 };
+  const state = stateOf([
+    [TYPE.KVS, { Key: "a", CreateIndex: 1, ModifyIndex: 1 }],
+    [TYPE.ConnectCAConfig, newer],
+    [TYPE.ConnectCA, newer],
+    [TYPE.Index, { Key: "peering", Value: 900 }],
+    [TYPE.ServiceVirtualIP, { ManualIPs: null, ...newer }],
+  ]);
+  const body = await packArchive(state, 900, 0);
+  w.override = (line) => (line === "GET /v1/snapshot" ? { status: 200, headers: {}, body } : null);
+  const { StrayWrites } = (await w.step("finish?dry-run")).json();
+  assert.deepEqual(
+    StrayWrites.filter((write: string) => !write.startsWith("deleted node ")),
+    ["key a", "CA configuration", "peerings"],
+  );
+});
+
 test("autopilot's settings move in both directions, but Consul's defaults replace nothing", async (t) => {
   const w = await World.start(t, { steps: [] });
   const logs = async (node = w.client) => (await w.ok(node, "GET", AUTOPILOT)).json().MaxTrailingLogs;
