@@ -20,6 +20,10 @@ export function consulVersion(): string | null {
   return /^Consul v(\S+)/.exec(spawnSync("consul", ["version"], { encoding: "utf8" }).stdout ?? "")?.[1] ?? null;
 }
 
+/** Since 1.14, every server of Consul opens the same port for gRPC with TLS. Older versions refuse the setting. */
+const grpcTlsOff = (program: Program): object =>
+  program === "consul" && Number(consulVersion()?.split(".")[1]) >= 14 ? { grpc_tls: -1 } : {};
+
 const commandOf = (program: Program) =>
   (program === "consul" ? ["consul"] : toolCommand("node")) as [string, ...string[]];
 
@@ -140,7 +144,7 @@ export class Lab {
       data_dir: dataDir,
       bind_addr: "127.0.0.1",
       client_addr: "127.0.0.1",
-      ports: { ...ports, dns: -1, serf_wan: -1, grpc: -1 },
+      ports: { ...ports, dns: -1, serf_wan: -1, grpc: -1, ...grpcTlsOff(program) },
       disable_update_check: true,
       primary_datacenter: "dc1",
       limits: { http_max_conns_per_client: 10_000 },
