@@ -20,8 +20,13 @@ const ADMIT_MS = 10_000;
 const PRUNE_MS = 5000;
 /** A new leader may not know all members yet. */
 const ABSENT_GRACE_MS = 60_000;
+/** Consul's leader compares its pool with the catalog once a minute, so a node that lasts this long is safe. */
+const REMOVED_SHOWN_MS = 180_000;
 const SERF_ALIVE = 1;
 const CHECKS = `/v1/health/state/any?filter=${encodeURIComponent(`CheckID == "${MOVED_CHECK}" or CheckID == "${SERF_HEALTH}"`)}`;
+
+const removedText = (node: string): string =>
+  `Consul removed the node of the moved machine ${node}: run "consul force-leave -prune ${node}" on each of Consul's servers`;
 
 /** What Consul knows of one node. */
 interface Known {
@@ -42,6 +47,8 @@ export class ConsulMembers {
   /** The index of each node's rows that were copied last. */
   readonly #copied = new Map<string, number>();
   readonly #absentSinceMs = new Map<string, number>();
+  /** When the node of a registered member was last found missing. */
+  readonly #removedAtMs = new Map<string, number>();
 
   constructor(task: Task) {
     this.#task = task;
@@ -63,6 +70,12 @@ export class ConsulMembers {
       await this.#changes.untilChange(untilMs - agent.timers.now);
     }
     return !signal.aborted;
+  }
+
+  /** Says which nodes Consul has removed lately. Its leader does that every minute if gossip has lost our prune. */
+  removals(): string[] {
+    const { now } = this.#task.agent.timers;
+    return [...this.#removedAtMs].flatMap(([node, atMs]) => (now - atMs < REMOVED_SHOWN_MS ? [removedText(node)] : []));
   }
 
   /** The result lists the folded names of the nodes that are fully copied now, and unchanged when it is called. */
@@ -125,8 +138,12 @@ export class ConsulMembers {
 
   async #reconcile(member: Member, known: Known): Promise<void> {
     const { name: Node, status } = member;
-    const { consul } = this.#task;
+    const { consul, agent } = this.#task;
     const { moved, serf } = known;
+    if (status === "alive" && this.#ready.has(Node) && (known.member ?? moved ?? serf) === undefined) {
+      this.#removedAtMs.set(Node, agent.timers.now);
+      agent.log.warn(removedText(Node));
+    }
     if (status !== "alive" || known.member !== undefined || serf !== undefined || moved?.Status !== "passing") {
       this.#ready.delete(Node);
       this.#copied.delete(Node);

@@ -161,7 +161,9 @@ export class ServerMigration implements MigrationServer, StepHost {
       Epoch,
       ConsulIndex,
       CopyAgeMs: CopiedAtMs === 0 ? null : Math.max(0, Math.round(platform.wall() - CopiedAtMs)),
-      Errors: [...new Set([error, members?.error ?? ""])].filter((reason) => reason !== ""),
+      Errors: [...new Set([error, members?.error ?? "", ...(members?.removals() ?? [])])].filter(
+        (reason) => reason !== "",
+      ),
       Moved: lan.pool.members.filter(({ status, tags }) => status === "alive" && !isServer(tags)).length,
       Unmoved: findings.unmoved,
       StrayWrites: findings.strayWrites.slice(0, STRAYS_SHOWN),

@@ -165,6 +165,11 @@ export class Rehearsal {
     const leavingMs = performance.now();
     await old.run("consul", "leave");
     await eventually("the Consul agent has ended", () => !old.isRunning, PATIENCE_MS);
+    // As in the manual. A server refuses the name if gossip has told it to forget that already.
+    for (const server of this.#old.filter(({ isRunning }) => isRunning))
+      await server.ask("PUT", `/v1/agent/force-leave/${name}?prune`).catch((error: Error) => {
+        if (!error.message.includes("No node found")) throw error;
+      });
     const files = filesOf(dataDir);
     const startMs = performance.now();
     const agent = await this.#lab.start("proconsul", name, joining(this.#new), {

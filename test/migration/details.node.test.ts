@@ -147,6 +147,19 @@ test("a stray CA configuration, peering or restore is found", async (t) => {
   );
 });
 
+test("the status says what to do if Consul removes the node of a moved machine", async (t) => {
+  const w = await World.start(t);
+  const { client, consul, cluster } = w;
+  const errors = async () => (await w.ok(w.leader, "GET", "/v1/operator/migration")).json().Errors;
+  const isListed = () => consul.server.state.nodeChecks(client.name).value.length > 0;
+  await cluster.until(isListed, "the machine is in Consul");
+  await cluster.advance(500);
+  assert.deepEqual(await errors(), []);
+  await w.ok(consul, "PUT", "/v1/catalog/deregister", { Node: client.name });
+  await cluster.until(isListed, "the machine is in Consul again");
+  assert.match((await errors()).join(), new RegExp(`consul force-leave -prune ${client.name}"`));
+});
+
 test("autopilot's settings move in both directions, but Consul's defaults replace nothing", async (t) => {
   const w = await World.start(t, { steps: [] });
   const logs = async (node = w.client) => (await w.ok(node, "GET", AUTOPILOT)).json().MaxTrailingLogs;
