@@ -2,7 +2,7 @@
 import { concat } from "../../src/util/bytes.ts";
 
 /** Returns null as soon as the body is known to exceed `bytesMax`. */
-export async function limitedBody(request: Request, bytesMax: number): Promise<Uint8Array | null> {
+export async function limitedBody(request: Request | Response, bytesMax: number): Promise<Uint8Array | null> {
   if (Number(request.headers.get("content-length") ?? 0) > bytesMax) return null;
   const chunks: Uint8Array[] = [];
   let bytes = 0;

@@ -140,6 +140,11 @@ export class ObjectPlatform implements Platform {
     }
   }
 
+  /** Whether work is waiting for its next turn. */
+  get isDue(): boolean {
+    return this.#at !== null && this.#at <= performance.now();
+  }
+
   /** Drops the timer, so that the object may be put to sleep. */
   pause(): void {
     this.#isAwake = false;

@@ -9,6 +9,7 @@ import type { Session } from "../types/records.ts";
 import type { Work } from "../util/work.ts";
 import type { AclPlacement, AclView } from "./acl/view.ts";
 import type { FederationView } from "./federation.ts";
+import type { LazyList } from "./lazy-list.ts";
 import type { ServerGroup } from "./server-group.ts";
 import type { WideRead } from "./wide.ts";
 
@@ -56,6 +57,8 @@ export interface QueryEndpoint<A, R> extends Guarded<A, R, StateStore> {
   run(state: StateStore, args: A): Read<R>;
   /** Takes the place of `run` and `visible` if there are many rows. A query that grows with the store needs it. */
   readonly wide?: WideRead<A, R>;
+  /** Takes the place of `wide` if its rows could not be shared, and the caller takes them in pages. Null declines. */
+  lazy?(state: StateStore, args: A, rights: Rights): Read<LazyList<R>> | null;
   /** The cache key: requests with equal keys share one answer. Null if the answer should not be cached. */
   key(args: A): string | null;
   /** Reads the journal, in place of `run`. See `onlySearches`. */

@@ -1,12 +1,18 @@
 // The journal as the source of a stream, and how long checks have been failing.
+import type { Rights } from "../acl/rights.ts";
 import type { JournalPoint, JournalView } from "../state/journal.ts";
 import { identityOf } from "../state/kv-since.ts";
+import type { StatusTimes } from "../state/status-times.ts";
 import type { StateStore } from "../state/store.ts";
+import { checkStateTopic } from "../state/tables/checks.ts";
 import { OperationalError } from "../types/error.ts";
 import type { FailingCheck, JournalRow } from "../types/journal.ts";
+import type { HealthCheck } from "../types/records.ts";
+import type { Work } from "../util/work.ts";
 import { anyToken, keyOf, onlySearches, type QueryEndpoint } from "./endpoint.ts";
 import { kindOf, RowCollector, rowOf, timeOf, visibleRow, withoutOldValues } from "./journal-rows.ts";
-import { keep, redactEach, seesCheck, withFields } from "./visible.ts";
+import { redactEach, seesCheck, withFields } from "./visible.ts";
+import { type Shown, wideQuery } from "./wide.ts";
 
 const VALUE_BYTES_MAX = 4096;
 /** A page ends with the write that reaches this size. */
@@ -95,21 +101,49 @@ async function readPage(
   };
 }
 
+const FAILING = ["critical", "warning"];
+
 /** The checks that do not pass, and since when. */
 export const journalSince: QueryEndpoint<null, readonly FailingCheck[]> = {
   kind: "query",
   name: "journal.since",
   needs: anyToken,
-  visible: (checks, rights) => keep(checks, (check) => seesCheck(rights, check)),
-  run(state) {
-    const critical = state.checksInState("critical");
-    const warning = state.checksInState("warning");
-    const value = [...critical.value, ...warning.value].map((check): FailingCheck => {
-      const { Node, CheckID, ServiceID, ServiceName, Status } = check;
-      const sinceMs = state.statusTimes.get(check);
-      return { Node, CheckID, ServiceID, ServiceName, Status, Since: sinceMs === undefined ? null : timeOf(sinceMs) };
-    });
-    return { value, index: Math.max(critical.index, warning.index), topics: [...critical.topics, ...warning.topics] };
-  },
+  ...wideQuery({
+    rows: (state, _args, max) => FAILING.reduce((sum, status) => sum + state.countChecksInState(status, max), 0),
+    read: (state, _args, rights) => ({
+      ...state.catalogSnapshot(...FAILING.map(checkStateTopic)),
+      value: failing(
+        FAILING.map((status) => state.checksSnapshot(status)),
+        state.statusTimes,
+        rights,
+      ),
+    }),
+  }),
   key: () => keyOf("journal.since"),
 };
+
+function* failing(
+  lists: readonly Iterable<HealthCheck>[],
+  times: StatusTimes,
+  rights: Rights,
+): Work<Shown<FailingCheck[]>> {
+  const value: FailingCheck[] = [];
+  let isFiltered = false;
+  for (const checks of lists)
+    for (const check of checks) {
+      const { Node, CheckID, ServiceID, ServiceName, Status } = check;
+      const sinceMs = times.get(check);
+      if (seesCheck(rights, check))
+        value.push({
+          Node,
+          CheckID,
+          ServiceID,
+          ServiceName,
+          Status,
+          Since: sinceMs === undefined ? null : timeOf(sinceMs),
+        });
+      else isFiltered = true;
+      yield 1;
+    }
+  return { value, isFiltered };
+}

@@ -3,11 +3,13 @@
 import { type Rights, toWrite } from "../acl/rights.ts";
 import type { KeyRange } from "../state/command.ts";
 import { inRange } from "../state/journal.ts";
+import { valuesOf } from "../state/ordered-map.ts";
 import { PastStore } from "../state/past-store.ts";
 import { OperationalError } from "../types/error.ts";
 import type { KVEntry } from "../types/records.ts";
+import { filtered, type Work } from "../util/work.ts";
 import type { QueryEndpoint } from "./endpoint.ts";
-import { keep, withFields } from "./visible.ts";
+import { type Shown, shownRows, wideQuery } from "./wide.ts";
 
 /** What the journal has of a folder. */
 export interface KeptKeys {
@@ -22,28 +24,37 @@ const writes = (rights: Rights, key: string): boolean => rights.allows("key", ke
 export const keptKeys: QueryEndpoint<string, KeptKeys> = {
   kind: "query",
   name: "history.kept-keys",
+  list: "entries",
   needs: (prefix) => [{ ...toWrite("key", prefix), scope: "prefix" }],
-  visible: (kept, rights) =>
-    withFields(kept, {
-      entries: keep(kept.entries, ({ Key }) => writes(rights, Key)),
-      skipped: keep(kept.skipped, ({ key }) => writes(rights, key)),
-    }),
-  run(state, prefix) {
-    if (!(state instanceof PastStore)) throw new OperationalError("invalid-request", "this query needs a moment");
-    const prefixes = [...new Set(state.unknown.filter(({ recurse }) => recurse).map(({ key }) => key))];
-    const isInPrefix = (key: string): boolean => prefixes.some((each) => key.startsWith(each));
-    const single = state.unknown.filter(({ recurse }) => !recurse).map(({ key }) => key);
-    const keys = [...new Set([...state.forgotten, ...single])].filter((key) => !isInPrefix(key));
-    const skipped = [
-      ...prefixes.map((key) => ({ key, recurse: true })),
-      ...keys.map((key) => ({ key, recurse: false })),
-    ];
-    const isSkipped = skipTest(skipped);
-    const read = state.kvList(prefix);
-    return { ...read, value: { entries: [...read.value].filter(({ Key }) => !isSkipped(Key)), skipped } };
-  },
+  ...wideQuery({
+    rows: (state, prefix, max) => state.kvCountInMemory(prefix, max),
+    read(state, prefix, rights) {
+      if (!(state instanceof PastStore)) throw new OperationalError("invalid-request", "this query needs a moment");
+      const read = state.kvPrefixSnapshot(prefix);
+      return { ...read, value: kept(valuesOf(read.value, prefix), state, rights) };
+    },
+  }),
   key: () => null,
 };
+
+function* kept(all: Iterable<KVEntry>, { unknown, forgotten }: PastStore, rights: Rights): Work<Shown<KeptKeys>> {
+  const prefixes = [...new Set(unknown.filter(({ recurse }) => recurse).map(({ key }) => key))];
+  const isInPrefix = (key: string): boolean => prefixes.some((each) => key.startsWith(each));
+  const single = unknown.filter(({ recurse }) => !recurse).map(({ key }) => key);
+  const keys = yield* filtered(new Set([...forgotten, ...single]), (key) => !isInPrefix(key));
+  const ranges = [...prefixes.map((key) => ({ key, recurse: true })), ...keys.map((key) => ({ key, recurse: false }))];
+  const isSkipped = skipTest(ranges);
+  const entries = yield* shownRows(
+    all,
+    ({ Key }) => writes(rights, Key),
+    ({ Key }) => !isSkipped(Key),
+  );
+  const skipped = yield* shownRows(ranges, ({ key }) => writes(rights, key));
+  return {
+    value: { entries: entries.value, skipped: skipped.value },
+    isFiltered: entries.isFiltered || skipped.isFiltered,
+  };
+}
 
 /** Builds a test for the keys in any of the ranges, of which there can be many. */
 export function skipTest(skipped: readonly KeyRange[]): (key: string) => boolean {

@@ -1,6 +1,6 @@
 // What the web page needs to know about all keys, without downloading them.
 import { type Rights, toList } from "../acl/rights.ts";
-import type { OrderedMapView } from "../state/ordered-map.ts";
+import { keysOf, type OrderedMapView } from "../state/ordered-map.ts";
 import type { Lock } from "../state/reads/kv.ts";
 import type { Work } from "../util/work.ts";
 import { anyToken, type QueryEndpoint } from "./endpoint.ts";
@@ -53,7 +53,7 @@ function* counted(
   rights: Rights,
 ): Work<Shown<{ Keys: number; Locks: number }>> {
   const value = { Keys: keys.size, Locks: visibleLocks(locks, rights).length };
-  for (const [key] of seesTree(rights, "") ? [] : keys.scan()) {
+  for (const key of seesTree(rights, "") ? [] : keysOf(keys, "", null)) {
     if (!seesKey(rights, key)) value.Keys -= 1;
     yield 1;
   }

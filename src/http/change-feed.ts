@@ -34,7 +34,13 @@ export interface Place {
 export interface FeedStep {
   readonly place: Place;
   readonly rows: readonly string[] | null;
-  /** More fields for the messages of a state, as JSON with a leading comma. */
+}
+
+/** The full state. Its rows are made as they are sent. */
+export interface FeedState {
+  readonly place: Place;
+  readonly batches: AsyncIterable<readonly string[]>;
+  /** More fields for its messages, as JSON with a leading comma. */
   readonly fields?: string;
 }
 
@@ -43,7 +49,7 @@ export interface Followed {
   /** Time since the answering server last heard from the leader, or 0 if it is the leader. */
   readonly lastContactMs: number;
   /** Reads the full state. */
-  state(signal: AbortSignal): Promise<FeedStep>;
+  state(signal: AbortSignal): Promise<FeedState>;
   /** Returns the changes since `place`, without waiting for new ones. */
   resume(place: Place, signal: AbortSignal): Promise<FeedStep>;
   /** Waits until something changes after `place`, or until a progress message is due. */
@@ -59,7 +65,7 @@ export const deleteRow = (key: string, index: number): string =>
   `{"Op":"delete","Key":${stringifyJson(key, false)},"Index":${index}}`;
 
 /** A state is sent in parts of about this many characters. */
-const PART_CHARS = 256 * 1024;
+export const PART_CHARS: number = 256 * 1024;
 
 /**
  * Yields the messages of a watch.
@@ -70,46 +76,51 @@ export async function* changeFeed(followed: Followed, since: Place | null, signa
   let isFirst = true;
   const asked = <T>(promise: Promise<T>): Promise<T> => unlessAborted(promise, signal);
   while (!signal.aborted) {
-    let step: FeedStep;
-    let isState = place === null;
     try {
-      if (place === null) step = await asked(followed.state(signal));
-      else step = await asked(isFirst ? followed.resume(place, signal) : followed.next(place, signal));
-      if (step.rows === null && place !== null) {
-        yield message("compacted", "", `"Reason":"the changes since ${place.index} are no longer available"`);
-        isState = true;
-        step = await asked(followed.state(signal));
+      const step: FeedStep | null =
+        place && (await asked(isFirst ? followed.resume(place, signal) : followed.next(place, signal)));
+      if (step?.rows === null)
+        yield message("compacted", "", `"Reason":"the changes since ${place!.index} are no longer available"`);
+      if (step === null || step.rows === null) {
+        const state: FeedState = await asked(followed.state(signal));
+        ({ place } = state);
+        for await (const part of stateParts(state, contactOf(followed))) {
+          isFirst = false;
+          yield part;
+        }
+        continue;
       }
+      isFirst = false;
+      ({ place } = step);
+      const changes = step.rows.length === 0 ? "" : `,"Changes":[${step.rows.join(",")}]`;
+      yield at(changes === "" ? "progress" : "change", place, contactOf(followed) + changes);
     } catch (error) {
       if (signal.aborted) return;
       if (isFirst || !(error instanceof OperationalError)) throw error;
       yield message("end", "", `"Reason":${stringifyJson(error.message, false)}`);
       return;
     }
-    isFirst = false;
-    ({ place } = step);
-    const rows = step.rows ?? [];
-    const lastContactMs = Math.round(followed.lastContactMs);
-    const contact = lastContactMs === 0 ? "" : `,"LastContact":${lastContactMs}`;
-    if (isState) yield* stateParts(place, rows, contact + (step.fields ?? ""));
-    else
-      yield at(
-        rows.length === 0 ? "progress" : "change",
-        place,
-        contact + (rows.length === 0 ? "" : `,"Changes":[${rows.join(",")}]`),
-      );
   }
 }
 
-function* stateParts(place: Place, rows: readonly string[], contact: string): Generator<FeedMessage> {
-  for (let from = 0, part = 0; from < rows.length || part === 0; part++) {
-    let to = from;
-    for (let chars = 0; to < rows.length && chars < PART_CHARS; to++) chars += (rows[to] as string).length;
-    const isMore = to < rows.length;
-    const body = `"Index":${place.index}${contact},"Part":${part},"More":${isMore},"Changes":[${rows.slice(from, to).join(",")}]`;
-    yield message("state", isMore ? "" : placeText(place), body);
-    from = to;
-  }
+function contactOf({ lastContactMs }: Followed): string {
+  return Math.round(lastContactMs) === 0 ? "" : `,"LastContact":${Math.round(lastContactMs)}`;
+}
+
+async function* stateParts({ place, batches, fields = "" }: FeedState, contact: string): Feed {
+  let [rows, chars, count] = [[] as string[], 0, 0];
+  const part = (isMore: boolean): FeedMessage => {
+    const body = `"Index":${place.index}${contact}${fields},"Part":${count++},"More":${isMore},"Changes":[${rows.join(",")}]`;
+    [rows, chars] = [[], 0];
+    return message("state", isMore ? "" : placeText(place), body);
+  };
+  for await (const batch of batches)
+    for (const row of batch) {
+      if (chars >= PART_CHARS) yield part(true);
+      rows.push(row);
+      chars += row.length;
+    }
+  yield part(false);
 }
 
 const at = (event: FeedEvent, place: Place, rest: string): FeedMessage =>

@@ -268,8 +268,7 @@ export class Context implements Origin {
     const wasAsked = encodings.size > 0;
     const list = LongList.of(read.value, encoding, this, read.rest);
     if (list === null) return this.#withAge(answer, encoding, asked, options, wasAsked);
-    // A Durable Object passes its replies on as whole messages.
-    if (list.isHuge && this.agent.platform.tables === undefined) {
+    if (list.isHuge) {
       // No text is kept, but `X-Cache` must still know that the answer was asked for.
       encodings.set("streamed", null);
       // An answer from another agent has no topics. Each reader has its own copy of it, but they count as one.

@@ -4,6 +4,9 @@ import { hasNewHolder, historyForget, historyRead, historyUndo, type KeyWrite } 
 import { timeOf } from "../endpoint/journal-rows.ts";
 import { type KeptKeys, keptKeys, skipTest } from "../endpoint/kept-keys.ts";
 import { kvGet, kvList } from "../endpoint/kv.ts";
+import { soon } from "../host/soon.ts";
+import { turnsOf } from "../host/turns.ts";
+import { rowWorth } from "../rpc/answer-weight.ts";
 import type { QueryOptions } from "../rpc/answer.ts";
 import { READ_NOW } from "../rpc/request.ts";
 import type { KeyRange } from "../state/command.ts";
@@ -12,9 +15,11 @@ import type { History, HistorySubject, UndoPreview } from "../types/journal.ts";
 import type { KVEntry } from "../types/records.ts";
 import { encodeBase64 } from "../util/base64.ts";
 import { equal } from "../util/bytes.ts";
+import type { Work } from "../util/work.ts";
 import type { Context } from "./context.ts";
 import { explainOldServer } from "./errors.ts";
 import { blockedPaths, isUnblocked, kindsOf, limitOf, refuseBlocked } from "./journal-selection.ts";
+import { listReply } from "./long-list.ts";
 import { type Reply, TRUE } from "./reply.ts";
 import type { RouteRow } from "./route-table.ts";
 
@@ -89,6 +94,7 @@ async function read(c: Context, of: HistorySubject): Promise<Reply> {
     { of, name, recurse, kinds: kindsOf(c), ...bounds },
     {
       form: "",
+      list: "rows",
       encode({ rows, start, next }, headers) {
         const Begins = { Index: start.index, Time: timeOf(start.atMs) };
         return c.reply({ Rows: rows.filter(isUnblocked(c)), Begins, Next: next } satisfies History, 200, headers);
@@ -126,20 +132,21 @@ function undoRead(c: Context, range: KeyRange): QueryOptions {
 
 async function previewUndo(c: Context): Promise<Reply> {
   const { index, shared } = await c.ask(keptKeys, c.tail, undoRead(c, { key: c.tail, recurse: true }));
-  const { entries, skipped } = shared.read.value;
-  return c.reply({
-    Index: index,
-    Entries: entries.map((entry) => ({ ...entry, Value: entry.Value.length === 0 ? null : encodeBase64(entry.Value) })),
-    Skipped: skipped.map(({ key, recurse }) => ({ Key: key, Recurse: recurse })),
-  } satisfies UndoPreview);
+  const Skipped = shared.read.value.skipped.map(({ key, recurse }) => ({ Key: key, Recurse: recurse }));
+  const encode = ({ entries }: KeptKeys): Reply =>
+    c.reply({
+      Index: index,
+      Entries: entries.map((entry) => ({
+        ...entry,
+        Value: entry.Value.length === 0 ? null : encodeBase64(entry.Value),
+      })),
+      Skipped,
+    } satisfies UndoPreview);
+  return await listReply(c, shared.read.value, { form: "", list: "entries", encode });
 }
 
 /** The range as it was. A folder may lack the keys in `skipped`. */
-async function pastEntries(
-  c: Context,
-  range: KeyRange,
-  options: QueryOptions,
-): Promise<{ entries: Map<string, KVEntry>; skipped: KeptKeys["skipped"] }> {
+async function pastEntries(c: Context, range: KeyRange, options: QueryOptions): Promise<KeptKeys> {
   try {
     return { entries: (await entriesOf(c, range, options)).entries, skipped: [] };
   } catch (error) {
@@ -148,8 +155,7 @@ async function pastEntries(
     const { shared } = await Promise.resolve(c.ask(keptKeys, range.key, options)).catch((other: unknown) => {
       throw (other as OperationalError).code === "unsupported" ? error : other;
     });
-    const { entries, skipped } = shared.read.value;
-    return { entries: new Map(entries.map((entry) => [entry.Key, entry])), skipped };
+    return shared.read.value;
   }
 }
 
@@ -160,38 +166,50 @@ async function undoKeys(c: Context): Promise<Reply> {
   const then = await pastEntries(c, range, past);
   const now = await entriesOf(c, range, READ_NOW);
   if (now.index !== cas) return c.reply(false);
-  const isSkipped = skipTest(then.skipped);
-  for (const [key, { Session }] of now.entries)
-    if (isSkipped(key) || hasNewHolder(Session, then.entries.get(key)?.Session))
-      for (const { entries } of [now, then]) entries.delete(key);
-  const writes: KeyWrite[] = [];
-  for (const key of now.entries.keys()) if (!then.entries.has(key)) writes.push({ key, value: null, flags: 0 });
-  for (const [key, { Value, Flags }] of then.entries) {
-    const present = now.entries.get(key);
-    if (present?.Flags !== Flags || !equal(present.Value, Value)) writes.push({ key, value: Value, flags: Flags });
-  }
-  const bytes = writes.reduce((sum, { key, value }) => sum + key.length + (value?.length ?? 0), 0);
-  if (writes.length > UNDO_KEYS_MAX || bytes > UNDO_BYTES_MAX)
-    throw new OperationalError(
-      "payload-too-large",
-      `This undo would write ${writes.length} keys and ${bytes} bytes, but the limits are ${UNDO_KEYS_MAX} and ${UNDO_BYTES_MAX}: undo one subfolder at a time`,
-    );
+  const writes = await soon(turnsOf(c.agent.timers), undoWrites(now.entries, then), {
+    asker: c.asker,
+    name: historyUndo.name,
+  });
   const headers = then.skipped.length === 0 ? [] : ["X-Proconsul-Skipped", String(then.skipped.length)];
   return c.reply(await c.command(historyUndo, { ...range, cas, writes }), 200, headers);
+}
+
+/** The writes that lead back. Both lists are sorted by key. @throws OperationalError `payload-too-large` */
+function* undoWrites(now: readonly KVEntry[], { entries: then, skipped }: KeptKeys): Work<KeyWrite[]> {
+  const isSkipped = skipTest(skipped);
+  const [deletions, sets] = [[] as KeyWrite[], [] as KeyWrite[]];
+  let bytes = 0;
+  for (let [n, t] = [0, 0]; n < now.length || t < then.length;) {
+    const key = t === then.length || (n < now.length && now[n]!.Key < then[t]!.Key) ? now[n]!.Key : then[t]!.Key;
+    const present = now[n]?.Key === key ? now[n++] : undefined;
+    const old = then[t]?.Key === key ? then[t++] : undefined;
+    yield rowWorth(old);
+    if (present !== undefined && (isSkipped(key) || hasNewHolder(present.Session, old?.Session))) continue;
+    if (old === undefined) deletions.push({ key, value: null, flags: 0 });
+    else if (present?.Flags === old.Flags && equal(present.Value, old.Value)) continue;
+    else sets.push({ key, value: old.Value, flags: old.Flags });
+    bytes += key.length + (old?.Value.length ?? 0);
+  }
+  const count = deletions.length + sets.length;
+  if (count <= UNDO_KEYS_MAX && bytes <= UNDO_BYTES_MAX) return deletions.concat(sets);
+  throw new OperationalError(
+    "payload-too-large",
+    `This undo would write ${count} keys and ${bytes} bytes, but the limits are ${UNDO_KEYS_MAX} and ${UNDO_BYTES_MAX}: undo one subfolder at a time`,
+  );
 }
 
 async function entriesOf(
   c: Context,
   { key, recurse }: KeyRange,
   options: QueryOptions,
-): Promise<{ index: number; entries: Map<string, KVEntry> }> {
+): Promise<{ index: number; entries: readonly KVEntry[] }> {
   const { index, shared } = await (recurse ? c.ask(kvList, key, options) : c.ask(kvGet, key, options));
   if (shared.isFiltered === true)
     throw new OperationalError(
       "permission-denied",
       "Permission denied: an undo needs write access to the whole folder",
     );
-  return { index, entries: new Map([shared.read.value ?? []].flat().map((entry) => [entry.Key, entry])) };
+  return { index, entries: ([] as KVEntry[]).concat(shared.read.value ?? []) };
 }
 
 async function undoRestore(c: Context): Promise<Reply> {

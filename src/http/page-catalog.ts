@@ -17,13 +17,12 @@ function rowOf<R extends { Node: string }>(kind: string, id: string, record: R, 
 }
 
 /** The rows of /v1/watch/internal/ui/nodes?flat. */
-export const flatCatalog = (nodes: readonly NodeInfo[]): Row[] =>
-  nodes.flatMap(({ Node, Services, Checks }) => [
-    rowOf("node", "", Node, ["Node", "Address", "Meta"]),
-    ...Services.map((each) =>
-      rowOf("service", each.ID, each, ["Node", "ID", "Service", "Address", "Port", "Tags", "Meta"]),
-    ),
-    ...Checks.map((each) =>
-      rowOf("check", each.CheckID, each, ["Node", "CheckID", "Name", "Status", "ServiceID", "Output", "Notes"]),
-    ),
-  ]);
+export function* flatCatalog(nodes: readonly NodeInfo[]): Generator<Row> {
+  for (const { Node, Services, Checks } of nodes) {
+    yield rowOf("node", "", Node, ["Node", "Address", "Meta"]);
+    for (const each of Services)
+      yield rowOf("service", each.ID, each, ["Node", "ID", "Service", "Address", "Port", "Tags", "Meta"]);
+    for (const each of Checks)
+      yield rowOf("check", each.CheckID, each, ["Node", "CheckID", "Name", "Status", "ServiceID", "Output", "Notes"]);
+  }
+}

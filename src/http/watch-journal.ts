@@ -5,10 +5,11 @@ import type { Answer } from "../rpc/answer.ts";
 import { OperationalError } from "../types/error.ts";
 import type { JournalRow } from "../types/journal.ts";
 import { stringifyJson } from "../util/json.ts";
-import { type FeedStep, type Followed, type Place, putRow } from "./change-feed.ts";
+import { type FeedState, type FeedStep, type Followed, type Place, putRow } from "./change-feed.ts";
 import type { Context } from "./context.ts";
 import { isUnblocked, kindsOf, limitOf } from "./journal-selection.ts";
 import { continues, ensureHistoryId, Querier } from "./watch-querier.ts";
+import { batches, textsOf, worked } from "./watch-rows.ts";
 
 const LIMIT_DEFAULT = 1000;
 /** A stream reads back at most this many pages: about 10,000 small rows. */
@@ -34,7 +35,7 @@ export class FollowedJournal implements Followed {
     return this.#querier.lastContactMs;
   }
 
-  async state(signal: AbortSignal): Promise<FeedStep> {
+  async state(signal: AbortSignal): Promise<FeedState> {
     let answer = await this.#page(0, NEWEST, 0, signal);
     if (answer.shared.read.value.identity === "" && (await ensureHistoryId(this.#context)))
       answer = await this.#page(0, NEWEST, 0, signal);
@@ -42,7 +43,11 @@ export class FollowedJournal implements Followed {
     const cut = rows.splice(0, Math.max(0, rows.length - this.#limit)).at(-1);
     const begins = { Index: cut?.Index ?? from, Time: cut?.Time ?? timeOf(fromMs) };
     const filtered = this.#context.filterHeaders({ isFiltered }).length > 0 ? `,"Filtered":true` : "";
-    return { place, rows: rows.map(rowText), fields: `,"Begins":${stringifyJson(begins, false)}${filtered}` };
+    return {
+      place,
+      batches: batches(this.#context, rows, rowText),
+      fields: `,"Begins":${stringifyJson(begins, false)}${filtered}`,
+    };
   }
 
   resume(place: Place, signal: AbortSignal): Promise<FeedStep> {
@@ -59,7 +64,8 @@ export class FollowedJournal implements Followed {
     if (!isSameHistory(answer, place) || start.index > place.index) return { place, rows: null };
     const { rows, from } = await this.#readBack(answer, place.index, Infinity, signal);
     if (from > place.index) return { place, rows: null };
-    return { place: { ...place, index: Math.max(until, place.index) }, rows: rows.map(rowText) };
+    const texts = await worked(this.#context, textsOf(rows.values(), rowText), signal);
+    return { place: { ...place, index: Math.max(until, place.index) }, rows: texts };
   }
 
   /** Reads earlier pages until it reaches `after` or the journal's start, or has more than `limit` rows. */

@@ -26,13 +26,21 @@ export class Querier {
     this.#options = maxStaleMs === undefined ? { consistency } : { consistency, maxStaleMs };
   }
 
-  async ask<A, R>(endpoint: QueryEndpoint<A, R>, args: A, index: number, signal: AbortSignal): Promise<Answer<R>> {
+  /** @param takesRest see `QueryOptions`. */
+  async ask<A, R>(
+    endpoint: QueryEndpoint<A, R>,
+    args: A,
+    index: number,
+    signal: AbortSignal,
+    takesRest = false,
+  ): Promise<Answer<R>> {
     const read = {
       ...this.#options,
       index,
       waitMs: PROGRESS_MS,
       fingerprint: this.#fingerprint,
       onGone: onAbort(signal),
+      takesRest,
     };
     let answer: Answer<R>;
     try {

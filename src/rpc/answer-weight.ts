@@ -6,14 +6,20 @@ const BYTES_AN_ANSWER = 16 * 1024;
 const RECORD_BYTES = 1024;
 
 /** The parts that make a record larger: a key's value, or a node's instances, each of which usually has a check. */
-type Sized =
-  | { readonly Value?: ArrayLike<unknown>; readonly Services?: ArrayLike<unknown>; readonly KV?: Sized }
-  | null
-  | undefined;
+interface Sized {
+  readonly Value?: ArrayLike<unknown>;
+  readonly Services?: ArrayLike<unknown>;
+  /** The key in a transaction's result, and in a watch's change. */
+  readonly KV?: Sized;
+  readonly Entry?: Sized;
+}
 
-const bytesOf = (record: unknown): number =>
-  RECORD_BYTES * (1 + ((record as Sized)?.Services?.length ?? 0)) +
-  (((record as Sized)?.KV ?? (record as Sized))?.Value?.length ?? 0);
+function bytesOf(record: unknown): number {
+  const sized = record as Sized | null | undefined;
+  return (
+    RECORD_BYTES * (1 + (sized?.Services?.length ?? 0)) + ((sized?.KV ?? sized?.Entry ?? sized)?.Value?.length ?? 0)
+  );
+}
 
 /** How many ordinary rows a record is worth. */
 export const rowWorth = (record: unknown): number => bytesOf(record) / RECORD_BYTES;

@@ -171,7 +171,12 @@ class View<V> implements OrderedMapView<V> {
     visitNode(this.root, from, to, (_, key) => visit(key));
   }
 
-  visitAbove(from: string | null, to: string | null, weight: number, visit: (value: V, key: string) => void): void {
+  visitAbove(
+    from: string | null,
+    to: string | null,
+    weight: number,
+    visit: (value: V, key: string) => boolean | void,
+  ): void {
     if (this.weigh !== undefined) visitHeavy(this.root, from, to, weight, this.weigh, visit);
   }
 
@@ -210,20 +215,22 @@ function visitHeavy<V>(
   to: string | null,
   above: number,
   weigh: (value: V) => number,
-  visit: (value: V, key: string) => void,
-): void {
-  if (node.weight <= above) return;
+  visit: (value: V, key: string) => boolean | void,
+): boolean {
+  if (node.weight <= above) return true;
   const { keys, children } = node;
   const isLeaf = children === null;
   const start = from === null ? 0 : isLeaf ? lowerBound(keys, from) : upperBound(keys, from);
   const last = to === null ? keys.length : lowerBound(keys, to);
   if (isLeaf) {
     const values = node.values!;
-    for (let i = start; i < last; i++) if (weigh(values[i]!) > above) visit(values[i]!, keys[i]!);
-    return;
+    for (let i = start; i < last; i++)
+      if (weigh(values[i]!) > above && visit(values[i]!, keys[i]!) === false) return false;
+    return true;
   }
   for (let i = start; i <= last; i++)
-    visitHeavy(children[i]!, i === start ? from : null, i === last ? to : null, above, weigh, visit);
+    if (!visitHeavy(children[i]!, i === start ? from : null, i === last ? to : null, above, weigh, visit)) return false;
+  return true;
 }
 
 function rangeWeight<V>(

@@ -35,17 +35,37 @@ export interface KVSince {
 
 /** A watch whose backlog exceeds this many changes must read all keys again. */
 const FAR = 32_768;
+/** The same holds for this many bytes, because changes are sent as one message and a state is sent in parts. */
+const FAR_BYTES = 8 * 1024 * 1024;
 
 /** Identifies a store's history. It differs between stores and changes on a restore. */
 export function identityOf({ StoreID, RestoredIndex }: { StoreID: string; RestoredIndex: number }): string {
   return StoreID === "" ? "" : `${StoreID}.${RestoredIndex}`;
 }
 
-/** The changes to a key or prefix after an index. */
-export function kvSince(tables: Tables, { key, recurse, index }: SinceArgs, lastIndex: number): KVSince {
-  const { record } = tables.federation;
+/** The order of the changes after an index. */
+export const byIndex = (a: KVChange, b: KVChange): number => a.Index - b.Index || (a.Key < b.Key ? -1 : 1);
+
+/** An answer with these changes. It is not `Known` if they are null. */
+export function sinceWith({ federation: { record } }: Tables, changes: KVChange[] | null, lastIndex: number): KVSince {
+  return {
+    Identity: record === null || record === undefined ? "" : identityOf(record),
+    Index: Math.max(1, lastIndex),
+    Known: changes !== null,
+    Changes: changes ?? [],
+  };
+}
+
+/** The changes to a key or prefix after an index, not yet sorted. Null if they are not known, or more than `far`. */
+export function changesAfter(tables: Tables, { key, recurse, index }: SinceArgs, far: number = FAR): KVChange[] | null {
+  if (index !== 0 && !(index >= tables.floor.index)) return null;
   const changes: KVChange[] = [];
-  const note = (Key: string, Index: number, Entry: KVEntry | null): void => void changes.push({ Key, Index, Entry });
+  let [bytes, isNear] = [0, true];
+  const note = (Key: string, Index: number, Entry: KVEntry | null): boolean => {
+    bytes += Key.length + (Entry?.Value.length ?? 0);
+    changes.push({ Key, Index, Entry });
+    return (isNear = index === 0 || changes.length === 1 || (changes.length <= far && bytes <= FAR_BYTES));
+  };
   const withDeletions = index > 0;
   if (recurse) {
     const [from, to] = [key === "" ? null : key, prefixEnd(key)];
@@ -57,12 +77,5 @@ export function kvSince(tables: Tables, { key, recurse, index }: SinceArgs, last
     if (entry !== undefined && entry.ModifyIndex > index) note(key, entry.ModifyIndex, entry);
     if (entry === undefined && withDeletions && buried > index) note(key, buried, null);
   }
-  const Known = index === 0 || (index >= tables.floor.index && changes.length <= FAR);
-  if (withDeletions) changes.sort((a, b) => a.Index - b.Index || (a.Key < b.Key ? -1 : 1));
-  return {
-    Identity: record === null || record === undefined ? "" : identityOf(record),
-    Index: Math.max(1, lastIndex),
-    Known,
-    Changes: Known ? changes : [],
-  };
+  return isNear ? changes : null;
 }

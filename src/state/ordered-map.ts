@@ -5,6 +5,8 @@
 import { BPlusTree } from "./bplus-tree.ts";
 import { prefixEnd } from "./key.ts";
 
+const KEYS_A_PAGE = 64;
+
 /** Read access to an ordered map. Ranges include `from` and exclude `to`. Null means unbounded. */
 export interface OrderedMapView<V> {
   readonly size: number;
@@ -20,8 +22,13 @@ export interface OrderedMapView<V> {
   visit(from: string | null, to: string | null, visit: (value: V, key: string) => boolean | void): void;
   /** Visits only the keys, which avoids reading values from storage. */
   visitKeys(from: string | null, to: string | null, visit: (key: string) => boolean | void): void;
-  /** Visits the entries with a weight above `weight`, in order. Skipping the others is almost free. */
-  visitAbove(from: string | null, to: string | null, weight: number, visit: (value: V, key: string) => void): void;
+  /** Visits the entries with a weight above `weight`, in order. Skipping the others is almost free. Stops like `visit`. */
+  visitAbove(
+    from: string | null,
+    to: string | null,
+    weight: number,
+    visit: (value: V, key: string) => boolean | void,
+  ): void;
   /** The greatest weight in the range, or 0 if it is empty. Takes logarithmic time. */
   maxWeight(from: string | null, to: string | null): number;
 }
@@ -56,6 +63,17 @@ export function collect<V>(map: OrderedMapView<V>, prefix: string): V[] {
 /** Like `collect`, but one at a time. To write in between, pass a snapshot. */
 export function* valuesOf<V>(map: OrderedMapView<V>, prefix: string): Generator<V> {
   for (const [, value] of map.scan(prefix, prefixEnd(prefix))) yield value;
+}
+
+/** The keys in a range, without their values. It reads few at first, because its caller may want only one. */
+export function* keysOf(map: OrderedMapView<unknown>, from: string, to: string | null): Generator<string> {
+  for (let size = 1; ; size = Math.min(2 * size, KEYS_A_PAGE)) {
+    const [page, max] = [[] as string[], size];
+    map.visitKeys(from, to, (key) => page.push(key) < max);
+    yield* page;
+    if (page.length < max) return;
+    from = `${page.at(-1)}\0`;
+  }
 }
 
 /** True when a key begins with the prefix. */

@@ -4,13 +4,11 @@ import type { HealthCheck, KVEntry } from "../types/records.ts";
 import type { KeyRange } from "./command.ts";
 import { isForgotten, keptRecord, PAST_TABLES } from "./journal-records.ts";
 import { ARCHIVE_HINT, inRange, type JournalView, notKept } from "./journal.ts";
-import { prefixEnd } from "./key.ts";
+import { fold, prefixEnd } from "./key.ts";
 import { TABLE_BY_NAME, type TableName } from "./schema.ts";
 import { StateStore } from "./store.ts";
 
 const CHANGES_MAX = 200_000;
-/** Records to insert between two pauses: a few milliseconds of work. */
-const SLICE_RECORDS = 2000;
 
 /** The part of the store that a read needs. */
 export interface PastScope {
@@ -27,6 +25,8 @@ export interface PastSource {
   readonly journal: JournalView;
   /** The limit for the encoded size of the records that differ from the present. */
   readonly bytesMax: number;
+  /** Records to insert between two pauses. */
+  readonly sliceRecords: number;
   pause(): Promise<void>;
 }
 
@@ -60,15 +60,20 @@ export class PastStore extends StateStore {
     for (const [name, rows] of parts)
       for (const [key, record] of rows) {
         if (old.get(name)?.has(key) !== true) past.#add(name, key, keptRecord(name, record));
-        if (++count % SLICE_RECORDS === 0) await source.pause();
+        if (++count % source.sliceRecords === 0) await source.pause();
       }
     for (const [name, rows] of old)
       for (const [key, { record }] of rows) {
         if (record !== null) past.#add(name, key, record);
         if (record !== null && name === "kv") past.changed.push(key);
-        if (++count % SLICE_RECORDS === 0) await source.pause();
+        if (++count % source.sliceRecords === 0) await source.pause();
       }
-    for (const name of names) past.tables.open(TABLE_BY_NAME.get(name)!).loaded?.();
+    // The same as the table's `loaded`, but with pauses.
+    for (const [, { Service }] of scope.tables ? past.tables.services.records.scan() : []) {
+      const { services } = past.tables;
+      if (!services.names.has(fold(Service))) services.writeName(fold(Service), services.deriveName(fold(Service)));
+      if (++count % source.sliceRecords === 0) await source.pause();
+    }
     past.tables.refuseOthers = noTable;
     // The table of keys is always open, and must not pass for an empty one.
     if (scope.keys.length === 0)

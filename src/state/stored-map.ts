@@ -1,4 +1,5 @@
 // An ordered map backed by a stored table. Rows are read on demand, and recently used ones are cached.
+import { OperationalError } from "../types/error.ts";
 import { TwoGenerationCache } from "../util/two-generation-cache.ts";
 import type { OrderedMap, OrderedMapSnapshot } from "./ordered-map.ts";
 import type { StateStorage, StoredTable } from "./stored-tables.ts";
@@ -10,6 +11,8 @@ const CACHED_BYTES_MAX = 4096;
 const PAGE_ROWS = 32;
 /** A page of large rows ends early, once it has this size. */
 const PAGE_BYTES = 1024 * 1024;
+/** Ends a read that has used up its allowance. */
+const TOO_WIDE = new Error("the read is too wide");
 
 /** An ordered map whose rows are in a stored table. */
 export class StoredMap<V> implements OrderedMap<V> {
@@ -19,6 +22,8 @@ export class StoredMap<V> implements OrderedMap<V> {
   readonly #cache = new TwoGenerationCache<string, { value: V }>(CACHED_MAX);
   /** The snapshots that may still be in use. */
   readonly #views = new Set<WeakRef<StoredView<V>>>();
+  /** How many more rows may be visited. Each KiB counts as one more. */
+  #allowance = Infinity;
 
   constructor(storage: StateStorage, name: string, weigh?: (value: V) => number) {
     this.#storage = storage;
@@ -28,6 +33,27 @@ export class StoredMap<V> implements OrderedMap<V> {
 
   get size(): number {
     return this.#table.size;
+  }
+
+  get edition(): number | undefined {
+    return this.#table.edition;
+  }
+
+  /** Runs a read, unless it visits more than `rowsMax` rows. Counting them beforehand would read, and bill, them twice. */
+  within<T>(rowsMax: number, read: () => T): T | null {
+    this.#allowance = rowsMax;
+    try {
+      return read();
+    } catch (error) {
+      if (error === TOO_WIDE) return null;
+      throw error;
+    } finally {
+      this.#allowance = Infinity;
+    }
+  }
+
+  #spend(bytes: number): void {
+    if ((this.#allowance -= 1 + bytes / 1024) < 0) throw TOO_WIDE;
   }
 
   get(key: string): V | undefined {
@@ -75,15 +101,30 @@ export class StoredMap<V> implements OrderedMap<V> {
   }
 
   visit(from: string | null, to: string | null, visit: (value: V, key: string) => boolean | void): void {
-    for (const [key, bytes] of this.#table.rows(from, to)) if (visit(this.#read(key, bytes), key) === false) return;
+    this.#visitRows(this.#table.rows(from, to), visit);
+  }
+
+  #visitRows(rows: Iterable<[string, Uint8Array]>, visit: (value: V, key: string) => boolean | void): void {
+    for (const [key, bytes] of rows) {
+      this.#spend(bytes.length);
+      if (visit(this.#read(key, bytes), key) === false) return;
+    }
   }
 
   visitKeys(from: string | null, to: string | null, visit: (key: string) => boolean | void): void {
-    for (const key of this.#table.keys(from, to)) if (visit(key) === false) return;
+    for (const key of this.#table.keys(from, to)) {
+      this.#spend(0);
+      if (visit(key) === false) return;
+    }
   }
 
-  visitAbove(from: string | null, to: string | null, weight: number, visit: (value: V, key: string) => void): void {
-    for (const [key, bytes] of this.#table.heavier(from, to, weight)) visit(this.#read(key, bytes), key);
+  visitAbove(
+    from: string | null,
+    to: string | null,
+    weight: number,
+    visit: (value: V, key: string) => boolean | void,
+  ): void {
+    this.#visitRows(this.#table.heavier(from, to, weight), visit);
   }
 
   maxWeight(from: string | null, to: string | null): number {
@@ -140,13 +181,21 @@ export class StoredMap<V> implements OrderedMap<V> {
 
 /** A snapshot of a stored map. It holds the old values of changed keys and reads all others from the map. */
 class StoredView<V> implements OrderedMapSnapshot<V> {
-  readonly #map: StoredMap<V>;
+  readonly #source: StoredMap<V>;
+  readonly #edition: number | undefined;
   readonly #before = new Map<string, V | undefined>();
   readonly size: number;
 
   constructor(map: StoredMap<V>) {
-    this.#map = map;
+    this.#source = map;
+    this.#edition = map.edition;
     this.size = map.size;
+  }
+
+  get #map(): StoredMap<V> {
+    if (this.#source.edition === this.#edition) return this.#source;
+    // The reader may be building the result of a write, so this must not sound like a refusal.
+    throw new OperationalError("outcome-unknown", "a restore replaced the store while this answer was being read");
   }
 
   note(key: string, before: V | undefined): void {
@@ -197,7 +246,18 @@ class StoredView<V> implements OrderedMapSnapshot<V> {
   }
 
   visitKeys(from: string | null, to: string | null, visit: (key: string) => boolean | void): void {
-    for (const [key] of this.scan(from, to)) if (visit(key) === false) return;
+    const isIn = (key: string): boolean => key >= (from ?? "") && (to === null || key < to);
+    const old = [...this.#before.keys()].filter((key) => isIn(key) && this.has(key)).sort();
+    let [at, goesOn] = [0, true];
+    const visitOld = (below: string | null): void => {
+      const isDue = (): boolean => at < old.length && (below === null || old[at]! < below);
+      while (goesOn && isDue()) goesOn = visit(old[at++]!) !== false;
+    };
+    this.#map.visitKeys(from, to, (key) => {
+      visitOld(key);
+      return (goesOn &&= this.#before.has(key) || visit(key) !== false);
+    });
+    visitOld(null);
   }
 
   visitAbove(): void {

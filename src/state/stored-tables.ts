@@ -6,6 +6,8 @@ import { TABLES } from "./schema.ts";
 /** The rows of one table, in the order of their keys: by UTF-16 code unit, as in memory. */
 export interface StoredTable {
   readonly size: number;
+  /** Changes when a restore has replaced all rows. */
+  readonly edition?: number;
   get(key: string): Uint8Array | undefined;
   has(key: string): boolean;
   /** @param weight what `heavier`, `maxWeight` and `weighing` compare. */

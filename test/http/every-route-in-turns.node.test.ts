@@ -7,6 +7,7 @@ import { isServed } from "../../scripts/reference/served-routes.ts";
 import { isEndless } from "../../src/http/reply.ts";
 import { routes } from "../../src/http/routes.ts";
 import { BPlusTree } from "../../src/state/bplus-tree.ts";
+import { text } from "../../src/util/bytes.ts";
 import { startTestAgent } from "../support/agent.ts";
 
 const TURN_ROWS = 64;
@@ -16,10 +17,10 @@ const ROWS = 1500;
 const ROWS_A_TURN_MAX = 8 * TURN_ROWS;
 const CHARS_A_TURN_MAX = 1024 * TURN_ROWS;
 
-/** The first message of a stream holds the whole list. This list may only get shorter. */
-const IN_ONE_PIECE = ["catalog/nodes", "health/state/any", "health/since", "internal/ui/services", "internal/ui/nodes"];
 /** These work in slices of a fixed size that is larger than this test's turns. */
-const IN_OWN_SLICES = ["/v1/snapshot", "/v1/history", "/v1/watch/changes", "/v1/openapi.json"];
+const IN_OWN_SLICES = ["/v1/snapshot", "/v1/openapi.json"];
+
+const WHOLE_KV = [{ target: "/v1/kv/?recurse" }, { target: "/v1/kv/?keys" }];
 
 const used = { rows: 0, chars: 0 };
 
@@ -71,7 +72,7 @@ async function fill(agent) {
   }
 }
 
-/** The most that one turn handled until the reply had ended, or until a stream had sent its first message. */
+/** The most that one turn handled until the reply had ended, or until a stream had sent its state. */
 async function busiestTurn(agent, method, { target, body }, headers) {
   const most = { rows: 0, chars: 0 };
   const endTurn = () => {
@@ -83,7 +84,7 @@ async function busiestTurn(agent, method, { target, body }, headers) {
   const reply = await agent.running.handle(agent.request(method, target, body, headers));
   if (reply.body instanceof ReadableStream) {
     const reader = reply.body.getReader();
-    if (target.startsWith("/v1/watch")) await reader.read();
+    if (target.startsWith("/v1/watch")) while (text((await reader.read()).value).includes('"More":true'));
     else if (!isEndless(reply.body)) while (!(await reader.read()).done);
     await reader.cancel();
   }
@@ -107,10 +108,29 @@ test("no read handles more than a few turns' worth of rows at once, with or with
         const { rows, chars } = await busiestTurn(agent, "GET", sample, headers);
         if (rows > ROWS_A_TURN_MAX || chars > CHARS_A_TURN_MAX) over.add(sample.target);
       }
-  const known = [...IN_OWN_SLICES, ...IN_ONE_PIECE.map((path) => `/v1/watch/${path}`)];
+  const tree = { KV: { Verb: "get-tree", Key: "web/" } };
+  const { lastIndex } = agent.agent.server.state;
+  const more = [
+    ["PUT", "/v1/txn", [tree]],
+    ["PUT", "/v1/txn?at=0s", [tree]],
+    ["PUT", "/v1/txn", [{ KV: { Verb: "set", Key: "written" } }, tree]],
+    ["GET", "/v1/watch/kv/?recurse"],
+    ["GET", "/v1/watch/internal/ui/nodes?flat"],
+    ["GET", "/v1/history?limit=10000"],
+    ["GET", `/v1/history/undo/kv/web/?to=${lastIndex}`],
+    ["PUT", `/v1/history/undo/kv/web/?recurse&to=${lastIndex}&cas=${lastIndex}`],
+  ];
+  for (const row of reads.filter(({ params }) => params.includes("at")))
+    for (const { target } of [...samplesOf(row, fixtures).slice(0, 1), ...(row.path === "/v1/kv/*" ? WHOLE_KV : [])])
+      more.push(["GET", `${target}${target.includes("?") ? "&" : "?"}at=${lastIndex}`]);
+  for (const [method, target, body] of more)
+    for (const headers of [{}, HEADERS]) {
+      const { rows, chars } = await busiestTurn(agent, method, { target, body }, headers);
+      if (rows > ROWS_A_TURN_MAX || chars > CHARS_A_TURN_MAX) over.add(`${method} ${target}`);
+    }
   assert.ok(over.has("/v1/openapi.json"), "the test counts what a turn handles");
   assert.deepEqual(
-    [...over].filter((target) => !known.includes(target)),
+    [...over].filter((target) => !IN_OWN_SLICES.includes(target)),
     [],
   );
 });

@@ -47,7 +47,13 @@ for (const [where, optionsOf, seed] of [
     assert.equal(journal.view(0).start.index, 0);
     assert.ok(new Set(states.values()).size > 50);
     for (const [index, wanted] of states) {
-      const source = { present: state, journal: journal.view(0), bytesMax: Infinity, pause: async () => {} };
+      const source = {
+        present: state,
+        journal: journal.view(0),
+        bytesMax: Infinity,
+        sliceRecords: 7,
+        pause: async () => {},
+      };
       assert.equal(
         contents(await PastStore.build(source, index, { keys: [{ key: "", recurse: true }], tables: true })),
         wanted,

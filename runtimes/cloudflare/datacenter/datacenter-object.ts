@@ -82,7 +82,7 @@ export class DatacenterObject {
       if (answer instanceof Response) return answer;
       if (!(answer.body instanceof ReadableStream)) return toResponse(answer);
       isStreamed = true;
-      return toResponse({ ...answer, body: answer.body.pipeThrough(this.#untilRead(request.signal)) });
+      return toResponse({ ...answer, body: this.#untilRead(answer.body, request.signal) });
     } finally {
       if (!isStreamed) this.#exit();
     }
@@ -247,7 +247,8 @@ export class DatacenterObject {
     if (this.#inFlight > 0 || platform === null || platform.busy) return;
     this.#idleTimer = setTimeout(() => {
       this.#backup?.flush();
-      if (this.#backup?.isBusy === true) this.#checkIdle();
+      // A socket's answer is made in turns, after the event that asked for it has ended.
+      if (this.#backup?.isBusy === true || platform.isDue) this.#checkIdle();
       else platform.pause();
     }, IDLE_MS);
   }
@@ -265,15 +266,12 @@ export class DatacenterObject {
     });
   }
 
-  /** Counts the request as in flight until its reply body has been read. */
-  #untilRead(signal: AbortSignal): TransformStream<Chunk, Chunk> {
-    let isOpen = true;
-    const end = (): void => {
-      if (isOpen) this.#exit();
-      isOpen = false;
-    };
-    signal.addEventListener("abort", end, { once: true });
-    return new TransformStream<Chunk, Chunk>({ flush: end });
+  /** Counts the request as in flight until its reply body has ended, failed or been given up. */
+  #untilRead(body: ReadableStream<Chunk>, signal: AbortSignal): ReadableStream<Chunk> {
+    const { readable, writable } = new TransformStream<Chunk, Chunk>();
+    const end = (): void => this.#exit();
+    body.pipeTo(writable, { signal }).then(end, end);
+    return readable;
   }
 }
 

@@ -12,6 +12,7 @@ import {
   type ReplicaAsk,
   type ReplicaTold,
 } from "../replica/replica-protocol.ts";
+import { limitedBody } from "../limited-body.ts";
 import type { ObjectSocket } from "../object-state.ts";
 import { FRAME_BYTES, framesOf } from "./blocking-query-sockets.ts";
 import { SocketRequest } from "./socket-request.ts";
@@ -125,7 +126,10 @@ function indexOf({ status, headers }: Reply): number {
   return Number(headers[headers.indexOf("X-Consul-Index") + 1]) || 0;
 }
 
-const bytesOf = async ({ body }: Reply): Promise<Uint8Array<ArrayBuffer>> =>
-  new Uint8Array(await new Response(body).arrayBuffer());
+/** Null if it is a stream that is too long for a replica. */
+const bytesOf = async ({ body }: Reply): Promise<Uint8Array<ArrayBuffer> | null> =>
+  body instanceof ReadableStream
+    ? ((await limitedBody(new Response(body), ANSWER_BYTES_MAX)) as Uint8Array<ArrayBuffer> | null)
+    : new Uint8Array(await new Response(body).arrayBuffer());
 
 const say = (socket: ObjectSocket, told: ReplicaTold): void => socket.send(JSON.stringify(told));

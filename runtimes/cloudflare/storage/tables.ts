@@ -90,6 +90,7 @@ class OpenShelf {
 }
 
 class SqlTable implements StoredTable {
+  edition = 0;
   readonly #shelf: OpenShelf;
   readonly #sql: SqlStorage;
   /** The SQL table. */
@@ -106,6 +107,7 @@ class SqlTable implements StoredTable {
   }
 
   forget(): void {
+    this.edition += 1;
     this.#size = null;
   }
 

@@ -1,6 +1,7 @@
 // What the parts of the journal need from their server.
 import type { JournalConfig } from "../../config/journal.ts";
 import type { Timers } from "../../host/timers.ts";
+import { turnsOf } from "../../host/turns.ts";
 import type { Platform } from "../../platform.ts";
 import type { ServerOptions } from "../server-options.ts";
 
@@ -21,6 +22,9 @@ export interface JournalHost extends Pick<ServerOptions, "log"> {
 export function pause({ platform, timers }: JournalHost): Promise<void> {
   return platform.tables === undefined ? new Promise((resolve) => void timers.after(0, resolve)) : Promise.resolve();
 }
+
+/** How many rows a turn handles. Rows of the journal cost more than those of the store, so callers take a share. */
+export const turnRows = ({ timers }: JournalHost): number => turnsOf(timers).rowsMax;
 
 /** How many bytes of records one write or one read may hold in memory. A Durable Object has only 128 MB in all. */
 export const heldBytesMax = ({ platform }: JournalHost): number =>

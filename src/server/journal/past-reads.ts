@@ -7,16 +7,20 @@ import { isGuarded } from "../../endpoint/journal-rows.ts";
 import { type PastRead, pastReadOf } from "../../endpoint/past.ts";
 import { seesKey } from "../../endpoint/visible.ts";
 import { WorkPlaces } from "../../host/places.ts";
+import { soon } from "../../host/soon.ts";
 import type { Timer } from "../../host/timers.ts";
+import { turnsOf } from "../../host/turns.ts";
 import { type Answer, type SharedRead, unshared } from "../../rpc/answer.ts";
 import type { Gate } from "../../rpc/gate.ts";
-import type { Origin, QueryRequest } from "../../rpc/request.ts";
+import { type Origin, type QueryRequest, READ_NOW } from "../../rpc/request.ts";
 import { beforeJournal, JOURNAL_TOPICS, type JournalView, notKept } from "../../state/journal.ts";
 import { PastStore } from "../../state/past-store.ts";
 import type { StateStore } from "../../state/store.ts";
 import { OperationalError } from "../../types/error.ts";
+import { filtered, type Work } from "../../util/work.ts";
+import { uncachedWide } from "../reads/read-cache.ts";
 import type { Reads } from "../reads/reads.ts";
-import { heldBytesMax, type JournalHost, pause } from "./host.ts";
+import { heldBytesMax, type JournalHost, pause, turnRows } from "./host.ts";
 import type { Journal } from "./journal.ts";
 
 /** Reads of each kind run one at a time, which bounds their memory. This many may wait. */
@@ -24,6 +28,8 @@ const WAITING_MAX = 64;
 /** With ACLs on, one token must leave room for the others. Even a token without permissions can start a search. */
 const WAITING_PER_TOKEN_MAX = 16;
 const CACHED_MS = 60_000;
+/** Inserting a record takes as long as reading this many. */
+const INSERT_ROWS = 8;
 const ADMITTED = Symbol("admitted");
 
 /** A follower that lags forwards the query by its name, and so gets the leader's complete answer. */
@@ -94,28 +100,44 @@ export class PastReads {
   }
 
   async #at<A, R>(request: QueryRequest<A, R>, at: string): Promise<Answer<R>> {
-    const { gate } = this.#server;
     const wanted = pastReadOf(request.endpoint, request.args);
     // A token that was stored in the past grants nothing now.
     const { storedToken, ...endpoint } = request.endpoint;
     // The needs of a read of other tables may depend on their past records.
     const answer = await this.#admit(request, wanted.hasFixedNeeds ? endpoint.needs : anyToken);
     if (isFromLeader<R>(answer)) return answer;
-    const past = await this.#inTurn("at", request, (check) => this.#storeAt(at, wanted, check));
-    if (storedToken?.(request.args, past))
-      throw notKept("This prepared query had its own token, which the journal does not keep");
-    await gate.load(request);
-    const index = Math.max(1, past.lastIndex);
-    const shared = gate.read({ ...request, endpoint }, past, {
-      run: (state, source, args) => unshared({ value: source.run(state, args).value, index, topics: [] }),
+    const { gate } = this.#server;
+    const turns = turnsOf(this.#host.timers);
+    // The answer is made in the same place as the store, so that only one such store exists at a time.
+    const shared = await this.#inTurn("at", request, async (check) => {
+      const past = await this.#storeAt(at, wanted, check);
+      if (storedToken?.(request.args, past))
+        throw notKept("This prepared query had its own token, which the journal does not keep");
+      await gate.load(request);
+      const read = gate.read({ ...request, endpoint, read: READ_NOW }, past, {
+        run: (state, source, args) => unshared(source.run(state, args)),
+        wide: (state, asked, rights) =>
+          asked.endpoint.wide!.rows(state, asked.args, turns.rowsAtOnce + 1, rights) > turns.rowsAtOnce
+            ? uncachedWide(state, asked, rights, turns)
+            : null,
+      });
+      return await soon(turns, this.#answered(past, wanted, read), { asker: request.asker, name: endpoint.name });
     });
-    const forgotten = past.forgotten.find((key) => seesKey(shared.rights ?? ALL_RIGHTS, key));
-    if (wanted.hasValues && forgotten !== undefined)
+    return { ...answer, index: shared.read.index, shared };
+  }
+
+  /** Does a read's work, unless it needs a value that the journal lacks or that the asker may not have. */
+  *#answered<R>(past: PastStore, { hasValues }: PastRead, shared: SharedRead<R>): Work<SharedRead<R>> {
+    const index = Math.max(1, past.lastIndex);
+    const { rights = ALL_RIGHTS, work } = shared;
+    const [forgotten] = hasValues ? yield* filtered(past.forgotten, (key) => seesKey(rights, key)) : [];
+    if (forgotten !== undefined)
       throw notKept(
         `The value that ${JSON.stringify(forgotten)} had at index ${index} is not in the journal: it was forgotten, excluded or part of a very large write`,
       );
-    if (wanted.hasValues) this.#refuseOldValues(past, shared.rights);
-    return { ...answer, index, shared: detached(shared) };
+    if (hasValues && this.#guardsOldValues(rights)) yield* this.#refuseOldValues(past, rights);
+    if (work !== undefined) yield* work.join();
+    return detached(shared, { value: shared.read.value, index, topics: [] });
   }
 
   #guardsOldValues(rights: Rights | undefined): rights is Rights {
@@ -123,9 +145,9 @@ export class PastReads {
   }
 
   /** Leaving such a key out of a folder would say that it did not exist, so the whole read is refused. */
-  #refuseOldValues(past: PastStore, rights: Rights | undefined): void {
-    if (!this.#guardsOldValues(rights)) return;
-    const guarded = past.changed.find(
+  *#refuseOldValues(past: PastStore, rights: Rights): Work<void> {
+    const [guarded] = yield* filtered(
+      past.changed,
       (key) => seesKey(rights, key) && isGuarded(key, past.kvGet(key).value!.Value, rights, this.#server.state),
     );
     if (guarded !== undefined)
@@ -148,7 +170,13 @@ export class PastReads {
     const journal = checked(server.journal.view(index), check);
     if (index < journal.start.index) throw beforeJournal(journal.start);
     const past = await PastStore.build(
-      { present: server.state, journal, bytesMax: heldBytesMax(host), pause: () => pause(host) },
+      {
+        present: server.state,
+        journal,
+        bytesMax: heldBytesMax(host),
+        sliceRecords: Math.ceil(turnRows(host) / INSERT_ROWS),
+        pause: () => pause(host).then(check),
+      },
       index,
       scope,
     );

@@ -6,13 +6,12 @@ import { OperationalError } from "../../types/error.ts";
 import { parseMoment } from "../../util/moment.ts";
 import { readEntry, readHeads } from "./block.ts";
 import type { JournalFiles } from "./files.ts";
-import { type JournalHost, pause } from "./host.ts";
+import { type JournalHost, pause, turnRows } from "./host.ts";
 import { expand, type Forgetting, isHidden, type Segment } from "./segment.ts";
 
 /** A client's clock may be this far ahead of the server's. */
 const SKEW_MS = 60_000;
-/** The work between two pauses, counted in heads. Decoding a row counts as `ROW_WORK` heads. */
-const SLICE_WORK = 8192;
+/** The work between two pauses is counted in heads. Decoding a row counts as this many. */
 const ROW_WORK = 16;
 
 /** Everything that a chain must hide. A prefix that is excluded now also hides the values from before it was. */
@@ -46,6 +45,7 @@ export class JournalReader implements JournalView {
     const host = this.#host;
     const { compression } = host.platform;
     const hidden = hiddenRanges(host, this.#chain);
+    const sliceWork = turnRows(host);
     let work = 0;
     for (const segment of this.#chain) {
       const until = Math.min(scan.until, segment.to.index);
@@ -60,7 +60,7 @@ export class JournalReader implements JournalView {
         let bodies: Uint8Array | undefined;
         for (const head of heads.reverse()) {
           if (head.index <= scan.after) return;
-          if (++work > SLICE_WORK) {
+          if (++work > sliceWork) {
             work = 0;
             await pause(host);
           }

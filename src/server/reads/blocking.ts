@@ -14,7 +14,7 @@ import type { StateStore } from "../../state/store.ts";
 import type { Watches, WatchHandle } from "../../state/watch.ts";
 import type { Random } from "../../util/random.ts";
 import { checkFence } from "../migration-fence.ts";
-import type { ReadCache } from "./read-cache.ts";
+import { type ReadCache, uncachedWide } from "./read-cache.ts";
 
 /** Up to a sixteenth of the wait is added at random, so that clients that arrive together do not return together. */
 const JITTER_DIVISOR = 16;
@@ -63,10 +63,10 @@ export class Blocking {
 
   /** Returns a promise only if the query has to wait, or takes several turns. */
   query<A, R>(request: QueryRequest<A, R>): SharedRead<R> | Promise<SharedRead<R>> {
-    const { host, runner } = this.#room;
+    const { host } = this.#room;
     const { index, consistency, waitMs, fingerprint } = request.read;
     checkFence(host.state, request.endpoint, false);
-    const shared = host.gate.read(request, host.state, runner);
+    const shared = readNow(this.#room, request);
     if (index === 0 || shared.read.index > index) return computed(host, request, shared, false);
     if (fingerprint !== undefined && fingerprint !== shared.fingerprint) return computed(host, request, shared, true);
     const isForeign = index > host.state.lastIndex && (consistency !== "stale" || host.sure);
@@ -100,6 +100,17 @@ export async function confirmAfterWait<A, R>(
 ): Promise<Answer<R>> {
   const answer = await read({ ...request, read: { ...request.read, index: 0 } });
   return replaced === true ? { ...answer, shared: asReplaced(answer.shared) } : answer;
+}
+
+/** On storage, nobody counts the keys beforehand. A read is tried at once, and starts over as a wide one if it is long. */
+function readNow<A, R>({ host, runner }: WaitingRoom, request: QueryRequest<A, R>): SharedRead<R> {
+  const { gate, state } = host;
+  if (request.endpoint.wide === undefined || !state.isStored) return gate.read(request, state, runner);
+  const turns = turnsOf(host.timers);
+  return (
+    state.kvWithin(turns.rowsMax, () => gate.read(request, state, runner)) ??
+    gate.read(request, state, { ...runner, wide: (_state, asked, rights) => uncachedWide(state, asked, rights, turns) })
+  );
 }
 
 /** Does the work of a wide read in turns. The answer remains that of the index at which it was taken. */
@@ -200,10 +211,10 @@ class BlockedQuery<A, R> implements Waiting {
 
   /** Returns null if the query has failed and ended. */
   #run(): SharedRead<R> | null {
-    const { gate, state } = this.#room.host;
+    const { state } = this.#room.host;
     try {
       checkFence(state, this.#request.endpoint, false);
-      return gate.read(this.#request, state, this.#room.runner);
+      return readNow(this.#room, this.#request);
     } catch (error) {
       this.#end();
       this.#reject(error);

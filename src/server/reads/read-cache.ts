@@ -5,13 +5,14 @@ import type { QueryEndpoint } from "../../endpoint/endpoint.ts";
 import type { Shown } from "../../endpoint/wide.ts";
 import type { TurnScheduler } from "../../host/turns.ts";
 import { answerWeight, weightOfRows } from "../../rpc/answer-weight.ts";
-import { type SharedRead, unshared } from "../../rpc/answer.ts";
+import { type Rest, type SharedRead, unshared } from "../../rpc/answer.ts";
 import type { QueryRequest } from "../../rpc/request.ts";
 import type { Read } from "../../state/read.ts";
 import type { StateStore } from "../../state/store.ts";
 import type { Watches, WatchHandle } from "../../state/watch.ts";
 import { TwoGenerationCache } from "../../util/two-generation-cache.ts";
 import { SharedWork, type Work } from "../../util/work.ts";
+import { inPages } from "./lazy-rest.ts";
 
 /**
  * Key characters per unit of weight. Keys count toward the cache's size, because even an asker without rights can make
@@ -44,11 +45,12 @@ class CachedRead<R> implements SharedRead<R> {
 class CachedWideRead<R> extends CachedRead<R> {
   readonly work: SharedWork<Shown<R>>;
 
-  constructor({ value, index, topics }: Read<Work<Shown<R>>>, weight: number, key: string) {
+  constructor({ value, index, topics }: Read<Work<Shown<R>>>, weight: number, key: string, rest?: Rest) {
     const work = new SharedWork(value);
     const read = {
       index,
       topics,
+      rest,
       get value(): R {
         return work.value.value;
       },
@@ -60,6 +62,32 @@ class CachedWideRead<R> extends CachedRead<R> {
   get isFiltered(): boolean {
     return this.work.value.isFiltered;
   }
+}
+
+/** A wide read for one request alone. If the caller takes pages, its rows are read only as they are sent. */
+export function uncachedWide<A, R>(
+  state: StateStore,
+  { endpoint, args, asker, read: options }: QueryRequest<A, R>,
+  rights: Rights,
+  turns: TurnScheduler,
+): SharedRead<R> {
+  const wide = endpoint.wide!;
+  const lazy = options.takesRest === true ? endpoint.lazy?.(state, args, rights) : null;
+  const pages = lazy && inPages(lazy.value, endpoint.list, turns, { asker, name: endpoint.name });
+  // A lazy list holds one page, so it needs no place among the large reads.
+  const rows = pages
+    ? turns.rowsAtOnce
+    : state.isStored
+      ? turns.rowsMax
+      : wide.rows(state, args, turns.rowsMax, rights);
+  const read = new CachedWideRead(
+    pages ? { ...lazy, value: pages.first } : wide.read(state, args, rights),
+    weightOfRows(rows),
+    "",
+    pages?.rest,
+  );
+  read.drop();
+  return read;
 }
 
 /** The cached answers of one server. */
@@ -91,22 +119,21 @@ export class ReadCache {
   /** Like `run`, for one asker's rights and without doing the work yet. Null if the query is small enough for `run`. */
   wide<A, R>(
     state: StateStore,
-    { endpoint, args }: QueryRequest<A, R>,
+    request: QueryRequest<A, R>,
     rights: Rights,
-    { rowsAtOnce, rowsMax }: TurnScheduler,
+    turns: TurnScheduler,
   ): SharedRead<R> | null {
+    const [{ endpoint, args }, { rowsAtOnce, rowsMax }] = [request, turns];
     const wide = endpoint.wide!;
     if (wide.rows(state, args, rowsAtOnce + 1, rights) <= rowsAtOnce) return null;
     const shared = endpoint.key(args);
+    if (shared === null) return uncachedWide(state, request, rights, turns);
     const key = `wide ${rights.fingerprint ?? ""} ${shared}`;
     const found = this.#kept.get(key) as CachedRead<R> | undefined;
     if (found?.fresh) return found;
     // A longer list is never kept as text, and its rows belong to the store.
     const rows = Math.min(rowsMax, wide.rows(state, args, rowsMax, rights));
-    const read = new CachedWideRead(wide.read(state, args, rights), weightOfRows(rows), key);
-    if (shared !== null) return this.#keep(key, read);
-    read.drop();
-    return read;
+    return this.#keep(key, new CachedWideRead(wide.read(state, args, rights), weightOfRows(rows), key));
   }
 
   #keep<R>(key: string, kept: CachedRead<R>): CachedRead<R> {

@@ -3,9 +3,10 @@
 import type { KVEntry } from "../../types/records.ts";
 import { prefixEnd } from "../key.ts";
 import { type ChangesArgs, changesSince, type Feed, rangeAfter, type RangeArgs } from "../kv-feed.ts";
-import { type KVSince, kvSince, type SinceArgs } from "../kv-since.ts";
+import { byIndex, changesAfter, type KVChange, type KVSince, type SinceArgs, sinceWith } from "../kv-since.ts";
 import type { OrderedMapSnapshot } from "../ordered-map.ts";
 import type { Read } from "../read.ts";
+import { StoredMap } from "../stored-map.ts";
 import { kvPrefixTopic, kvTopic } from "../topic.ts";
 import { BaseReads } from "./base.ts";
 
@@ -44,6 +45,12 @@ export class KVReads extends BaseReads {
     return this.#kv.isStored;
   }
 
+  /** Runs a read. On storage, returns null as soon as it has visited more than `rowsMax` keys. */
+  kvWithin<T>(rowsMax: number, read: () => T): T | null {
+    const { entries } = this.#kv;
+    return entries instanceof StoredMap ? entries.within(rowsMax, read) : read();
+  }
+
   /** The number of keys. */
   kvCount(): number {
     return this.#kv.entries.size;
@@ -64,9 +71,18 @@ export class KVReads extends BaseReads {
   }
   /** The changes to a key or prefix after an index, or its current entries for index 0. */
   kvSince(args: SinceArgs): Read<KVSince> {
+    const changes = this.kvChangesAfter(args);
+    if (args.index > 0) changes?.sort(byIndex);
+    return this.kvSinceWith(args, changes);
+  }
+  /** See `changesAfter`. */
+  kvChangesAfter(args: SinceArgs, far?: number): KVChange[] | null {
+    return changesAfter(this.tables, args, far);
+  }
+  /** The answer of `kvSince`, for changes that the caller has found. */
+  kvSinceWith({ key, recurse }: SinceArgs, changes: KVChange[] | null): Read<KVSince> {
     const { kv } = this.tables;
-    const { key, recurse } = args;
-    const value = kvSince(this.tables, args, this.appliedIndex);
+    const value = sinceWith(this.tables, changes, this.appliedIndex);
     return recurse
       ? { value, index: kv.prefixIndex(key), topics: [kvPrefixTopic(key)] }
       : { value, index: kv.keyIndex(key), topics: [kvTopic(key)] };

@@ -1,0 +1,56 @@
+// Builds the rows of a watch's messages in steps, so that a long list does not hold the thread.
+import { soon } from "../host/soon.ts";
+import { turnsOf } from "../host/turns.ts";
+import type { Rest } from "../rpc/answer.ts";
+import { onAbort } from "../rpc/request.ts";
+import type { Work } from "../util/work.ts";
+import { PART_CHARS } from "./change-feed.ts";
+import type { Context } from "./context.ts";
+
+const NAME = "encoding a watch";
+/** Encoding this many characters takes about as long as an ordinary row. */
+export const CHARS_A_ROW = 1024;
+
+/** Does a watch's work now if it is short, or else in turns. It stops if the watch ends. */
+export const worked = <T>({ agent, asker }: Context, work: Work<T>, signal: AbortSignal): T | Promise<T> =>
+  soon(turnsOf(agent.timers), work, { asker, name: NAME, onGone: onAbort(signal) });
+
+/** The texts of the items, until they have `charsMax` characters. */
+export function* textsOf<T>(
+  items: Iterator<T>,
+  textOf: (item: T) => string,
+  charsMax: number = Infinity,
+): Work<string[]> {
+  const texts: string[] = [];
+  for (let chars = 0; chars < charsMax;) {
+    const next = items.next();
+    if (next.done === true) break;
+    const text = textOf(next.value);
+    texts.push(text);
+    chars += text.length;
+    yield 1 + text.length / CHARS_A_ROW;
+  }
+  return texts;
+}
+
+/** The rows of a state, each batch made when the reader has taken the one before. */
+export async function* batches<T>(
+  { agent, asker }: Context,
+  first: readonly T[],
+  textOf: (item: T) => string,
+  rest?: Rest,
+): AsyncGenerator<readonly string[]> {
+  const [turns, owner] = [turnsOf(agent.timers), { asker, name: NAME }];
+  let isFirst = true;
+  try {
+    for (let page = first; page.length > 0; page = ((await rest?.next()) ?? []) as T[])
+      for (let [items, left] = [page.values(), page.length]; left > 0; isFirst = false) {
+        const work = textsOf(items, textOf, PART_CHARS);
+        const texts = await (isFirst ? soon(turns, work, owner) : turns.run(work, owner));
+        left -= texts.length;
+        yield texts;
+      }
+  } finally {
+    rest?.close();
+  }
+}
