@@ -62,7 +62,7 @@ export class Writes {
 
   /**
    * Like `run`, for an asker. A large result is checked in turns before the command, and built in turns after it.
-   * @param again submits the request anew, because the leader or the rights may have changed during the check.
+   * @param again repeats the request, because the leader or the rights may have changed during the check.
    */
   runFor<A, R>(request: CommandRequest<A, R>, rights: Rights, again: () => R | Promise<R>): R | Promise<R> {
     const { endpoint, args, asker, write } = request;
