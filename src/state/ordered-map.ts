@@ -22,7 +22,7 @@ export interface OrderedMapView<V> {
   visit(from: string | null, to: string | null, visit: (value: V, key: string) => boolean | void): void;
   /** Visits only the keys, which avoids reading values from storage. */
   visitKeys(from: string | null, to: string | null, visit: (key: string) => boolean | void): void;
-  /** Visits the entries with a weight above `weight`, in order. Skipping the others is almost free. Stops like `visit`. */
+  /** Like `visit`, for the entries with a weight above `weight`. Skipping the others is almost free. */
   visitAbove(
     from: string | null,
     to: string | null,

@@ -68,6 +68,7 @@ export class PastStore extends StateStore {
         if (record !== null && name === "kv") past.changed.push(key);
         if (++count % source.sliceRecords === 0) await source.pause();
       }
+    for (const name of names) past.tables.open(TABLE_BY_NAME.get(name)!);
     // The same as the table's `loaded`, but with pauses.
     for (const [, { Service }] of scope.tables ? past.tables.services.records.scan() : []) {
       const { services } = past.tables;

@@ -39,7 +39,7 @@ export class StoredMap<V> implements OrderedMap<V> {
     return this.#table.edition;
   }
 
-  /** Runs a read, unless it visits more than `rowsMax` rows. Counting them beforehand would read, and bill, them twice. */
+  /** Runs a read, unless it visits more than `rowsMax` rows. Counting them first would bill them twice. */
   within<T>(rowsMax: number, read: () => T): T | null {
     this.#allowance = rowsMax;
     try {
@@ -195,7 +195,7 @@ class StoredView<V> implements OrderedMapSnapshot<V> {
   get #map(): StoredMap<V> {
     if (this.#source.edition === this.#edition) return this.#source;
     // The reader may be building the result of a write, so this must not sound like a refusal.
-    throw new OperationalError("outcome-unknown", "a restore replaced the store while this answer was being read");
+    throw new OperationalError("outcome-unknown", "a restore replaced the state while this answer was being read");
   }
 
   note(key: string, before: V | undefined): void {

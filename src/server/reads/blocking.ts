@@ -102,7 +102,7 @@ export async function confirmAfterWait<A, R>(
   return replaced === true ? { ...answer, shared: asReplaced(answer.shared) } : answer;
 }
 
-/** On storage, nobody counts the keys beforehand. A read is tried at once, and starts over as a wide one if it is long. */
+/** On storage, keys are not counted first. A read is tried at once, and starts over as a wide one if it is long. */
 function readNow<A, R>({ host, runner }: WaitingRoom, request: QueryRequest<A, R>): SharedRead<R> {
   const { gate, state } = host;
   if (request.endpoint.wide === undefined || !state.isStored) return gate.read(request, state, runner);
