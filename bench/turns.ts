@@ -26,7 +26,8 @@ const WARM_UP_ROUNDS = 3;
 const NAME_WIDTH = 44;
 const CELL_WIDTH = 30;
 
-function quantile(values: readonly number[], share: number): number {
+/** The value that this share of the values does not exceed. */
+export function quantile(values: readonly number[], share: number): number {
   const sorted = values.toSorted((a, b) => a - b);
   const at = (sorted.length - 1) * share;
   const [below, above] = [sorted[Math.floor(at)] as number, sorted[Math.ceil(at)] as number];
