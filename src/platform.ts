@@ -30,6 +30,8 @@ export interface Platform {
   alarmAt?(at: number | null): void;
   /** How many rows one turn of the event loop handles for long requests. The default is 8,192. */
   readonly turnRows?: number;
+  /** Counts accepted connections, on a runtime that accepts only one in each turn of the event loop. */
+  accepted?(): number;
   /** Cryptographically random bytes. */
   random(length: number): Uint8Array<ArrayBuffer>;
   /** The transport for calls to other agents. */

@@ -64,7 +64,13 @@ export async function listen(server: Server, options: ListenOptions): Promise<Li
   };
 }
 
+let accepted = 0;
+
+/** How many connections this process has accepted. libuv takes one from each port in a turn of the event loop. */
+export const acceptedCount = (): number => accepted;
+
 async function bind(server: Server, { address, port, backlog, unix }: ListenOptions): Promise<Listener> {
+  server.on("connection", () => void accepted++);
   const close = (): Promise<void> => new Promise((closed) => server.close(() => closed()));
   if (unix !== undefined) {
     await bindUnix(server, unix);

@@ -38,6 +38,7 @@ import { recurse } from "./dns.ts";
 import { runProgram } from "./checks/run-program.ts";
 import { checkRefusal, systemCheck } from "./checks/system-checks.ts";
 import { engineFacts, hostUsage } from "./host-usage.ts";
+import { acceptedCount } from "./listener.ts";
 import { LogFile } from "./log-file.ts";
 import { httpPeers } from "./peers.ts";
 import type { NodeTls } from "./tls/agent-tls.ts";
@@ -87,6 +88,7 @@ export class NodePlatform implements Platform {
     usage: hostUsage,
   };
   readonly readFile: NonNullable<Platform["readFile"]> = (path) => readFile(path).catch(() => null);
+  readonly accepted: () => number = acceptedCount;
   readonly systemCheck: typeof systemCheck = systemCheck;
   readonly checkRefusal: typeof checkRefusal = checkRefusal;
   readonly discover: NonNullable<Platform["discover"]> = cloudLookup;

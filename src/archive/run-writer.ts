@@ -25,6 +25,8 @@ import { newestRun, type RunEnd } from "./survey.ts";
 /** A piece or part ends at this size before compression, so that writing one blocks the leader only briefly. */
 export const OBJECT_BYTES: number = 1024 * 1024;
 
+type Pace = (bytes: number) => Promise<void> | void;
+
 /** Plain data from which a writer can resume. */
 export interface RunCursor {
   readonly record: RunRecord;
@@ -90,12 +92,15 @@ export class RunWriter {
     this.cursor = { ...this.cursor, end: { link, position, bytes: end.bytes + bytes.length, ...noted } };
   }
 
-  /** Writes the next part of the run's snapshot. When no records are left, completes it and returns true. */
-  async appendPart(records: Iterator<SnapshotRecord>): Promise<boolean> {
+  /**
+   * Writes the next part of the run's snapshot. When no records are left, completes it and returns true.
+   * @param pace hears the size of each record, and may let other work run.
+   */
+  async appendPart(records: Iterator<SnapshotRecord>, pace?: Pace): Promise<boolean> {
     const { record } = this.cursor;
     const { parts, bytes } = this.#manifest;
     if (this.#pending === null) {
-      const items = nextPart(records);
+      const items = await nextPart(records, pace);
       this.#pending = await (items.length > 0
         ? this.#archive.pack(partName(record, parts), null, items)
         : this.#archive.pack(manifestName(record), this.#manifest));
@@ -138,7 +143,7 @@ export class RunWriter {
 
 const takenOver = (name: string): ArchiveDamaged => new ArchiveDamaged(name, "is not what this server wrote");
 
-function nextPart(records: Iterator<SnapshotRecord>): Uint8Array[] {
+async function nextPart(records: Iterator<SnapshotRecord>, pace?: Pace): Promise<Uint8Array[]> {
   const items: Uint8Array[] = [];
   for (let bytes = 0; bytes < OBJECT_BYTES;) {
     const next = records.next();
@@ -146,6 +151,7 @@ function nextPart(records: Iterator<SnapshotRecord>): Uint8Array[] {
     const item = encode(next.value);
     items.push(item);
     bytes += item.length;
+    await pace?.(item.length);
   }
   return items;
 }

@@ -37,17 +37,22 @@ export class FrameWriter {
   #started = false;
   #finished = false;
 
-  /** Encodes one frame, prefixing the first with the stream header. Asserts that the payload is within the limit. */
-  push(payload: Uint8Array): Uint8Array<ArrayBuffer> {
+  /** Encodes the parts as one frame, after the stream header if it is the first. Asserts the limit on their size. */
+  push(...payload: Uint8Array[]): Uint8Array<ArrayBuffer> {
     assert(!this.#finished, "cannot add a frame to a finished stream");
-    assert(payload.length <= framePayloadBytesMax, "a frame's payload is over the limit");
-    this.#hash.update(payload);
+    const length = payload.reduce((sum, part) => sum + part.length, 0);
+    assert(length <= framePayloadBytesMax, "a frame's payload is over the limit");
+    let crc = 0;
+    for (const part of payload) {
+      this.#hash.update(part);
+      crc = crc32c(part, crc);
+    }
     this.#count += 1;
     const header = new Uint8Array(FRAME_HEADER_BYTES);
     const view = new DataView(header.buffer);
-    view.setUint32(0, payload.length);
-    view.setUint32(4, crc32c(payload));
-    return concat([this.#header(), header, payload]);
+    view.setUint32(0, length);
+    view.setUint32(4, crc);
+    return concat([this.#header(), header, ...payload]);
   }
 
   /** Returns the trailer. */

@@ -24,7 +24,7 @@ export const encodeItems = (items: readonly unknown[]): Uint8Array =>
   encode(items).subarray(arrayHead(items.length).length);
 
 /** MessagePack's fixarray, array 16 or array 32. */
-function arrayHead(length: number): Uint8Array {
+export function arrayHead(length: number): Uint8Array {
   if (length <= 15) return Uint8Array.of(0x90 | length);
   if (length <= 0xffff) return Uint8Array.of(0xdc, length >> 8, length);
   return Uint8Array.of(0xdd, length >>> 24, length >> 16, length >> 8, length);

@@ -3,6 +3,9 @@
 import type { Platform } from "../platform.ts";
 import { Heap, type HeapEntry } from "../util/heap.ts";
 
+/** Long work waits at most this long for new connections, so that it goes on in a flood of them. */
+const ARRIVALS_MS_MAX = 20;
+
 /** A timer handle, for `Timers.cancel`. */
 export interface Timer {
   /** Monotonic milliseconds. */
@@ -31,14 +34,14 @@ class PendingTimer implements Timer {
 export class Timers {
   /** The platform's `turnRows`, for `turns.ts`. */
   readonly turnRows: number | undefined;
-  readonly #platform: Pick<Platform, "now" | "wakeAt" | "alarmAt">;
+  readonly #platform: Pick<Platform, "now" | "wakeAt" | "alarmAt" | "accepted">;
   readonly #heap = new Heap<PendingTimer>();
   /** Timers that must wake a sleeping agent. Empty on platforms where agents never sleep. */
   readonly #lasting = new Heap<PendingTimer>();
   #armed: number | null = null;
   #firing = false;
 
-  constructor(platform: Pick<Platform, "now" | "wakeAt" | "alarmAt" | "turnRows">) {
+  constructor(platform: Pick<Platform, "now" | "wakeAt" | "alarmAt" | "turnRows" | "accepted">) {
     this.#platform = platform;
     this.turnRows = platform.turnRows;
   }
@@ -64,6 +67,21 @@ export class Timers {
    */
   after(delayMs: number, fire: () => void, lasting = false): Timer {
     return this.at(this.#platform.now() + Math.max(0, delayMs), fire, lasting);
+  }
+
+  /**
+   * Like `after(0)`, but lets waiting connections in first. Where a turn of the event loop accepts only one, they would
+   * otherwise queue up behind long work, each for a whole turn of it.
+   */
+  afterArrivals(fire: () => void): void {
+    const latestMs = this.now + ARRIVALS_MS_MAX;
+    const wait = (before: number | undefined): void =>
+      void this.after(0, () => {
+        const accepted = this.#platform.accepted?.();
+        if (accepted === before || this.now >= latestMs) fire();
+        else wait(accepted);
+      });
+    wait(this.#platform.accepted?.());
   }
 
   /** Calls `fire` once, at monotonic `at` or later. */

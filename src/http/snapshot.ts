@@ -1,6 +1,7 @@
 // /v1/snapshot: https://developer.hashicorp.com/consul/api-docs/snapshot. The body is a gzipped archive, in the format
 // of util/snapshot-archive.ts.
 import { snapshotMayRestore, snapshotRestore, snapshotSave } from "../agent/actions/snapshots.ts";
+import { ownTurn } from "../host/pacer.ts";
 import { openArchive, unpackArchive } from "../server/snapshots/archive-file.ts";
 import { gzipChunks } from "../server/snapshots/gzip-chunks.ts";
 import { checkConsulSize } from "../server/snapshots/restore-into-tables.ts";
@@ -54,7 +55,7 @@ async function restore(c: Context): Promise<Reply> {
   if (c.query.has("stale")) throw new OperationalError("refused", "stale not allowed for restore");
   await checkMayRestore(c);
   if (c.agent.platform.tables === undefined)
-    return restoreState(c, (await unpackArchive(await c.body(ARCHIVE_BYTES_MAX))).state);
+    return restoreState(c, (await unpackArchive(await c.body(ARCHIVE_BYTES_MAX), () => ownTurn(c.agent.timers))).state);
   const upload = c.request.chunks?.(ARCHIVE_BYTES_MAX);
   if (upload === undefined) return restoreState(c, await stateForTables(c, await c.body(ARCHIVE_BYTES_MAX)));
   try {

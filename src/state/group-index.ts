@@ -60,6 +60,11 @@ export class GroupIndex<V> implements Groups<V> {
   has(group: string): boolean {
     return this.#groups.has(group);
   }
+
+  /** The groups that have values, in no particular order. */
+  groups(): Iterable<string> {
+    return this.#groups.keys();
+  }
 }
 
 /** The first position whose key is at or above `key`. */

@@ -130,7 +130,7 @@ test("a restore that breaks off is called off, as soon as the disk takes it: no 
   assert.deepEqual(
     leader.entries.map(({ offset, data }) => [offset, data.length]),
     [
-      [0, 1024 * 1024],
+      [0, 128 * 1024],
       [0, 0],
     ],
   );

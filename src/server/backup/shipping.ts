@@ -10,7 +10,7 @@ import {
 } from "../../archive/format.ts";
 import { commandOf } from "../../archive/playback.ts";
 import { canReplay } from "../../archive/proof.ts";
-import { OBJECT_BYTES, type RunCursor, RunWriter } from "../../archive/run-writer.ts";
+import { type RunCursor, RunWriter } from "../../archive/run-writer.ts";
 import {
   type Continuation,
   type ShippedEntry,
@@ -23,12 +23,14 @@ import { chainOf, checkChain, endOf, newestOf, survey } from "../../archive/surv
 import { decode, encode } from "../../codec/value.ts";
 import { shownUrl } from "../../config/backup.ts";
 import { MachineHost } from "../../host/machine-host.ts";
+import { pacer } from "../../host/pacer.ts";
 import type { Timer } from "../../host/timers.ts";
 import type { Entry } from "../../raft/types.ts";
 import { notLeader } from "../../rpc/errors.ts";
 import { indexAfterJump } from "../../state/migration.ts";
 import type { SnapshotRecord } from "../../state/snapshot.ts";
 import type { StateStore } from "../../state/store.ts";
+import { PART_BYTES } from "../snapshots/restore-through-log.ts";
 import { type LeadingHost, messageOf } from "./host.ts";
 
 /** What a server that sleeps when idle keeps, so that a wake-up needs no new run and no request. */
@@ -251,11 +253,11 @@ export class Shipping {
   }
 
   async #writePart(writer: RunWriter, { store, records, start }: Captured): Promise<boolean> {
-    const { platform, server, log } = this.#host;
+    const { platform, server, log, timers } = this.#host;
     // A view of stored tables does not survive a restore.
     if (platform.tables !== undefined && store !== server.state)
       throw new ArchiveDamaged("the newest snapshot", "was interrupted by a restore");
-    if (!(await writer.appendPart(records))) return false;
+    if (!(await writer.appendPart(records, platform.tables === undefined ? pacer(timers) : undefined))) return false;
     this.#captured = null;
     this.#snapshot = start;
     await this.#stored(writer);
@@ -362,5 +364,5 @@ export class Shipping {
 
 /** Leaves out Raft's own entries and the large parts of a restore. */
 function dataOf({ kind, data }: Entry): Uint8Array {
-  return kind !== "command" || (data.length >= OBJECT_BYTES && commandOf(data) === null) ? NOTHING : data;
+  return kind !== "command" || (data.length >= PART_BYTES && commandOf(data) === null) ? NOTHING : data;
 }

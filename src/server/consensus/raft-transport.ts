@@ -90,6 +90,7 @@ export class RaftTransport {
     let receivingSinceMs = 0;
     this.#snapshotReceiver = new SnapshotReceiver({
       blobs: platform.blobs,
+      timers,
       isEmpty: () => options.consensus()?.isVirgin ?? true,
       decoder: () => {
         receivingSinceMs = platform.now();

@@ -1,5 +1,6 @@
 // What the parts of the journal need from their server.
 import type { JournalConfig } from "../../config/journal.ts";
+import { ownTurn } from "../../host/pacer.ts";
 import type { Timers } from "../../host/timers.ts";
 import { turnsOf } from "../../host/turns.ts";
 import type { Platform } from "../../platform.ts";
@@ -20,7 +21,7 @@ export interface JournalHost extends Pick<ServerOptions, "log"> {
 
 /** Lets other work run. A Durable Object does not pause, because it might be evicted before it continues. */
 export function pause({ platform, timers }: JournalHost): Promise<void> {
-  return platform.tables === undefined ? new Promise((resolve) => void timers.after(0, resolve)) : Promise.resolve();
+  return platform.tables === undefined ? ownTurn(timers) : Promise.resolve();
 }
 
 /** How many rows a turn handles. Rows of the journal cost more than those of the store, so callers take a share. */

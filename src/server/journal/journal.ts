@@ -21,7 +21,7 @@ const STORED_BLOCKS_MAX = 1024;
 const UPKEEP_MS = 3_600_000;
 /** How long a snapshot waits for the journal's file. */
 const SAVE_WAIT_MS = 30_000;
-const SLICE_RECORDS = 2000;
+const SLICE_RECORDS = 500;
 
 /** Fills gaps from other servers. */
 export interface GapFiller {
@@ -206,7 +206,7 @@ export class Journal {
     if ((chain.at(-1) ?? this.mark).from.index > index) return null;
     await this.files.inTurn(() =>
       forgetReplaced(
-        blobs,
+        this.#host,
         chain.flatMap(({ forgets }) => forgets),
       ),
     );

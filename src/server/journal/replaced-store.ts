@@ -1,10 +1,11 @@
 // Keeps the store that the last restore replaced, for `undo restore`. It is an ordinary snapshot with token secrets, so
 // it is not part of the journal: no query reads it, and no other server can fetch it.
+import { pacer } from "../../host/pacer.ts";
 import type { Blobs } from "../../platform.ts";
 import type { SnapshotPoint } from "../../raft/types.ts";
 import { inRange, type JournalPoint } from "../../state/journal.ts";
 import type { StateSnapshot } from "../../state/snapshot.ts";
-import { encodeSnapshot, SnapshotDecoder } from "../snapshots/snapshot-store.ts";
+import { encodeSnapshot, pushInTurns, SnapshotDecoder } from "../snapshots/snapshot-store.ts";
 import type { JournalHost } from "./host.ts";
 import type { Forgetting } from "./segment.ts";
 
@@ -49,7 +50,8 @@ export async function expireReplaced({ platform, journal }: JournalHost, nowMs: 
 }
 
 /** Deletes the snapshot if it has a key that was forgotten after the restore. */
-export async function forgetReplaced(blobs: Blobs, forgets: readonly Forgetting[]): Promise<void> {
+export async function forgetReplaced({ platform, timers }: JournalHost, forgets: readonly Forgetting[]): Promise<void> {
+  const { blobs } = platform;
   for (const { name, index } of await listReplaced(blobs)) {
     const later = forgets.filter((range) => range.index > index);
     if (later.length === 0) continue;
@@ -57,7 +59,8 @@ export async function forgetReplaced(blobs: Blobs, forgets: readonly Forgetting[
     const decoder = new SnapshotDecoder((row) => {
       isAffected ||= row.table === "kv" && later.some((range) => inRange(range, row.record.Key));
     });
-    for await (const chunk of (await blobs.open(name)) ?? []) decoder.push(chunk);
+    const chunks = await blobs.open(name);
+    if (chunks !== null) await pushInTurns(decoder, chunks, pacer(timers));
     if (isAffected) await blobs.delete(name);
   }
 }

@@ -62,7 +62,7 @@ export class Scrubber {
       });
     await files.inTurn(async () => {
       await forgetReplaced(
-        blobs,
+        host,
         chain.flatMap(({ forgets }) => forgets),
       );
       if (!isComplete || round !== this.#round) return;

@@ -15,7 +15,7 @@ import { gunzipChunks, gzipChunks } from "./gzip-chunks.ts";
 /** The size limit for the decompressed state, which guards against decompression bombs. */
 const STATE_BYTES_MAX = 2 * 1024 * 1024 * 1024;
 /** The bytes that are hashed between two pauses. */
-const SLICE_BYTES = 1024 * 1024;
+const SLICE_BYTES = 256 * 1024;
 /** Enough of a state to tell whose it is. */
 const HEAD_BYTES = 16;
 

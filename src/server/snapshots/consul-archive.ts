@@ -2,6 +2,7 @@
 import { type ConsulState, readConsulState } from "../../consul/read.ts";
 import type { Pause } from "../../consul/records.ts";
 import { type RowSource, writeConsulState, type WriteReport } from "../../consul/write.ts";
+import { ownTurn } from "../../host/pacer.ts";
 import type { Timers } from "../../host/timers.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { LeftOut } from "../../types/left-out.ts";
@@ -31,7 +32,7 @@ export async function convertConsulState(
   timers: Timers,
   state: Uint8Array,
 ): Promise<{ snapshot: AsyncIterable<Uint8Array>; leftOut: LeftOut[] }> {
-  const pause: Pause = () => new Promise((resolve) => void timers.after(0, resolve));
+  const pause: Pause = () => ownTurn(timers);
   const { index, rows, leftOut } = await readConsulState(state, pause);
   // A restore ignores the log position.
   const point = { index, term: 1, configuration: { servers: [] }, configurationIndex: 0 };

@@ -25,8 +25,8 @@ export const isStagedRestore = ({ isLast, data }: RestorePart): boolean => isLas
 /** The payload of a log entry. */
 export type LoggedCommand = Command | RestorePart;
 
-/** About 25 ms of work for each server. */
-const PART_BYTES = 1024 * 1024;
+/** A part is applied in one turn, and this is about 5 ms of work. */
+export const PART_BYTES: number = 128 * 1024;
 /** A restore is abandoned after this many entries without a new part, because it blocks snapshots. */
 const ENTRIES_BETWEEN_MAX = 16_384;
 const CALL_OFF_MS = 1000;

@@ -2,7 +2,9 @@
 // in full before use. The newest two are kept. The file uses the framing of codec/frame.ts. Its first record is the log
 // position, and the rest come from state/snapshot.ts.
 import { FrameReader, FrameWriter } from "../../codec/frame.ts";
-import { decode, encode } from "../../codec/value.ts";
+import { arrayHead } from "../../codec/list.ts";
+import { decode, Encoder } from "../../codec/value.ts";
+import { type Pace, pacer, STEP_BYTES } from "../../host/pacer.ts";
 import type { Timers } from "../../host/timers.ts";
 import type { Blobs } from "../../platform.ts";
 import type { SnapshotPoint } from "../../raft/types.ts";
@@ -11,15 +13,10 @@ import type { SnapshotRecord, StateSnapshot } from "../../state/snapshot.ts";
 import { StateRestorer, type StateStore } from "../../state/store.ts";
 import type { StateStorage } from "../../state/stored-tables.ts";
 import { OperationalError } from "../../types/error.ts";
+import { type Chunks, slicesOf } from "../../util/chunks.ts";
 
 const PREFIX = "snapshots/";
 const KEPT = 2;
-/** Bytes of records gathered into one frame. */
-const FRAME_BYTES = 256 * 1024;
-/** Records to encode before yielding to the event loop: about 2 ms of work. */
-const SLICE_RECORDS = 2000;
-/** Large values end a slice earlier. */
-const SLICE_BYTES = 4 * 1024 * 1024;
 
 /** A snapshot that was read back. */
 export interface LoadedSnapshot {
@@ -107,26 +104,21 @@ export async function* encodeSnapshot(
   view: Pick<StateSnapshot, "records">,
 ): AsyncGenerator<Uint8Array> {
   const writer = new FrameWriter();
-  let batch: unknown[] = [point];
-  let bytes = 0;
-  let sinceTurn = 0;
-  let bytesSinceTurn = 0;
+  const pace = pacer(timers);
+  // A frame ends by its real size, because a row of any table can be large.
+  const batch = new Encoder();
+  batch.write(point);
+  let count = 1;
   for (const record of view.records()) {
-    batch.push(record);
-    bytes += sizeOf(record);
-    if (bytes >= FRAME_BYTES) {
-      yield writer.push(encode(batch));
-      batch = [];
-      bytesSinceTurn += bytes;
-      bytes = 0;
-    }
-    if (++sinceTurn >= SLICE_RECORDS || bytesSinceTurn >= SLICE_BYTES) {
-      sinceTurn = 0;
-      bytesSinceTurn = 0;
-      await new Promise<void>((resolve) => timers.after(0, resolve));
-    }
+    batch.write(record);
+    count++;
+    if (batch.length < STEP_BYTES) continue;
+    yield writer.push(arrayHead(count), batch.view());
+    await pace(batch.length);
+    batch.reset();
+    count = 0;
   }
-  if (batch.length > 0) yield writer.push(encode(batch));
+  if (count > 0) yield writer.push(arrayHead(count), batch.view());
   yield writer.finish();
 }
 
@@ -143,11 +135,20 @@ async function decodeSnapshot(chunks: AsyncIterable<Uint8Array>): Promise<Loaded
  */
 export async function decodeInSlices(timers: Timers, snapshot: Uint8Array): Promise<LoadedSnapshot> {
   const decoder = new SnapshotDecoder(checkSnapshotRecord);
-  for (let at = 0; at < snapshot.length; at += FRAME_BYTES) {
-    decoder.push(snapshot.subarray(at, at + FRAME_BYTES));
-    await new Promise<void>((resolve) => timers.after(0, resolve));
-  }
+  await pushInTurns(decoder, snapshot, pacer(timers));
   return decoder.finish();
+}
+
+/** Feeds a decoder in small steps. */
+export async function pushInTurns(
+  decoder: { push(chunk: Uint8Array): void },
+  bytes: Chunks,
+  pace: Pace,
+): Promise<void> {
+  for await (const slice of slicesOf(bytes, STEP_BYTES)) {
+    decoder.push(slice);
+    await pace(slice.length);
+  }
 }
 
 /** Decodes a snapshot incrementally. Its methods throw OperationalError if it is damaged or incomplete. */

@@ -2,6 +2,7 @@
 // blob is sent in sequential parts, each with an offset and a checksum. The SHA-256 of codec/frame.ts covers the whole
 // file. The receiver replies with the next offset that it wants, so an interrupted transfer can resume.
 import { decode, encode } from "../../codec/value.ts";
+import { pacer } from "../../host/pacer.ts";
 import type { Timers } from "../../host/timers.ts";
 import type { BlobWriter, Blobs } from "../../platform.ts";
 import type { SnapshotPoint } from "../../raft/types.ts";
@@ -9,7 +10,7 @@ import type { Peer, PeerClient } from "../../rpc/peer-door.ts";
 import { OperationalError } from "../../types/error.ts";
 import { concat } from "../../util/bytes.ts";
 import { crc32c } from "../../util/crc32c.ts";
-import { newestSnapshot, placeOf } from "./snapshot-store.ts";
+import { newestSnapshot, placeOf, pushInTurns } from "./snapshot-store.ts";
 
 /** The path for snapshot parts. */
 export const SNAPSHOT_PATH = "/raft/1/snapshot";
@@ -194,6 +195,8 @@ interface Decoder<Store> {
 
 export interface SnapshotReceiverOptions<Store> {
   readonly blobs: Blobs;
+  /** Without them, each part is decoded in one go. */
+  readonly timers?: Timers;
   /** True if the log is empty. */
   isEmpty(): boolean;
   decoder(): Decoder<Store>;
@@ -281,7 +284,8 @@ export class SnapshotReceiver<Store> {
     try {
       // Copy, because the decoder keeps views into incomplete frames.
       const own = data.slice();
-      transfer.decoder.push(own);
+      const { timers } = this.#options;
+      await pushInTurns(transfer.decoder, own, timers === undefined ? () => {} : pacer(timers));
       await transfer.writer.write(own);
       transfer.offset += data.length;
       if (isLast) await this.#end(from, term, transfer);

@@ -116,10 +116,7 @@ export class ServiceTable extends RowTable<NodeService> {
 
   /** Builds `service-names` from the loaded instances. */
   loaded(): void {
-    for (const [, service] of this.records.scan()) {
-      const name = fold(service.Service);
-      if (!this.names.has(name)) this.writeName(name, this.deriveName(name));
-    }
+    for (const name of this.#byName.groups()) if (!this.names.has(name)) this.writeName(name, this.deriveName(name));
   }
 
   writeName(name: string, after: ServiceName | null): void {
