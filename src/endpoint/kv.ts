@@ -146,10 +146,19 @@ export interface KvDeleteArgs {
   recurse: boolean;
   /** Delete only if the entry's ModifyIndex matches. 0 never deletes. */
   cas?: Uint64;
+  /** An earlier batch has deleted a part of the tree. */
+  isRest?: boolean;
 }
 
-/** Batch size for recursive deletes. A batch blocks every server, but for less than 100 ms. */
+/** A tree of up to this many keys is deleted in one write, so nobody sees half of it, and it can be undone. */
 const DELETED_AT_ONCE = 16_384;
+/** A larger tree takes several writes anyway. Small ones hold up the servers less. */
+const DELETED_IN_A_BATCH = 2048;
+
+function batchOf(state: StateStore, { key, isRest }: KvDeleteArgs): number {
+  const above = isRest === true ? DELETED_IN_A_BATCH : DELETED_AT_ONCE;
+  return state.kvCountInMemory(key, above + 1) > above ? DELETED_IN_A_BATCH : DELETED_AT_ONCE;
+}
 
 /** Returns false if the CAS failed, or if a recursive delete may have left keys and must be repeated. */
 export const kvDelete: CommandEndpoint<KvDeleteArgs, boolean> = {
@@ -157,10 +166,11 @@ export const kvDelete: CommandEndpoint<KvDeleteArgs, boolean> = {
   name: "kv.delete",
   isBatchable: true,
   needs: ({ key, recurse }) => [recurse ? { ...toWrite("key", key), scope: "prefix" } : toWrite("key", key)],
-  prepare({ state }, { key, recurse, cas }): Prepared<boolean> {
+  prepare({ state }, args): Prepared<boolean> {
+    const { key, recurse, cas } = args;
     refuseCopy(state, key, recurse);
     const command: Command = recurse
-      ? { type: "kv.delete-tree", prefix: key, limit: DELETED_AT_ONCE }
+      ? { type: "kv.delete-tree", prefix: key, limit: batchOf(state, args) }
       : cas === undefined
         ? { type: "kv.delete", key }
         : { type: "kv.delete-cas", key, index: exactIndex(cas) };

@@ -95,7 +95,7 @@ async function deleteKey(c: Context): Promise<Reply> {
   const cas = query.get("cas");
   if (cas !== null) args.cas = parseUint64(cas);
   let isDone = await c.command(kvDelete, args);
-  while (args.recurse && !isDone) isDone = await c.command(kvDelete, args);
+  while (args.recurse && !isDone) isDone = await c.command(kvDelete, { ...args, isRest: true });
   return boolReply(isDone);
 }
 

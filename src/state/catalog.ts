@@ -103,7 +103,13 @@ export function nodeDelete(tx: Transaction, name: string): void {
   const node = tx.tables.nodes.get(name);
   if (node === undefined) return;
   // Delete in reverse order: removing from the end of a long index list does not shift its other entries.
-  for (const service of tx.tables.services.onNode(name).toReversed()) serviceDelete(tx, name, service.ID);
+  const services = tx.tables.services.onNode(name).toReversed();
+  for (const service of services) {
+    checksDelete(tx, service);
+    tx.write({ table: "services", key: keyOf(service.Node, service.ID), before: service, after: null });
+  }
+  // Once for each name, because deriving one sorts all its tags.
+  for (const service of new Set(services.map(({ Service }) => fold(Service)))) tx.deriveName(service);
   for (const check of tx.tables.checks.onNode(name).toReversed()) writeCheck(tx, check, null);
   coordinatesRemove(tx, name);
   tx.write({ table: "nodes", key: fold(node.Node), before: node, after: null, concerns: [] });
@@ -190,8 +196,12 @@ export function serviceCas(tx: Transaction, input: Unindexed<NodeService>, index
 export function serviceDelete(tx: Transaction, node: string, id: string): void {
   const service = tx.tables.services.get(node, id);
   if (service === undefined) return;
-  for (const check of tx.tables.checks.ofInstance(node, id).slice()) writeCheck(tx, check, null);
+  checksDelete(tx, service);
   tx.writeService(keyOf(service.Node, service.ID), service, null);
+}
+
+function checksDelete(tx: Transaction, { Node, ID }: NodeService): void {
+  for (const check of tx.tables.checks.ofInstance(Node, ID).slice()) writeCheck(tx, check, null);
 }
 
 // Checks.

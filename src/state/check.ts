@@ -8,9 +8,12 @@ import { instanceTopics } from "./topic.ts";
 import type { Transaction } from "./transaction.ts";
 
 /** The topics of the services that a check affects: its own instance, or every instance on the node. */
-function checkConcerns(tables: Tables, node: string, serviceId: string): string[] {
-  if (serviceId === "") return nodeConcerns(tables, node);
-  const service = tables.services.get(node, serviceId);
+function checkConcerns(tx: Transaction, { Node: node, ServiceID: serviceId }: HealthCheck): readonly string[] {
+  if (serviceId === "") {
+    if (tx.concerns?.node !== node) tx.concerns = { node, topics: nodeConcerns(tx.tables, node) };
+    return tx.concerns.topics;
+  }
+  const service = tx.tables.services.get(node, serviceId);
   return service === undefined ? [] : instanceTopics(service);
 }
 
@@ -29,12 +32,9 @@ function addInstanceTopics(topics: Set<string>, service: NodeService): void {
 export function writeCheck(tx: Transaction, before: HealthCheck | null, after: HealthCheck | null): void {
   const check = after ?? before;
   if (check === null) return;
-  const concerns = checkConcerns(tx.tables, check.Node, check.ServiceID);
-  if (before !== null && before.ServiceID !== check.ServiceID) {
-    for (const topic of checkConcerns(tx.tables, before.Node, before.ServiceID)) {
-      if (!concerns.includes(topic)) concerns.push(topic);
-    }
-  }
+  let concerns = checkConcerns(tx, check);
+  if (before !== null && before.ServiceID !== check.ServiceID)
+    concerns = [...new Set([...concerns, ...checkConcerns(tx, before)])];
   tx.write({ table: "checks", key: keyOf(check.Node, check.CheckID), before, after, concerns });
   if (after === null || after.Status === "critical") doomBound(tx, check);
 }

@@ -82,10 +82,10 @@ function end(tx: Transaction, session: Session): void {
  * name, and are critical otherwise.
  */
 function updateSessionChecks(tx: Transaction, session: Session, made: Session | null): void {
-  for (const check of tx.tables.checks.onNode(session.Node).slice()) {
-    if (check.Type !== "session" || check.Definition["SessionName"] !== session.Name) continue;
+  for (const check of tx.tables.checks.ofSessions(session.Node).slice()) {
+    if (check.Definition["SessionName"] !== session.Name) continue;
     // Search only when a check matches: a failing node may end thousands of sessions in one apply.
-    const holder = made ?? tx.tables.sessions.onNode(session.Node).find(({ Name }) => Name === session.Name) ?? null;
+    const holder = made ?? tx.tables.sessions.named(session.Node, session.Name) ?? null;
     const after: HealthCheck = {
       ...check,
       Status: holder === null ? "critical" : "passing",

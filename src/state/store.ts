@@ -23,7 +23,7 @@ import { indexAfterJump } from "./migration.ts";
 import type { OrderedMapSnapshot } from "./ordered-map.ts";
 import type { Read, ResolvedQuery, Usage } from "./read.ts";
 import { AclReads } from "./reads/acl.ts";
-import { TABLE_BY_NAME, type TableName, topicsOf } from "./schema.ts";
+import { TABLE_BY_NAME, type TableName, topicsOfAll } from "./schema.ts";
 import { SnapshotLoader, type SnapshotRecord, type StateSnapshot, takeSnapshot } from "./snapshot.ts";
 import { StatusTimes } from "./status-times.ts";
 import type { Lasting, StateMark } from "./store-metadata.ts";
@@ -158,13 +158,9 @@ export class StateStore extends AclReads {
   #settle(tx: Transaction): string[] {
     const { changes, index } = tx;
     if (changes.length === 0) return [];
-    const only = changes.length === 1 ? topicsOf(changes[0]!) : null;
-    const several = new Set<string>();
-    for (const change of changes) {
+    for (const change of changes)
       if (change.table === "kv") this.tables.kv.settle(change.key, change.before, change.after, index);
-      if (only === null) for (const topic of topicsOf(change)) several.add(topic);
-    }
-    const topics = only ?? [...several];
+    const topics = topicsOfAll(changes);
     for (const topic of topics) if (!topic.startsWith(KV_TOPIC)) this.topics.touch(topic, index);
     return topics;
   }

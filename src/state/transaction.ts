@@ -13,6 +13,8 @@ export class Transaction {
   readonly changes: Change[] = [];
   /** The IDs of the sessions that `endSessions` will invalidate. Queuing them avoids recursion. */
   readonly doomed: string[] = [];
+  /** The topics of the services on one node, until a service is written. Thousands of its checks may need them. */
+  concerns: { readonly node: string; readonly topics: readonly string[] } | null = null;
 
   constructor(tables: Tables, index: number) {
     this.tables = tables;
@@ -23,18 +25,20 @@ export class Transaction {
   write(change: Change): void {
     this.tables.write(change);
     this.changes.push(change);
+    if (change.table === "services") this.concerns = null;
   }
 
   /** Writes a service instance, and updates `service-names` if the names or their tags changed. */
   writeService(key: string, before: NodeService | null, after: NodeService | null): void {
     this.write({ table: "services", key, before, after });
-    if (before !== null) this.#deriveName(before.Service);
+    if (before !== null) this.deriveName(before.Service);
     if (after !== null && (before === null || fold(before.Service) !== fold(after.Service))) {
-      this.#deriveName(after.Service);
+      this.deriveName(after.Service);
     }
   }
 
-  #deriveName(name: string): void {
+  /** Updates one row of `service-names`. */
+  deriveName(name: string): void {
     const key = fold(name);
     const before = this.tables.services.names.get(key) ?? null;
     const after = this.tables.services.deriveName(key);
@@ -47,5 +51,6 @@ export class Transaction {
     for (let i = this.changes.length - 1; i >= 0; i--) this.tables.unwrite(this.changes[i]!);
     this.changes.length = 0;
     this.doomed.length = 0;
+    this.concerns = null;
   }
 }

@@ -30,5 +30,5 @@ test("many tombstones go in steps, between which others have their turn", async 
   clock.advance(60_000);
   for (let turn = 0; turn < 10; turn += 1) await setImmediate();
   reaper.stop();
-  assert.deepEqual(steps, [32_768, 32_768, 32_768, 1696]);
+  assert.deepEqual(steps, [...Array.from({ length: 24 }, () => 4096), 1696]);
 });

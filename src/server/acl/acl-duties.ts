@@ -14,7 +14,7 @@ export const ACL_LEVEL = 2;
 /** The longest that a new leader holds requests while it sets up ACLs. Reached only if a server is outdated or down. */
 const HOLD_MS = 3000;
 const RETRY_MS = 1000;
-const REAPED_AT_ONCE = 4096;
+const REAPED_AT_ONCE = 256;
 /** Expiry follows the wall clock, which can jump, so a long wait is checked again after this time. */
 const WAIT_MAX_MS = 3_600_000;
 

@@ -5,8 +5,8 @@ import type { Timer, Timers } from "../../host/timers.ts";
 
 const TTL_MS = 15 * 60_000;
 const GRANULARITY_MS = 30_000;
-/** Tombstones per entry. Reaping this many blocks every server for less than 100 ms. */
-const REAPED_AT_ONCE = 32_768;
+/** Tombstones per entry. Reaping this many blocks every server for a few milliseconds. */
+const REAPED_AT_ONCE = 4096;
 
 export interface ReaperHost {
   /** Storage that lets tombstone ages survive a sleep. Null on platforms that do not sleep. */

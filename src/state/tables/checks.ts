@@ -50,6 +50,8 @@ export class CheckTable extends RowTable<HealthCheck> {
   /** By node and service ID. The service ID is "" for node checks. */
   readonly #byInstance: GroupIndex<HealthCheck> = new GroupIndex();
   readonly #byService: GroupIndex<HealthCheck> = new GroupIndex();
+  /** Only checks of type "session", by node. */
+  readonly #ofSessions: GroupIndex<HealthCheck> = new GroupIndex();
   /** By status, node and check ID. A tree, because these groups are too large for lists. */
   readonly #byStatus: OrderedMap<HealthCheck> = createOrderedMap<HealthCheck>();
 
@@ -63,12 +65,14 @@ export class CheckTable extends RowTable<HealthCheck> {
     this.#byNode.set(fold(after.Node), key, after);
     this.#byInstance.set(keyOf(after.Node, after.ServiceID), key, after);
     this.#byStatus.set(join(after.Status, key), after);
+    if (after.Type === "session") this.#ofSessions.set(fold(after.Node), key, after);
     if (after.ServiceName !== "") this.#byService.set(fold(after.ServiceName), key, after);
   }
 
   /** Removes the index entries that `after` will not overwrite. */
   #unindex(key: string, check: HealthCheck, after: HealthCheck | null): void {
     if (after === null) this.#byNode.delete(fold(check.Node), key);
+    if (check.Type === "session") this.#ofSessions.delete(fold(check.Node), key);
     if (after === null || after.ServiceID !== check.ServiceID) {
       this.#byInstance.delete(keyOf(check.Node, check.ServiceID), key);
     }
@@ -85,6 +89,11 @@ export class CheckTable extends RowTable<HealthCheck> {
   /** All checks on a node, including service checks, sorted by check ID. */
   onNode(node: string): readonly HealthCheck[] {
     return this.#byNode.list(fold(node));
+  }
+
+  /** A node's checks of type "session", sorted by check ID. */
+  ofSessions(node: string): readonly HealthCheck[] {
+    return this.#ofSessions.list(fold(node));
   }
 
   /** The checks of one instance, or the node checks if the service ID is "". */

@@ -47,6 +47,11 @@ export class SessionTable extends RowTable<Session> {
     return this.#byNode.list(fold(node));
   }
 
+  /** The first session of a node that has this name, by ID. */
+  named(node: string, name: string): Session | undefined {
+    return this.#byNode.find(fold(node), ({ Name }) => Name === name);
+  }
+
   /** True when a session is on the node. */
   hasOnNode(node: string): boolean {
     return this.#byNode.has(fold(node));
