@@ -1,10 +1,35 @@
 // Types and checks for incoming calls from other agents, shared by all runtimes.
+import { FORWARD_PATH } from "../src/rpc/call.ts";
+import { LEGACY_CALLS, LEGACY_LEADER_PATH } from "../src/rpc/legacy-calls.ts";
+import { MESSAGE_PATH } from "../src/rpc/message-sender.ts";
+import { ENROLL_PATH } from "../src/rpc/tls-policy.ts";
 
 /** Answers a call: `RunningAgent.peer`. `from` is the IP address that the connection comes from. */
 export type PeerHandle = (path: string, body: Uint8Array, from: string) => Promise<Uint8Array>;
 
 /** Maximum size of a call. The largest is a snapshot restore. */
 export const PEER_BODY_BYTES_MAX: number = 1100 * 1024 * 1024;
+
+/** Maximum size of a call on most paths. The largest is a part of a snapshot, which has 1 MiB. */
+export const SMALL_CALL_BYTES_MAX: number = 2 * 1024 * 1024;
+
+/** Anybody may ask to enrol, so the call must be small. */
+const ENROLL_BYTES_MAX = 256 * 1024;
+
+/**
+ * The paths of restores and of writes. A value is as large as the settings of the agent that accepted it allow, and a
+ * server that refused a log entry would never catch up.
+ */
+const LARGE_PATHS: ReadonlySet<string> = new Set([
+  FORWARD_PATH,
+  LEGACY_LEADER_PATH,
+  MESSAGE_PATH,
+  ...LEGACY_CALLS.filter(({ name }) => name === "snapshot.restore").map(({ path }) => path),
+]);
+
+/** Maximum size of a call to this path. */
+export const callBytesMax = (path: string): number =>
+  LARGE_PATHS.has(path) ? PEER_BODY_BYTES_MAX : path === ENROLL_PATH ? ENROLL_BYTES_MAX : SMALL_CALL_BYTES_MAX;
 
 const PREFIXES = ["/raft/", "/rpc/"];
 

@@ -1,6 +1,7 @@
 // Calls between agents on Bun, over streams or single HTTP POSTs. `Bun.serve` accepts both. Outgoing streams use a
 // socket, where a call costs less than half as much as a POST. Outgoing POSTs use Bun's `fetch`, which reuses
 // connections and is cheaper than its `node:http`.
+import type { CallListenerOptions } from "../node/call-listener.ts";
 import { listenError } from "../node/listener.ts";
 import type { PeerListener } from "../node/peers.ts";
 import { PEER_BODY_BYTES_MAX, type PeerHandle } from "../peer-handle.ts";
@@ -27,7 +28,7 @@ declare const Bun: BunGlobal;
 /** Starts the listener. @throws OperationalError with the address if it cannot be bound. */
 export function listenPeers(
   handle: PeerHandle,
-  { address, port }: { address: string; port: number },
+  { address, port, refuses }: CallListenerOptions,
 ): Promise<PeerListener> {
   try {
     const server = Bun.serve({
@@ -36,7 +37,7 @@ export function listenPeers(
       // A forwarded blocking query can outlast Bun's idle timeout.
       idleTimeout: 0,
       maxRequestBodySize: PEER_BODY_BYTES_MAX,
-      fetch: (request, bun) => servePeer(handle, request, bun.requestIP(request)?.address ?? ""),
+      fetch: (request, bun) => servePeer(handle, request, bun.requestIP(request)?.address ?? "", refuses),
     });
     return Promise.resolve({ port: server.port, close: () => server.stop(true) });
   } catch (error) {

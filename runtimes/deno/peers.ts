@@ -12,12 +12,12 @@ import { StreamPeers } from "../peer-streams.ts";
 /** Starts the listener. @throws OperationalError with the address if it cannot be bound. */
 export async function listenPeers(
   handle: PeerHandle,
-  { address, port, room }: CallListenerOptions,
+  { address, port, room, refuses }: CallListenerOptions,
 ): Promise<PeerListener> {
   try {
     return serveOn<{ remoteAddr: { hostname: string } }>(
       { address, port, interrupted: () => room?.refused() },
-      (request, { remoteAddr }) => servePeer(handle, request, remoteAddr.hostname),
+      (request, { remoteAddr }) => servePeer(handle, request, remoteAddr.hostname, refuses),
     );
   } catch (error) {
     throw listenError(error as NodeJS.ErrnoException, address, port);

@@ -310,11 +310,10 @@ export class AgentInstance {
     const limit = max > 0 ? { admit: serverPortLimit(max, () => this.#running?.agent) } : {};
     // The native servers of Bun and Deno reveal neither connections nor the caller's certificate.
     const listen = max > 0 || usesTlsBetweenAgents(config) ? listenPeers : this.#runtime.listenPeers;
-    if (config.server && config.ports.server > 0)
-      await this.#open(
-        "-server-port, -bind",
-        listen(peer, { address: config.bindAddress, port: config.ports.server, ...this.#protection(), ...limit }),
-      );
+    const refuses = (start: Uint8Array): boolean => this.#running?.agent.encryption.refuses(start) === true;
+    const at = { address: config.bindAddress, port: config.ports.server, refuses, ...limit };
+    if (config.server && at.port > 0)
+      await this.#open("-server-port, -bind", listen(peer, { ...at, ...this.#protection() }));
     if (config.gossipLan.port > 0) await this.#listenGossip(peer, "lan", config.gossipLan);
     if (config.server && config.gossipWan !== null) await this.#listenGossip(peer, "wan", config.gossipWan);
   }

@@ -2,8 +2,9 @@
 import type { IncomingMessage, Server, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import { CERTIFICATE_REQUIRED } from "../../src/rpc/tls-policy.ts";
+import { callBodies } from "./call-body.ts";
 import type { DescriptorBudget } from "./descriptors.ts";
-import { apiIsElsewhere } from "../peer-handle.ts";
+import { apiIsElsewhere, type PeerHandle } from "../peer-handle.ts";
 import { listen, type TlsAcceptor, withoutHandshake } from "./listener.ts";
 import type { PeerListener } from "./peers.ts";
 
@@ -28,6 +29,8 @@ export interface CallListenerOptions {
   security?: CallSecurity | undefined;
   /** Returns false for a new connection that must be closed. The native servers of Bun and Deno ignore it. */
   admit?(socket: Socket): boolean;
+  /** True if the agent refuses every call that begins with these bytes. The rest of such a call is not kept. */
+  refuses?: (start: Uint8Array) => boolean;
 }
 
 /**
@@ -86,6 +89,25 @@ export function refuseOther(response: ServerResponse, path: string): void {
   const why = apiIsElsewhere(path);
   if (why === "") return refuseCall(response, 404);
   response.writeHead(400, { "Content-Type": "text/plain; charset=utf-8", Connection: "close" }).end(why);
+}
+
+/** Reads a call within its limits, and answers it. Never rejects. */
+export async function serveCall(
+  handle: PeerHandle,
+  message: IncomingMessage,
+  response: ServerResponse,
+  refuses?: CallListenerOptions["refuses"],
+): Promise<void> {
+  try {
+    const call = { path: message.url ?? "", bytes: Number(message.headers["content-length"]), refuses };
+    const from = message.socket.remoteAddress ?? "";
+    const answer = await callBodies.answer(message, call, (body) => handle(call.path, body, from));
+    if (typeof answer === "number") refuseCall(response, answer);
+    else answerCall(response, answer);
+  } catch {
+    // The caller disconnected or exceeded a limit.
+    response.destroy();
+  }
 }
 
 /** Sends the reply to a call. */

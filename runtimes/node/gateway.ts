@@ -3,8 +3,8 @@
 // proxy in front must terminate TLS and pass on the `Authorization` header.
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { RunningAgent } from "../../src/index.ts";
-import { type PeerListener, readCall } from "./peers.ts";
-import { admitCall, answerCall, type CallListenerOptions, openCallListener, refuseCall } from "./call-listener.ts";
+import type { PeerListener } from "./peers.ts";
+import { admitCall, type CallListenerOptions, openCallListener, refuseCall, serveCall } from "./call-listener.ts";
 import { httpServer } from "./http-server.ts";
 
 const IDLE_MS = 120_000;
@@ -32,10 +32,8 @@ async function serve(getGateway: GatewayHandle, message: IncomingMessage, respon
     const from = message.socket.remoteAddress ?? "";
     const refusal = gateway.refusal(path, message.headers.authorization ?? null, from);
     if (refusal !== null) return refuseCall(response, refusal);
-    const answer = await gateway.handle(path, await readCall(message), from);
-    answerCall(response, answer);
+    await serveCall((_path, body) => gateway.handle(path, body, from), message, response);
   } catch {
-    // The caller disconnected or exceeded the size limit.
     response.destroy();
   }
 }

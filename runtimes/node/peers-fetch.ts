@@ -4,35 +4,41 @@ import type { Peers } from "../../src/platform.ts";
 import { CERTIFICATE_REQUIRED } from "../../src/rpc/tls-policy.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import { text } from "../../src/util/bytes.ts";
-import { apiIsElsewhere, isForeignPage, isPeerPath, PEER_BODY_BYTES_MAX, type PeerHandle } from "../peer-handle.ts";
+import { apiIsElsewhere, isForeignPage, isPeerPath, type PeerHandle } from "../peer-handle.ts";
 import { CALL_BYTES_MAX } from "../peer-frames.ts";
 import { type LinkSink, PeerLink } from "../peer-link.ts";
 import { serveStream, STREAM_PATH, STREAM_TYPE } from "../peer-stream-server.ts";
-import { readCall } from "./peers.ts";
+import { callBodies, type IncomingCall } from "./call-body.ts";
 
 /** Answers a request from another agent at IP address `from`. */
-export async function servePeer(handle: PeerHandle, request: Request, from: string): Promise<Response> {
+export async function servePeer(
+  handle: PeerHandle,
+  request: Request,
+  from: string,
+  refuses?: IncomingCall["refuses"],
+): Promise<Response> {
   const elsewhere = apiIsElsewhere(new URL(request.url).pathname);
   if (elsewhere !== "") return new Response(elsewhere, { status: 400 });
   if (!isPeerPath(new URL(request.url).pathname)) return new Response(null, { status: 404 });
   if (request.method !== "POST") return new Response(null, { status: 405 });
   if (isForeignPage(request.headers.get("origin"), request.headers.get("sec-fetch-site")))
     return new Response(null, { status: 403 });
-  if (Number(request.headers.get("content-length") ?? 0) > PEER_BODY_BYTES_MAX)
-    return new Response(null, { status: 413 });
   const path = new URL(request.url).pathname;
   if (path === STREAM_PATH && request.body !== null) return streamed(handle, request.body, from);
-  const body = await bodyOf(request);
-  if (body === null) return new Response(null, { status: 413 });
-  const answer = await handle(path, body, from);
+  const call = { path, bytes: Number(request.headers.get("content-length") ?? Number.NaN), refuses };
+  const answer = callBodies.refusal(call) ?? (await answerOf(request, call, (body) => handle(path, body, from)));
+  if (typeof answer === "number") return new Response(null, { status: answer });
   return new Response(answer as Uint8Array<ArrayBuffer>, { headers: { "Content-Type": "application/octet-stream" } });
 }
 
-/** Reads the body, in one step if it is small, which is much faster. Returns null if it exceeds the budget. */
-async function bodyOf(request: Request): Promise<Uint8Array | null> {
-  const declared = Number(request.headers.get("content-length") ?? Number.NaN);
-  if (declared <= CALL_BYTES_MAX || request.body === null) return new Uint8Array(await request.arrayBuffer());
-  return readCall(Readable.fromWeb(request.body as never)).catch(() => null);
+/** Reads the body, in one step if it is small, which is much faster. Returns its answer, or the status of a refusal. */
+async function answerOf(
+  request: Request,
+  call: IncomingCall,
+  handle: (body: Uint8Array) => Promise<Uint8Array>,
+): Promise<Uint8Array | number> {
+  if (call.bytes <= CALL_BYTES_MAX || request.body === null) return handle(new Uint8Array(await request.arrayBuffer()));
+  return callBodies.answer(Readable.fromWeb(request.body as never), call, handle).catch(() => 413);
 }
 
 /** How much unread output the listener buffers per stream. */

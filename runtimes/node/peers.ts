@@ -3,23 +3,22 @@
 // its messages.
 import { Agent, type AgentOptions, request, type IncomingMessage, type ServerResponse } from "node:http";
 import type { Socket } from "node:net";
-import type { Readable } from "node:stream";
 import type { Peers } from "../../src/platform.ts";
-import { CERTIFICATE_REQUIRED, ENROLL_PATH } from "../../src/rpc/tls-policy.ts";
+import { CERTIFICATE_REQUIRED } from "../../src/rpc/tls-policy.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import { text } from "../../src/util/bytes.ts";
-import { BodyBudget } from "../body-budget.ts";
-import { isForeignPage, isPeerPath, PEER_BODY_BYTES_MAX, type PeerHandle } from "../peer-handle.ts";
+import { isForeignPage, isPeerPath, type PeerHandle } from "../peer-handle.ts";
 import { StreamPeers } from "../peer-streams.ts";
+import { readBody } from "./call-body.ts";
 import { type Dial, splitAddress } from "./dialler.ts";
 import { openPeerSocket, peerSocketOpener, takeStreams } from "./peer-sockets.ts";
 import {
   admitCall,
-  answerCall,
   type CallListenerOptions,
   openCallListener,
   refuseCall,
   refuseOther,
+  serveCall,
 } from "./call-listener.ts";
 import { httpServer } from "./http-server.ts";
 
@@ -41,15 +40,12 @@ const RAFT_PREFIX = "/raft/";
 const RAFT_SOCKETS_MAX = 16;
 const FREE_SOCKETS_MAX = 64;
 const DIAL_MS = 10_000;
-/** Anybody may ask to enrol, so the call must be small. */
-const ENROLL_BYTES_MAX = 256 * 1024;
-const NOTHING = new Uint8Array(0);
 
 /** Starts the listener. @throws OperationalError with the address if it cannot be bound. */
 export async function listenPeers(handle: PeerHandle, options: CallListenerOptions): Promise<PeerListener> {
   const server = httpServer(
     { keepAliveTimeout: LISTENER_IDLE_MS, requestTimeout: BODY_MS, headersTimeout: HEADERS_MS, noDelay: true },
-    (message, response) => admitCall(options.security, message, response) && void serve(handle, message, response),
+    (message, response) => admitCall(options.security, message, response) && serve(handle, options, message, response),
     options.security !== undefined || options.admit !== undefined,
   );
   const streams = new Set<Socket>();
@@ -69,44 +65,16 @@ export async function listenPeers(handle: PeerHandle, options: CallListenerOptio
   });
 }
 
-async function serve(handle: PeerHandle, message: IncomingMessage, response: ServerResponse): Promise<void> {
-  try {
-    if (!isPeerPath(message.url as string)) return refuseOther(response, message.url as string);
-    if (message.method !== "POST") return refuseCall(response, 405);
-    if (isForeignPage(message.headers.origin, message.headers["sec-fetch-site"])) return refuseCall(response, 403);
-    if (message.url === ENROLL_PATH && !(Number(message.headers["content-length"]) <= ENROLL_BYTES_MAX))
-      return refuseCall(response, 413);
-    const answer = await handle(message.url as string, await readCall(message), message.socket.remoteAddress ?? "");
-    answerCall(response, answer);
-  } catch {
-    // The caller disconnected or exceeded the size limit.
-    response.destroy();
-  }
-}
-
-const room = new BodyBudget(PEER_BODY_BYTES_MAX);
-
-/** Reads a call's body. @throws if it is cut short, too large, or dropped to stay within the budget. */
-export const readCall = (message: Readable): Promise<Uint8Array> => room.hold(message, readBody(message));
-
-/** Reads a whole body. @throws if it is cut short or too large. */
-export function readBody(message: Readable): Promise<Uint8Array> {
-  return new Promise((resolve, reject) => {
-    const chunks: Uint8Array[] = [];
-    let total = 0;
-    message.on("data", (chunk: Uint8Array) => {
-      total += chunk.length;
-      if (total > PEER_BODY_BYTES_MAX) message.destroy(new Error("too large"));
-      else chunks.push(chunk);
-    });
-    message.on("end", () =>
-      resolve(
-        chunks.length === 1 ? (chunks[0] as Uint8Array) : chunks.length === 0 ? NOTHING : Buffer.concat(chunks, total),
-      ),
-    );
-    message.on("error", reject);
-    message.on("aborted", () => reject(new Error("aborted")));
-  });
+function serve(
+  handle: PeerHandle,
+  { refuses }: CallListenerOptions,
+  message: IncomingMessage,
+  response: ServerResponse,
+): void {
+  if (!isPeerPath(message.url as string)) return refuseOther(response, message.url as string);
+  if (message.method !== "POST") return refuseCall(response, 405);
+  if (isForeignPage(message.headers.origin, message.headers["sec-fetch-site"])) return refuseCall(response, 403);
+  void serveCall(handle, message, response, refuses);
 }
 
 /** Creates a pool of HTTP connections, which `dial` opens if it is given. */

@@ -143,6 +143,12 @@ export class Seal {
     return { bytes, nonce, key };
   }
 
+  /** True if the head of a sealed message names an installed key. That does not yet prove that it is authentic. */
+  hasKeyOf(start: Uint8Array): boolean {
+    const message = decodeSealed(start);
+    return message !== null && this.#ring.some(({ id }) => equal(id, message.keyId));
+  }
+
   /** Opens a call. Returns `not-ours` if no key decrypts it, and `unreadable` if its format is unknown. */
   async openRequest(path: string, bytes: Uint8Array): Promise<OpenedRequest | "not-ours" | "unreadable"> {
     const message = decodeSealed(bytes);

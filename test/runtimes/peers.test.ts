@@ -5,7 +5,7 @@ import { connect, createServer, type Socket } from "node:net";
 import { PassThrough } from "node:stream";
 import { test } from "node:test";
 import { BodyBudget } from "../../runtimes/body-budget.ts";
-import { readBody } from "../../runtimes/node/peers.ts";
+import { readBody } from "../../runtimes/node/call-body.ts";
 import { OperationalError } from "../../src/types/error.ts";
 
 declare const Bun: unknown;

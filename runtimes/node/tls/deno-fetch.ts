@@ -7,7 +7,7 @@ import nodeTls, { createSecureContext } from "node:tls";
 import { checkTlsOptions } from "../checks/check-tls.ts";
 import { requestByProxy, requestByTunnel } from "../checks/http-proxy.ts";
 import { type Environment, proxyFor } from "../checks/proxy-environment.ts";
-import { readBody } from "../peers.ts";
+import { readBody } from "../call-body.ts";
 import { IS_DENO, withChainCheck } from "./deno-chain.ts";
 
 type Fetch = (request: Request) => Promise<Response>;

@@ -13,7 +13,8 @@ import {
 import { OperationalError } from "../../../src/types/error.ts";
 import { type Dial, dial, type DialOptions, HandshakeError, splitAddress } from "../dialler.ts";
 import { GossipPeers } from "../gossip-peers.ts";
-import { connectionPool, dialledPeers, readBody } from "../peers.ts";
+import { readBody } from "../call-body.ts";
+import { connectionPool, dialledPeers } from "../peers.ts";
 import type { TlsState } from "./certificates.ts";
 import { isChainSigned, NOT_SIGNED, systemRoots } from "./deno-chain.ts";
 import { credentialOf } from "./identity.ts";

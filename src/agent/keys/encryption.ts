@@ -5,6 +5,7 @@ import type { AgentConfig } from "../../config/config-types.ts";
 import type { Peers, Platform } from "../../platform.ts";
 import { RefusalLog } from "../../rpc/refusal-log.ts";
 import { Seal } from "../../rpc/seal.ts";
+import { isSealed } from "../../rpc/sealed-form.ts";
 import { type DoorHandle, noKeyHere, SealedDoor, type SealedOptions, SealedPeers } from "../../rpc/sealed-peers.ts";
 import { OperationalError } from "../../types/error.ts";
 import { assert } from "../../util/assert.ts";
@@ -110,6 +111,12 @@ export class Encryption {
       "an encrypted call: the agent there has an `encrypt` key, and this one has none: give it the same key",
     );
     return refusal;
+  }
+
+  /** True if `peer` refuses every call that begins with these bytes, because the caller shares no key with us. */
+  refuses(start: Uint8Array): boolean {
+    if (isSealed(start)) return this.#seal?.hasKeyOf(start) !== true;
+    return this.#seal !== null && this.#options.config.encryptVerifyIncoming;
   }
 
   /** True when there is a key. */
