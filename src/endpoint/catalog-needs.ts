@@ -43,24 +43,45 @@ export function serviceNeeds(state: StateStore, node: string, service: NamedServ
  * @param beside the services that the same request writes on the check's node.
  */
 export function checkNeeds(state: StateStore, check: Unindexed<HealthCheck>, beside: readonly NamedService[]): Need[] {
-  const { Node: node, ServiceID, ServiceName } = check;
+  return [...placeNeeds(state, check.Node, check, beside), ...replacedNeeds(state, check.Node, check)];
+}
+
+/** What a check needs because of its node and its service. */
+function placeNeeds(
+  state: StateStore,
+  node: string,
+  { ServiceID, ServiceName }: Unindexed<HealthCheck>,
+  beside: readonly NamedService[],
+): Need[] {
   const service =
     beside.findLast(({ ID, Service }) => fold(ID || Service) === fold(ServiceID)) ?? state.instance(node, ServiceID);
   const needs = service === null ? nodeNeeds(state, { Node: node, ID: "" }) : [toWrite("service", service.Service)];
   // A node's check that names a service is listed among that service's checks.
   if (service === null && ServiceName !== "") needs.push(toWrite("service", ServiceName));
-  const replaced = state.check(node, check.CheckID || check.Name).value;
-  return replaced === null ? needs : [...needs, checkOwner(replaced)];
+  return needs;
+}
+
+function replacedNeeds(state: StateStore, node: string, { CheckID, Name }: Unindexed<HealthCheck>): Need[] {
+  const replaced = state.check(node, CheckID || Name).value;
+  return replaced === null ? [] : [checkOwner(replaced)];
 }
 
 /** The permissions needed for a registration. Resending an unchanged node needs none. */
 export function registerNeeds(request: CatalogRegister, state: StateStore): Need[] {
   const { node, service, checks } = request;
-  return [
+  const needs = [
     ...(service === null ? [] : serviceNeeds(state, node.Node, service)),
     ...(changesNode(request, state.node(node.Node).value) ? nodeNeeds(state, node) : []),
-    ...checks.flatMap((check) => checkNeeds(state, { ...check, Node: node.Node }, service === null ? [] : [service])),
   ];
+  const hasNode = checks.length > 0 && state.node(node.Node).value !== null;
+  for (const [at, check] of checks.entries()) {
+    // Thousands of checks may have the same place.
+    const last = checks[at - 1];
+    if (last === undefined || last.ServiceID !== check.ServiceID || last.ServiceName !== check.ServiceName)
+      needs.push(...placeNeeds(state, node.Node, check, service === null ? [] : [service]));
+    if (hasNode) needs.push(...replacedNeeds(state, node.Node, check));
+  }
+  return needs;
 }
 
 function changesNode({ node, skipNodeUpdate }: CatalogRegister, stored: Node | null): boolean {

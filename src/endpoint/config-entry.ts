@@ -34,7 +34,7 @@ export function requireKind(kind: string): ConfigEntryKind {
 }
 
 /** Keys that appear in replies and are ignored when a client writes the entry back. */
-const READ_ONLY: ReadonlySet<string> = new Set(["createindex", "modifyindex", "hash"]);
+const READ_ONLY = /^(?:createindex|modifyindex|hash)$/i;
 
 /** Converts a user's entry to its stored form. @throws Error with Consul's message if it is malformed. */
 export function readConfigEntry(value: unknown): ConfigEntryInput {
@@ -48,8 +48,8 @@ export function readConfigEntry(value: unknown): ConfigEntryInput {
   if (typeof kind !== "string") throw new Error("Kind value in payload is not a string");
   const unknown: string[] = [];
   const entry = readers.get(requireKind(kind))!(given, unknown);
-  const faults = unknown.filter((key) => !READ_ONLY.has(key.toLowerCase().replaceAll("_", "")));
-  if (faults.length > 0) throw new Error(listed(faults.map(unknownKey)));
+  const faults = unknown.filter((key) => !READ_ONLY.test(key.replaceAll("_", "")));
+  if (faults.length > 0) throw new Error(listed(faults, unknownKey));
   return { ...entry, Kind: kind, Name: entry["Name"] as string };
 }
 

@@ -56,6 +56,12 @@ export class TurnScheduler {
   });
   /** Bodies that are built whole. Their rows are in memory already, so a refusal would save nothing. */
   readonly bodies: WorkPlaces = new WorkPlaces({ running: [8, 4], held: [Infinity, Infinity], refusal: "" });
+  /** Request bodies with many values. One that waits holds only its text. */
+  readonly requests: WorkPlaces = new WorkPlaces({
+    running: [4, 2],
+    held: [512, 256],
+    refusal: "Too many large request bodies are waiting at this agent: try again",
+  });
   /** Streamed lists. They last as long as their readers like, so nothing waits for them. */
   readonly streams: WorkPlaces = new WorkPlaces({
     running: [Infinity, Infinity],

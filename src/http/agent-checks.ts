@@ -60,7 +60,7 @@ export const agentCheckRoutes: readonly RouteRow[] = [
 
 async function register(c: Context): Promise<Reply> {
   const body = await c.json(raw, "Request decode failed", c.agent.config.limits.httpRequestBytesMax);
-  const definition = decodeCheckDefinition(body, { source: "http" });
+  const definition = await c.converted(() => decodeCheckDefinition(body, { source: "http" }));
   return c.replyOf(localCheckRegister, definition);
 }
 

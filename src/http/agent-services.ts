@@ -83,7 +83,7 @@ export const agentServiceRoutes: readonly RouteRow[] = [
 
 async function register(c: Context): Promise<Reply> {
   const body = await c.json(raw, "Request decode failed", c.agent.config.limits.httpRequestBytesMax);
-  const definition = decodeServiceDefinition(body, { source: "http" });
+  const definition = await c.converted(() => decodeServiceDefinition(body, { source: "http" }));
   // As in Consul, only these two values turn the option on.
   const replace = ["", "true"].includes(c.query.get("replace-existing-checks") ?? "false");
   return c.replyOf(localServiceRegister, { definition, replaceChecks: replace });

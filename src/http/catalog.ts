@@ -12,6 +12,7 @@ import { catalogGatewayServices } from "../endpoint/gateways.ts";
 import { nodeServiceShape, serviceNodeShape } from "../endpoint/shape.ts";
 import type { NodeServices, ServiceInstance } from "../state/read.ts";
 import { stringifyJson } from "../util/json.ts";
+import { mapInSteps } from "../util/resumable.ts";
 import { userMap } from "../util/user-map.ts";
 import { checkOf, deregisterBody, judgedServiceOf, registerBody } from "./catalog-body.ts";
 import type { Context } from "./context.ts";
@@ -123,7 +124,9 @@ const filterOf = (c: Context): string => (c.query.text === "" ? "" : (c.query.ge
 async function register(c: Context): Promise<Reply> {
   const body = await c.json(registerBody);
   const { Node: name } = body;
-  const checks = body.Check === null ? body.Checks : [...body.Checks, body.Check];
+  const service = body.Service === null ? null : judgedServiceOf(body.Service, name);
+  const given = body.Check === null ? body.Checks : [...body.Checks, body.Check];
+  const checks = await c.converted(() => mapInSteps(given, (check) => checkOf(check, check.Node || name)));
   const written = c.commandIn(body.Datacenter, catalogRegister, {
     type: "catalog.register",
     node: {
@@ -134,8 +137,8 @@ async function register(c: Context): Promise<Reply> {
       TaggedAddresses: body.TaggedAddresses,
       Meta: body.NodeMeta,
     },
-    service: body.Service === null ? null : judgedServiceOf(body.Service, name),
-    checks: checks.map((check) => checkOf(check, check.Node === "" ? name : check.Node)),
+    service,
+    checks,
     skipNodeUpdate: body.SkipNodeUpdate,
   });
   if (written instanceof Promise) await written;

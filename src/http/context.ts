@@ -3,9 +3,9 @@
 import type { Asker } from "../acl/rights.ts";
 import { isSameSecret } from "../agent/acl/secret-cache.ts";
 import type { Agent } from "../agent/agent.ts";
-import { enterpriseSuffix } from "../config/definitions/definition-decoder.ts";
 import type { CommandEndpoint, QueryEndpoint } from "../endpoint/endpoint.ts";
 import { noPast } from "../endpoint/past.ts";
+import { turnsOf } from "../host/turns.ts";
 import type { Platform } from "../platform.ts";
 import type { ActionEndpoint } from "../rpc/action.ts";
 import {
@@ -21,11 +21,13 @@ import { newRequest, type Origin, type Source } from "../rpc/request.ts";
 import { OperationalError } from "../types/error.ts";
 import { andThen } from "../util/and-then.ts";
 import { text } from "../util/bytes.ts";
-import { decode, type Decoder } from "../util/decode.ts";
-import { parseJsonBody, stringifyJson } from "../util/json.ts";
-import { checkItems } from "./body-items.ts";
+import type { Decoder } from "../util/decode.ts";
+import { stringifyJson } from "../util/json.ts";
+import { inSteps } from "../util/resumable.ts";
+import type { Work } from "../util/work.ts";
 import { cachedReply, cacheUse } from "./cache-control.ts";
 import { HttpError } from "./errors.ts";
+import { decodeBody, decodeLongBody, isLong, stepOf } from "./json-body.ts";
 import { asIs, type Encoding } from "./json-encoding.ts";
 import { LongList } from "./long-list.ts";
 import type { PastRequest } from "./past.ts";
@@ -68,6 +70,8 @@ export class Context implements Origin {
   readonly #tokens: Agent["tokens"];
   /** Kept because a migration can make a request run twice. */
   #body: Promise<Uint8Array> | null = null;
+  /** True if the body has too many values for one turn. */
+  #isLong = false;
 
   /** @throws OperationalError if the query has too many parameters. */
   constructor(agent: Agent, request: HttpRequest, query: QueryString, tail: string) {
@@ -126,7 +130,7 @@ export class Context implements Origin {
     limitBytes: number = BODY_BYTES_MAX,
   ): Promise<T> {
     const bytes = await this.body(limitBytes);
-    return decoded(decoder, bytes, failed);
+    return this.#decoded(decoder, text(bytes), failed);
   }
 
   /** Like `json`, but treats an empty body as an absent value. */
@@ -136,7 +140,26 @@ export class Context implements Origin {
     limitBytes: number = BODY_BYTES_MAX,
   ): Promise<T> {
     const bytes = await this.body(limitBytes);
-    return decoded(decoder, bytes.length === 0 ? null : bytes, failed);
+    return bytes.length === 0 ? decodeBody(decoder, null, failed) : this.#decoded(decoder, text(bytes), failed);
+  }
+
+  #decoded<T>(decoder: Decoder<T>, body: string, failed: string): T | Promise<T> {
+    const step = stepOf(turnsOf(this.agent.timers));
+    this.#isLong = isLong(body, step);
+    return this.#isLong
+      ? this.#inTurns(decodeLongBody(decoder, body, failed, step))
+      : decodeBody(decoder, body, failed);
+  }
+
+  /** Does more work on the decoded body, in turns if that was long. `inSteps` says what `run` must observe. */
+  converted<T>(run: () => T): T | Promise<T> {
+    return this.#isLong ? this.#inTurns(inSteps(run, stepOf(turnsOf(this.agent.timers)))) : run();
+  }
+
+  #inTurns<T>(work: Work<T>): Promise<T> {
+    const { request, asker } = this;
+    const turns = turnsOf(this.agent.timers);
+    return turns.runIn(turns.requests, work, work, { asker, name: "a body", onGone: (gone) => request.onGone(gone) });
   }
 
   /** A JSON reply that is not a read of replicated state. */
@@ -324,23 +347,6 @@ export class Context implements Origin {
     return reply;
   }
 }
-
-/** @param bytes null for an absent value. */
-function decoded<T>(decoder: Decoder<T>, bytes: Uint8Array | null, failed: string): T {
-  const step = <R>(run: () => R): R => {
-    try {
-      return run();
-    } catch (error) {
-      throw undecodable(error as Error, failed);
-    }
-  };
-  const body = bytes === null ? undefined : step(() => parseJsonBody(text(bytes)));
-  checkItems(body, bytes?.length ?? 0);
-  return step(() => decode(decoder, body));
-}
-
-const undecodable = ({ message }: Error, failed: string): OperationalError =>
-  new OperationalError("invalid-request", `${failed}: ${message}${enterpriseSuffix(message)}`);
 
 /** Adds zeroed read headers when an endpoint refuses a read, for example for a bad filter or an unknown query. */
 function refusedRead(

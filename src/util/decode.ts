@@ -10,6 +10,7 @@ import { decodeBase64 } from "./base64.ts";
 import { allocate } from "./byte-pool.ts";
 import { formatDuration, parseDuration } from "./duration.ts";
 import { quote } from "./quote.ts";
+import { gather, mapInSteps } from "./resumable.ts";
 import { userMap } from "./user-map.ts";
 
 /** The input does not match the decoder. The message names the field, as Go's json package does. */
@@ -132,9 +133,7 @@ export function list<T>(item: Decoder<T>): Decoder<T[]> {
   return madeOf({ list: item }, (value, path) => {
     if (isAbsent(value)) return [];
     if (!Array.isArray(value)) throw wrongType(value, path, "list");
-    const items: T[] = [];
-    for (const entry of value as unknown[]) items.push(item(entry, path));
-    return items;
+    return mapInSteps(value as unknown[], (entry) => item(entry, path));
   });
 }
 
@@ -144,8 +143,7 @@ export function map<T>(item: Decoder<T>): Decoder<Record<string, T>> {
     const items = userMap<T>();
     if (isAbsent(value)) return items;
     if (!isObject(value)) throw wrongType(value, path, "map");
-    for (const key of Object.keys(value)) items[key] = item(value[key], join(path, key));
-    return items;
+    return gather(Object.keys(value), items, (all, key) => (all[key] = item(value[key], join(path, key))));
   });
 }
 

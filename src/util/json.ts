@@ -6,6 +6,7 @@
 
 import { encodeBase64 } from "./base64.ts";
 import { wellFormed } from "./bytes.ts";
+import { finish, type Work } from "./work.ts";
 
 const DEPTH_MAX = 64;
 const INT64_MIN = -(2n ** 63n);
@@ -51,6 +52,10 @@ export function parseJsonBody(text: string): unknown {
   return parse(text, true);
 }
 
+/** Like `parseJsonBody`, in steps of `size` values. */
+export const parseJsonBodyInSteps = (text: string, size: number): Work<unknown> =>
+  new JsonParser(text, true).whole(size);
+
 function parse(text: string, stream: boolean): unknown {
   if (!mayBeDeep(text) && !/\d{16}/.test(text) && !hugeExponent.test(text) && !surrogateEscape.test(text)) {
     try {
@@ -59,7 +64,7 @@ function parse(text: string, stream: boolean): unknown {
       // Fall through to our parser for Go's error message.
     }
   }
-  return new JsonParser(text, stream).whole();
+  return finish(new JsonParser(text, stream).whole(Infinity));
 }
 
 /** True if nesting exceeds DEPTH_MAX. A cheap count of opening brackets rules out most input first. */
@@ -94,29 +99,79 @@ function isDeep(text: string): boolean {
 
 const numberForm = /(-?(?:0|[1-9]\d*))(\.\d+)?([eE][+-]?\d+)?/y;
 
+/** V8 copies a part of a string that is shorter than this. A longer part would keep the whole text in memory. */
+const COPIED_CHARS = 13;
+
+interface Open {
+  readonly value: unknown[] | Record<string, unknown>;
+  /** The key of the next value, or null in a list. */
+  key: string | null;
+}
+
 class JsonParser {
   readonly #text: string;
   readonly #stream: boolean;
   #at = 0;
-  #depth = 0;
+  /** The lists and objects that have begun and not ended. */
+  readonly #open: Open[] = [];
+  #result: unknown;
 
   constructor(text: string, stream: boolean) {
     this.#text = text;
     this.#stream = stream;
   }
 
-  whole(): unknown {
+  *whole(stepSize: number): Work<unknown> {
     const first = this.#skipSpace();
     if (this.#stream && first === undefined) throw new JsonError("EOF", true);
-    const value = this.#value();
+    while (!this.#advance(stepSize)) yield stepSize;
     if (!this.#stream && this.#skipSpace() !== undefined) throw this.#unexpected("after top-level value");
-    return value;
+    return this.#result;
   }
 
-  #value(): unknown {
-    const char = this.#skipSpace();
-    if (char === "{") return this.#object();
-    if (char === "[") return this.#array();
+  /** Reads up to `count` values. Returns true once the outermost value has ended. */
+  #advance(count: number): boolean {
+    for (let read = 0; read < count; read += 1) {
+      const char = this.#skipSpace();
+      if (char !== "{" && char !== "[") {
+        if (this.#add(this.#scalar(char))) return true;
+        continue;
+      }
+      if (this.#open.length === DEPTH_MAX) throw new JsonError("exceeded max depth", false);
+      this.#at += 1;
+      const isList = char === "[";
+      const value = isList ? [] : {};
+      if (this.#skipSpace() !== (isList ? "]" : "}")) this.#open.push({ value, key: isList ? null : this.#key() });
+      else {
+        this.#at += 1;
+        if (this.#add(value)) return true;
+      }
+    }
+    return false;
+  }
+
+  /** Puts a value in its place, and closes the lists and objects that end after it. True if none is left. */
+  #add(value: unknown): boolean {
+    for (let open = this.#open.at(-1); open !== undefined; open = this.#open.at(-1)) {
+      const { key } = open;
+      if (key === null) (open.value as unknown[]).push(value);
+      else if (key !== "__proto__") (open.value as Record<string, unknown>)[key] = value;
+      else Object.defineProperty(open.value, key, { value, writable: true, enumerable: true, configurable: true });
+      const char = this.#skipSpace();
+      if (char !== "," && char !== (key === null ? "]" : "}"))
+        throw this.#unexpected(key === null ? "after array element" : "after object key:value pair");
+      this.#at += 1;
+      if (char === ",") {
+        if (key !== null) open.key = this.#key();
+        return false;
+      }
+      value = this.#open.pop()!.value;
+    }
+    this.#result = value;
+    return true;
+  }
+
+  #scalar(char: string | undefined): unknown {
     if (char === '"') return this.#string();
     if (char === "t") return this.#literal("true", true);
     if (char === "f") return this.#literal("false", false);
@@ -125,66 +180,29 @@ class JsonParser {
     throw this.#unexpected("looking for beginning of value");
   }
 
-  #object(): Record<string, unknown> {
-    const object: Record<string, unknown> = {};
-    this.#enter();
-    let char = this.#skipSpace();
-    if (char === "}") return this.#leave(object);
-    for (;;) {
-      if (char !== '"') throw this.#unexpected("looking for beginning of object key string");
-      const key = this.#string();
-      if (this.#skipSpace() !== ":") throw this.#unexpected("after object key");
-      this.#at += 1;
-      const value = this.#value();
-      if (key === "__proto__") {
-        Object.defineProperty(object, key, { value, writable: true, enumerable: true, configurable: true });
-      } else object[key] = value;
-      char = this.#skipSpace();
-      if (char === "}") return this.#leave(object);
-      if (char !== ",") throw this.#unexpected("after object key:value pair");
-      this.#at += 1;
-      char = this.#skipSpace();
-    }
-  }
-
-  #array(): unknown[] {
-    const array: unknown[] = [];
-    this.#enter();
-    if (this.#skipSpace() === "]") return this.#leave(array);
-    for (;;) {
-      array.push(this.#value());
-      const char = this.#skipSpace();
-      if (char === "]") return this.#leave(array);
-      if (char !== ",") throw this.#unexpected("after array element");
-      this.#at += 1;
-    }
-  }
-
-  #enter(): void {
+  #key(): string {
+    if (this.#skipSpace() !== '"') throw this.#unexpected("looking for beginning of object key string");
+    const key = this.#string();
+    if (this.#skipSpace() !== ":") throw this.#unexpected("after object key");
     this.#at += 1;
-    this.#depth += 1;
-    if (this.#depth > DEPTH_MAX) throw new JsonError("exceeded max depth", false);
-  }
-
-  #leave<T>(value: T): T {
-    this.#at += 1;
-    this.#depth -= 1;
-    return value;
+    return key;
   }
 
   #string(): string {
     const start = this.#at;
     this.#at += 1;
-    for (;;) {
+    for (let isPlain = true; ;) {
       const code = this.#text.charCodeAt(this.#at);
       if (code === 0x22) {
         this.#at += 1;
+        if (isPlain && this.#at - start - 2 < COPIED_CHARS) return this.#text.slice(start + 1, this.#at - 1);
         // The literal is valid, so let the engine decode its escapes.
         return wellFormed(JSON.parse(this.#text.slice(start, this.#at)) as string);
       }
       // The code is NaN at the end of the text.
       if (!(code >= 0x20)) throw this.#unexpected("in string literal");
       this.#at += 1;
+      if (code === 0x5c || code >= 0xd800) isPlain = false;
       if (code === 0x5c) this.#escape();
     }
   }

@@ -7,6 +7,7 @@ import { parseBool } from "../../config/flags.ts";
 import type { UserMap } from "../../types/records.ts";
 import { formatDuration, parseDuration } from "../../util/duration.ts";
 import { quote } from "../../util/quote.ts";
+import { gather, mapInSteps } from "../../util/resumable.ts";
 import { userMap } from "../../util/user-map.ts";
 
 /** The type of a field. */
@@ -161,10 +162,26 @@ export const opaqueMap: Field = {
 
 function plain(value: unknown): unknown {
   if (typeof value !== "object" || value === null) return value;
-  if (Array.isArray(value)) return value.map(plain);
-  const copy = userMap<unknown>();
-  for (const [key, inner] of Object.entries(value)) copy[key] = plain(inner);
-  return copy;
+  if (Array.isArray(value)) return mapInSteps(value, plain);
+  const object = value as Record<string, unknown>;
+  return gather(Object.keys(object), userMap<unknown>(), (copy, key) => (copy[key] = plain(object[key])));
+}
+
+/** Reads the items of a list or a map into `empty`, perhaps in several steps. */
+function readItems<R extends object>(item: Field, given: object, empty: R, path: string, unknown: string[]): R {
+  const keys: (string | number)[] = Array.isArray(given) ? [...given.keys()] : Object.keys(given);
+  const all = gather(keys, { items: empty, unknown: [] as string[] }, (read, key) => {
+    // A step can end inside the item, which then begins again.
+    const own: string[] = [];
+    (read.items as Record<string, unknown>)[key] = item.read(
+      (given as Record<string, unknown>)[key],
+      `${path}[${key}]`,
+      own,
+    );
+    for (const each of own) read.unknown.push(each);
+  });
+  for (const each of all.unknown) unknown.push(each);
+  return all.items;
 }
 
 /** Includes the field even when it is zero. */
@@ -187,8 +204,7 @@ export const list = (item: Field): Field => ({
   type: { list: item },
   read(value, path, unknown) {
     if (isAbsent(value)) return null;
-    const items = Array.isArray(value) ? (value as unknown[]) : [value];
-    return items.map((each, at) => item.read(each, `${path}[${at}]`, unknown));
+    return readItems(item, Array.isArray(value) ? value : [value], [], path, unknown);
   },
   zero: () => null,
   isZero: (value) => value === null || (value as unknown[]).length === 0,
@@ -209,9 +225,7 @@ export const map = (item: Field): Field => ({
     if (isAbsent(value)) return null;
     const object = soleItem(value);
     if (!isObject(object)) throw wrongType(value, path, "map");
-    const entries = userMap<unknown>();
-    for (const [key, each] of Object.entries(object)) entries[key] = item.read(each, `${path}[${key}]`, unknown);
-    return entries;
+    return readItems(item, object, userMap(), path, unknown);
   },
   zero: () => null,
   isZero: isEmptyMap,
@@ -276,7 +290,7 @@ function readFields(
     else if (!isAbsent(object[key])) given.set(name, object[key]);
   }
   const read = userMap<unknown>();
-  for (const [name, field] of Object.entries(fields)) {
+  for (const [name, field] of entriesOf(fields)) {
     const value = given.has(name) ? field.read(given.get(name), within(path, name), unknown) : field.zero();
     if (field.shown || !field.isZero(value)) read[name] = value;
   }
@@ -285,8 +299,18 @@ function readFields(
 
 /** Validates the fields of a decoded object and adds any problems to `faults`. */
 export function checkFields(fields: Fields, object: UserMap<unknown>, path: string, faults: string[]): void {
-  for (const [name, field] of Object.entries(fields))
-    field.check(Object.hasOwn(object, name) ? object[name] : field.zero(), within(path, name), faults);
+  for (const [name, field] of entriesOf(fields))
+    if (field.check !== anything)
+      field.check(Object.hasOwn(object, name) ? object[name] : field.zero(), within(path, name), faults);
+}
+
+const entries = new WeakMap<Fields, [string, Field][]>();
+
+/** Listing the fields anew for each of thousands of items would cost more than reading them. */
+function entriesOf(fields: Fields): [string, Field][] {
+  let found = entries.get(fields);
+  if (found === undefined) entries.set(fields, (found = Object.entries(fields)));
+  return found;
 }
 
 const within = (path: string, key: string): string => (path === "" ? key : `${path}.${key}`);
@@ -295,9 +319,9 @@ const within = (path: string, key: string): string => (path === "" ? key : `${pa
 const FAULTS_SHOWN_MAX = 100;
 
 /** Joins errors into one message, in the format of Go's multierror. */
-export function listed(faults: readonly string[]): string {
+export function listed(faults: readonly string[], explain: (fault: string) => string = String): string {
   const head = faults.length === 1 ? "1 error occurred:" : `${faults.length} errors occurred:`;
-  const shown = faults.slice(0, FAULTS_SHOWN_MAX);
+  const shown = faults.slice(0, FAULTS_SHOWN_MAX).map(explain);
   if (shown.length < faults.length) shown.push(`and ${faults.length - shown.length} more`);
   return `${head}\n\t${shown.map((fault) => `* ${fault}`).join("\n\t")}\n\n`;
 }
