@@ -11,7 +11,7 @@ export type PeerHandle = (path: string, body: Uint8Array, from: string) => Promi
 export const PEER_BODY_BYTES_MAX: number = 1100 * 1024 * 1024;
 
 /** Maximum size of a call on most paths. The largest is a part of a snapshot, which has 1 MiB. */
-export const SMALL_CALL_BYTES_MAX: number = 2 * 1024 * 1024;
+export const SMALL_CALL_BYTES_MAX: number = 4 * 1024 * 1024;
 
 /** Anybody may ask to enrol, so the call must be small. */
 const ENROLL_BYTES_MAX = 256 * 1024;

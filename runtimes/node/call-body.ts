@@ -25,7 +25,7 @@ export class CallBodies {
   readonly #room: BodyBudget;
   readonly #largeBytesMax: number;
 
-  /** @param largeBytesMax for all large calls together. Others have more room, so that Raft goes on beside a restore. */
+  /** @param largeBytesMax for all large calls together. Others have more room, so that Raft goes on. */
   constructor(largeBytesMax: number) {
     this.#largeBytesMax = largeBytesMax;
     this.#room = new BodyBudget(largeBytesMax + 8 * LARGE_BYTES);

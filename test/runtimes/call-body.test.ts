@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { PassThrough, Readable } from "node:stream";
 import { test } from "node:test";
 import { CallBodies } from "../../runtimes/node/call-body.ts";
-import { nodeCipher } from "../../runtimes/node/cipher.ts";
+import { cipher } from "../../runtimes/node/cipher.ts";
 import { NOBODY, Seal } from "../../src/rpc/seal.ts";
 import { startTestAgent } from "../support/agent.ts";
 
@@ -16,9 +16,9 @@ test("only the paths of writes and restores take large calls", async () => {
   for (const path of [FORWARD, "/rpc/1/call", "/rpc/1/restore", "/rpc/1/forward-restore", "/raft/1/message"])
     assert.equal(calls.refusal({ path, bytes: 30 * MIB }), null, path);
   const path = "/raft/1/snapshot";
-  assert.equal(calls.refusal({ path, bytes: 2 * MIB }), null);
-  assert.equal(await calls.answer(new PassThrough(), { path, bytes: 2 * MIB + 1 }, echo), 413);
-  await assert.rejects(calls.answer(sent(3), { path, bytes: Number.NaN }, echo), /too large/);
+  assert.equal(calls.refusal({ path, bytes: 4 * MIB }), null);
+  assert.equal(await calls.answer(new PassThrough(), { path, bytes: 4 * MIB + 1 }, echo), 413);
+  await assert.rejects(calls.answer(sent(5), { path, bytes: Number.NaN }, echo), /too large/);
 });
 
 test("a large call arrives whole, and keeps its room until it is answered", async () => {
@@ -38,7 +38,7 @@ test("a large call arrives whole, and keeps its room until it is answered", asyn
 test("only the start of a call without our key is kept", async (t) => {
   const [ours, other] = [new Uint8Array(32).fill(1), new Uint8Array(32).fill(2)];
   const settings = { encrypt: Buffer.from(ours).toString("base64") };
-  const { agent, platform, stop } = await startTestAgent({ settings, platform: { cipher: nodeCipher } });
+  const { agent, platform, stop } = await startTestAgent({ settings, platform: { cipher } });
   t.after(stop);
   const sealed = async (key) =>
     (await new Seal({ keys: [key], name: "n", platform }).request(FORWARD, NOBODY, new Uint8Array(99))).bytes;
@@ -48,5 +48,5 @@ test("only the start of a call without our key is kept", async (t) => {
     [false, true, true],
   );
   const call = { path: FORWARD, bytes: 20 * MIB, refuses: (start) => agent.encryption.refuses(start) };
-  assert.equal((await new CallBodies(30 * MIB).answer(sent(20), call, echo)).length, 3 * MIB);
+  assert.equal((await new CallBodies(30 * MIB).answer(sent(20), call, echo)).length, 5 * MIB);
 });
