@@ -21,8 +21,12 @@ const ITEMS = 16_300;
 /** As many items as the limits allow. */
 function filled(item: (at: number) => string, separator = ",", most = ITEMS): string {
   const items: string[] = [];
-  for (let bytes = 0; items.length < most && (bytes += item(items.length).length + separator.length) < BYTES;)
-    items.push(item(items.length));
+  for (let bytes = 0; items.length < most;) {
+    const next = item(items.length);
+    bytes += next.length + separator.length;
+    if (bytes >= BYTES) break;
+    items.push(next);
+  }
   return items.join(separator);
 }
 

@@ -306,7 +306,7 @@ export function checkFields(fields: Fields, object: UserMap<unknown>, path: stri
 
 const entries = new WeakMap<Fields, [string, Field][]>();
 
-/** Listing the fields anew for each of thousands of items would cost more than reading them. */
+/** Listing the fields again for each of thousands of items would cost more than reading them. */
 function entriesOf(fields: Fields): [string, Field][] {
   let found = entries.get(fields);
   if (found === undefined) entries.set(fields, (found = Object.entries(fields)));
