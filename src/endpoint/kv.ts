@@ -2,14 +2,15 @@
 import { type Rights, toList, toRead, toWrite } from "../acl/rights.ts";
 import type { Command, CommandResult, LockSeen } from "../state/command.ts";
 import { fold, prefixEnd } from "../state/key.ts";
-import { type OrderedMapView, valuesOf } from "../state/ordered-map.ts";
+import { keysOf, type OrderedMapView, valuesOf } from "../state/ordered-map.ts";
+import type { Read } from "../state/read.ts";
 import type { StateStore } from "../state/store.ts";
 import { OperationalError } from "../types/error.ts";
 import type { KVEntry, Uint64 } from "../types/records.ts";
-import type { Work } from "../util/work.ts";
 import { type CommandEndpoint, everything, keyOf, type Prepared, type QueryEndpoint } from "./endpoint.ts";
+import { lazyEntries, lazyKeys, type LazyList, wholeList } from "./lazy-list.ts";
 import { keep, seesKey, seesTree } from "./visible.ts";
-import { type Shown, shownRows } from "./wide.ts";
+import { shownRows } from "./wide.ts";
 
 export interface KvKeysArgs {
   prefix: string;
@@ -42,6 +43,7 @@ export const kvList: QueryEndpoint<string, readonly KVEntry[]> = {
       return { ...keys, value: shownRows(valuesOf(keys.value, prefix), ({ Key }) => seesAll || seesKey(rights, Key)) };
     },
   },
+  lazy: (state, prefix, rights) => lazyEntries(state, prefix, rights, []),
   key: (prefix) => `kv.list:${prefix}`,
 };
 
@@ -61,11 +63,9 @@ export const kvKeys: QueryEndpoint<KvKeysArgs, readonly string[]> = {
   run: (state, { prefix, separator }) => state.kvKeys(prefix, separator),
   wide: {
     rows: (state, { prefix }, max) => state.kvCountInMemory(prefix, max),
-    read(state, args, rights) {
-      const keys = state.kvPrefixSnapshot(args.prefix);
-      return { ...keys, value: shownKeys(keys.value, args, rights) };
-    },
+    read: (state, args, rights) => wholeList(lazyNames(state, args, rights)),
   },
+  lazy: lazyNames,
   key: ({ prefix, separator }) => keyOf("kv.keys", separator, prefix),
 };
 
@@ -75,29 +75,31 @@ function folderOf(key: string, prefix: string, separator: string): string | null
   return at < 0 ? null : key.slice(0, at + separator.length);
 }
 
-/** The readable keys, and the folders that have one. */
+function lazyNames(state: StateStore, args: KvKeysArgs, rights: Rights): Read<LazyList<readonly string[]>> {
+  return lazyKeys(state, args.prefix, rights, [], (keys) => shownKeys(keys, args, rights));
+}
+
+/** The readable keys, and the folders that have one. Null stands for any other key. */
 function* shownKeys(
   keys: OrderedMapView<KVEntry>,
   { prefix, separator }: KvKeysArgs,
   rights: Rights,
-): Work<Shown<string[]>> {
-  const [seesAll, end, value] = [seesTree(rights, prefix), prefixEnd(prefix), [] as string[]];
-  let isFiltered = false;
-  let scan = keys.scan(prefix, end);
+): Generator<string | null> {
+  const [seesAll, end] = [seesTree(rights, prefix), prefixEnd(prefix)];
+  let scan = keysOf(keys, prefix, end);
   for (let next = scan.next(); next.done !== true; next = scan.next()) {
-    const [key] = next.value;
-    yield 1;
+    const key = next.value;
     if (!seesAll && !seesKey(rights, key)) {
-      isFiltered = true;
+      yield null;
       continue;
     }
     const folder = folderOf(key, prefix, separator);
-    if ((folder ?? key) !== value.at(-1)) value.push(folder ?? key);
-    // The rest of a folder matters only if it may have a hidden key.
-    const after = folder !== null && (seesAll || isFiltered) ? prefixEnd(folder) : null;
-    if (after !== null) scan = keys.scan(after, end);
+    yield folder ?? key;
+    if (folder === null) continue;
+    const after = prefixEnd(folder);
+    if (after === null) return;
+    scan = keysOf(keys, after, end);
   }
-  return { value, isFiltered };
 }
 
 export interface KvPutArgs {

@@ -50,7 +50,7 @@ describe("long lists between agents", () => {
       if (path === FORWARD_PATH) await onCall(decode(decodeRequest(bytes).body) as WireRequest);
       return carry(sender, address, path, bytes, timeoutMs);
     };
-    onCall = (sent) => (query = sent.name === kvList.name ? sent : query);
+    onCall = (sent) => (query = sent.name === kvList.name ? { ...sent, pages: true } : query);
     await text(client!, "GET", "kv/k/?recurse");
   });
   after(() => cluster.stop());
@@ -80,7 +80,23 @@ describe("long lists between agents", () => {
       await server!.fetch("PUT", "/v1/kv/k/0", "new");
       await new Promise<void>((resolve) => cluster.at(cluster.nowMs + 16_000, resolve));
     });
-    assert.equal(await text(client!, "GET", "kv/k/?recurse"), await text(server!, "GET", "kv/k/?recurse"));
+    const tree = JSON.stringify([{ KV: { Verb: "get-tree", Key: "k/" } }]);
+    assert.equal(await text(client!, "PUT", "txn", tree), await text(server!, "PUT", "txn", tree));
+  });
+
+  test("a list of keys waits for a slow reader, and breaks off if its pages are lost", async () => {
+    const expected = await text(server!, "GET", "kv/k/?recurse");
+    betweenPages(async () => {
+      await server!.fetch("PUT", "/v1/kv/k/0", "newer");
+      await new Promise<void>((resolve) => cluster.at(cluster.nowMs + 16_000, resolve));
+    });
+    assert.equal(await text(client!, "GET", "kv/k/?recurse"), expected);
+    onCall = ({ name, args }) => {
+      const [id, from = 0] = args as [string, number?];
+      return name === PAGE && from > KEYS / 2 ? Promise.reject(new Error(`lost a page of ${id}`)) : undefined;
+    };
+    await assert.rejects(text(client!, "GET", "kv/k/?recurse"));
+    onCall = () => {};
   });
 
   test("a released caller gets the whole list in one reply", async () => {
