@@ -15,7 +15,7 @@ const written = (): string => (existsSync(TARGET) ? readFileSync(TARGET, "utf8")
 
 /** Builds the page. Several processes may do so at once. @returns the paths of its source files */
 export async function buildPage(): Promise<string[]> {
-  const { build } = await import("esbuild");
+  const [{ build }, { minifySync }] = await Promise.all([import("esbuild"), import("oxc-minify")]);
   const { outputFiles, metafile } = await build({
     absWorkingDir: root,
     entryPoints: ["page/main.tsx", "page/style/page.css"],
@@ -29,10 +29,13 @@ export async function buildPage(): Promise<string[]> {
     // Stated here because esbuild ignores a tsconfig below node_modules.
     jsx: "automatic",
     jsxImportSource: "preact",
-    banner: { js: LICENCES },
     logLevel: "warning",
   });
-  const [script, style] = [".js", ".css"].map((end) => outputFiles.find(({ path }) => path.endsWith(end))?.text);
+  const [bundle = "", style] = [".js", ".css"].map((end) => outputFiles.find(({ path }) => path.endsWith(end))?.text);
+  // oxc's minifier finds another 3 % after esbuild's.
+  const { code, errors } = minifySync("page.js", bundle, { module: true, compress: { target: "es2023" } });
+  if (errors.length > 0) throw new Error(`the page: ${errors[0]?.message}`);
+  const script = `${LICENCES}\n${code}`;
   const hash = createHash("sha256").update(`${script}${style}`).digest("hex").slice(0, 12);
   const text = `// Written by scripts/page.ts.\n/* oxlint-disable */\nexport const built = ${JSON.stringify({ hash, script, style })};\n`;
   // `wrangler dev` watches src, and would rebuild forever if every build touched the file.
