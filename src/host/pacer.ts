@@ -1,4 +1,5 @@
 // Gives turns to long work that also waits for disks or streams, and so cannot be a generator for `turns.ts`.
+import { type Chunks, slicesOf } from "../util/chunks.ts";
 import type { Work } from "../util/work.ts";
 import type { Timers } from "./timers.ts";
 import { turnsOf } from "./turns.ts";
@@ -21,6 +22,18 @@ export function pacer(timers: Timers): Pace {
     if (spentBytes < STEP_BYTES || (spentBytes < TURN_BYTES && timers.now < endMs)) return undefined;
     return ownTurn(timers).then(() => void ([spentBytes, endMs] = [0, timers.now + TURN_MS]));
   };
+}
+
+/** Feeds a decoder in small steps. */
+export async function pushInTurns(
+  decoder: { push(chunk: Uint8Array): void },
+  bytes: Chunks,
+  pace: Pace,
+): Promise<void> {
+  for await (const slice of slicesOf(bytes, STEP_BYTES)) {
+    decoder.push(slice);
+    await pace(slice.length);
+  }
 }
 
 /** Resolves in a turn in which no other long work follows. */

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
-import { ownTurn, pacer } from "../../src/host/pacer.ts";
+import { ownTurn, pacer, pushInTurns } from "../../src/host/pacer.ts";
 import { Timers } from "../../src/host/timers.ts";
-import { encodeSnapshot, pushInTurns } from "../../src/server/snapshots/snapshot-store.ts";
+import { encodeSnapshot } from "../../src/server/snapshots/snapshot-store.ts";
 
 const POINT = { index: 5, term: 1, configuration: { servers: [] }, configurationIndex: 1 };
 const TURN_BYTES_MAX = 384 * 1024;

@@ -1,11 +1,11 @@
 // Keeps the store that the last restore replaced, for `undo restore`. It is an ordinary snapshot with token secrets, so
 // it is not part of the journal: no query reads it, and no other server can fetch it.
-import { pacer } from "../../host/pacer.ts";
+import { pacer, pushInTurns } from "../../host/pacer.ts";
 import type { Blobs } from "../../platform.ts";
 import type { SnapshotPoint } from "../../raft/types.ts";
 import { inRange, type JournalPoint } from "../../state/journal.ts";
 import type { StateSnapshot } from "../../state/snapshot.ts";
-import { encodeSnapshot, pushInTurns, SnapshotDecoder } from "../snapshots/snapshot-store.ts";
+import { encodeSnapshot, SnapshotDecoder } from "../snapshots/snapshot-store.ts";
 import type { JournalHost } from "./host.ts";
 import type { Forgetting } from "./segment.ts";
 

@@ -4,7 +4,7 @@
 import { FrameReader, FrameWriter } from "../../codec/frame.ts";
 import { arrayHead } from "../../codec/list.ts";
 import { decode, Encoder } from "../../codec/value.ts";
-import { type Pace, pacer, STEP_BYTES } from "../../host/pacer.ts";
+import { pacer, pushInTurns, STEP_BYTES } from "../../host/pacer.ts";
 import type { Timers } from "../../host/timers.ts";
 import type { Blobs } from "../../platform.ts";
 import type { SnapshotPoint } from "../../raft/types.ts";
@@ -13,44 +13,12 @@ import type { SnapshotRecord, StateSnapshot } from "../../state/snapshot.ts";
 import { StateRestorer, type StateStore } from "../../state/store.ts";
 import type { StateStorage } from "../../state/stored-tables.ts";
 import { OperationalError } from "../../types/error.ts";
-import { type Chunks, slicesOf } from "../../util/chunks.ts";
-
-const PREFIX = "snapshots/";
-const KEPT = 2;
+import { nameOf, pruneSnapshots, snapshotNames } from "./snapshot-files.ts";
 
 /** A snapshot that was read back. */
 export interface LoadedSnapshot {
   point: SnapshotPoint;
   store: StateStore;
-}
-
-/** Names sort in index order. */
-const nameOf = (point: SnapshotPoint): string => `${PREFIX}${String(point.index).padStart(16, "0")}-${point.term}.snap`;
-
-const NAME = /^snapshots\/(\d{16})-(\d{1,16})\.snap$/;
-
-/** Parses the index and term from a snapshot's name. @throws OperationalError `invalid-request` for other names. */
-export function placeOf(name: string): { index: number; term: number } {
-  const [, index, term] = (typeof name === "string" ? NAME.exec(name) : null) ?? [];
-  if (index === undefined || term === undefined)
-    throw new OperationalError("invalid-request", "not the name of a snapshot");
-  return { index: Number(index), term: Number(term) };
-}
-
-/** The name of the newest snapshot, or null. */
-export async function newestSnapshot(blobs: Blobs): Promise<string | null> {
-  return (await blobs.list(PREFIX)).at(-1) ?? null;
-}
-
-/** Deletes all snapshots of `index`. */
-export async function deleteSnapshot(blobs: Blobs, index: number): Promise<void> {
-  for (const name of await blobs.list(PREFIX)) if (placeOf(name).index === index) await blobs.delete(name);
-}
-
-/** Deletes all but the newest two. */
-export async function pruneSnapshots(blobs: Blobs): Promise<void> {
-  const names = await blobs.list(PREFIX);
-  for (const old of names.slice(0, Math.max(0, names.length - KEPT))) await blobs.delete(old);
 }
 
 /** Writes a snapshot durably and returns its size in bytes. Keeps one older snapshot. */
@@ -82,7 +50,7 @@ export async function loadSnapshot(
   blobs: Blobs,
   damaged: (name: string, error: unknown) => void,
 ): Promise<LoadedSnapshot | null> {
-  const names = await blobs.list(PREFIX);
+  const names = await snapshotNames(blobs);
   for (const name of names.reverse()) {
     const chunks = await blobs.open(name);
     if (chunks === null) continue;
@@ -139,18 +107,6 @@ export async function decodeInSlices(timers: Timers, snapshot: Uint8Array): Prom
   return decoder.finish();
 }
 
-/** Feeds a decoder in small steps. */
-export async function pushInTurns(
-  decoder: { push(chunk: Uint8Array): void },
-  bytes: Chunks,
-  pace: Pace,
-): Promise<void> {
-  for await (const slice of slicesOf(bytes, STEP_BYTES)) {
-    decoder.push(slice);
-    await pace(slice.length);
-  }
-}
-
 /** Decodes a snapshot incrementally. Its methods throw OperationalError if it is damaged or incomplete. */
 export class SnapshotDecoder {
   readonly #reader = new FrameReader();
@@ -185,36 +141,6 @@ export class SnapshotDecoder {
     if (this.#point === null) throw new OperationalError("invalid-request", "the snapshot is empty");
     return { point: this.#point, store: this.#restorer.finish() };
   }
-}
-
-/** Like `SnapshotDecoder`, but only verifies the frames and reads the log position. */
-export class PointDecoder {
-  readonly #reader = new FrameReader();
-  /** Null until the first frame has arrived. */
-  point: SnapshotPoint | null = null;
-
-  push(chunk: Uint8Array): void {
-    for (const frame of this.#reader.push(chunk)) this.point ??= (decode(frame) as unknown[])[0] as SnapshotPoint;
-  }
-
-  finish(): { point: SnapshotPoint; store: null } {
-    this.#reader.finish();
-    if (this.point === null) throw new OperationalError("invalid-request", "the snapshot is empty");
-    return { point: this.point, store: null };
-  }
-}
-
-/** The log position of the newest snapshot, or null if there is none. Reads only the first frame. */
-export async function loadPoint(blobs: Blobs): Promise<SnapshotPoint | null> {
-  const name = await newestSnapshot(blobs);
-  const chunks = name === null ? null : await blobs.open(name);
-  if (chunks === null) return null;
-  const decoder = new PointDecoder();
-  for await (const chunk of chunks) {
-    decoder.push(chunk);
-    if (decoder.point !== null) return decoder.point;
-  }
-  return decoder.finish().point;
 }
 
 /** An estimate of a record's encoded size. */

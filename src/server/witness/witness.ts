@@ -26,7 +26,7 @@ import {
   placeOf,
   PointDecoder,
   pruneSnapshots,
-} from "../snapshots/snapshot-store.ts";
+} from "../snapshots/snapshot-files.ts";
 import { type Part, readParts, SNAPSHOT_PATH, SnapshotReceiver } from "../snapshots/snapshot-transfer.ts";
 import { type WitnessAnswer, type WitnessOrder, WITNESS_PATH } from "./witness-orders.ts";
 
