@@ -337,3 +337,53 @@ test("a reader who goes leaves nothing behind", async () => {
   await agent.settle();
   assert.equal(waiting(), before);
 });
+
+const HALF_MIB = 512 * 1024;
+
+/** Expects `compacted`, and then a state in parts. Returns the state's keys. */
+async function keysAfterCompacted(events: Events): Promise<string[]> {
+  assert.equal((await events.next()).event, "compacted");
+  const parts = [await events.next()];
+  while (parts.at(-1)!.More === true) parts.push(await events.next());
+  assert.ok(parts.length > 1 && parts.every(({ event }) => event === "state"));
+  return parts.flatMap(({ Changes }) => Changes.map(({ Key }) => Key));
+}
+
+test("keys that change by 8 MiB are one change, and with one byte more they are `compacted` and the state", async () => {
+  const keys = [..."0123456789abcdef"].map((name) => `a/${name}`);
+  await put("a/old", "unchanged");
+  const events = await Events.open("kv/a/?recurse");
+  await events.next();
+  for (const key of keys) await put(key, "x".repeat(HALF_MIB - key.length));
+  const change = await events.next();
+  assert.deepEqual([change.event, change.Changes.map(({ Key }) => Key)], ["change", keys]);
+  for (const key of keys) await put(key, "y".repeat(HALF_MIB - key.length + Number(key === "a/0")));
+  assert.deepEqual(await keysAfterCompacted(events), [...keys, "a/old"]);
+  await put("a/new", "1");
+  assert.deepEqual(ops(await events.next()), ["a/new=1"]);
+  await events.close();
+});
+
+test("a list that changes by more than 8 MiB is `compacted` and the state, and changes follow", async () => {
+  const register = async (CheckID: string, Notes: string): Promise<void> => {
+    const body = { Node: "n2", Address: "10.0.0.2", Check: { CheckID, Name: "c", Status: "warning", Notes } };
+    assert.equal((await agent.fetch("PUT", "/v1/catalog/register", body)).status, 200);
+  };
+  const ids = [..."0123456789abcdefg"];
+  const events = await Events.open("health/state/warning");
+  await events.next();
+  for (const id of ids.slice(1)) await register(id, "x".repeat(HALF_MIB - 1024));
+  const change = await events.next();
+  assert.deepEqual([change.event, change.Changes.length], ["change", 16]);
+  for (const id of ids) await register(id, "y".repeat(HALF_MIB - 1024));
+  assert.deepEqual(
+    await keysAfterCompacted(events),
+    ids.map((id) => `n2/${id}`),
+  );
+  await register("new", "");
+  assert.deepEqual(
+    (await events.next()).Changes.map(({ Key }) => Key),
+    ["n2/new"],
+  );
+  await events.close();
+});
