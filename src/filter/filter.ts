@@ -166,7 +166,14 @@ function matches(pattern: string): Test {
     const message = `Failed to compile regular expression ${quote(pattern)}: ${(error as Error).message}`;
     throw new Error(message, { cause: error });
   }
-  return (value) => regex.test(typeof value === "string" ? value : "");
+  // Lists are sorted, so neighbours often have the same value, such as the name of their node.
+  let last: string | null = null;
+  let isMatch = false;
+  return (value) => {
+    const text = typeof value === "string" ? value : "";
+    if (text !== last) isMatch = regex.test((last = text));
+    return isMatch;
+  };
 }
 
 /**

@@ -11,7 +11,8 @@ import {
 } from "../endpoint/health.ts";
 import type { InstanceHealth } from "../state/read.ts";
 import { OperationalError } from "../types/error.ts";
-import { stringifyJson } from "../util/json.ts";
+import type { HealthCheck } from "../types/records.ts";
+import { stringifyJson, stringifyWithoutBytes } from "../util/json.ts";
 import type { Context } from "./context.ts";
 import { jsonEncoding } from "./json-encoding.ts";
 import { narrowingOf, serviceArgs } from "./narrowing.ts";
@@ -70,7 +71,7 @@ export const healthRoutes: readonly RouteRow[] = [
     summary: "Lists the checks in a state",
     handle: (c) => {
       const args = checksArgs(c, "Missing check state");
-      return c.readJson(healthState, { ...args, of: args.of.toLowerCase() }, HEALTH);
+      return c.read(healthState, { ...args, of: args.of.toLowerCase() }, checks(c.pretty), HEALTH);
     },
   },
 ];
@@ -106,6 +107,8 @@ function passingOf(c: Context): boolean {
   if (/^(0|f|F|false|FALSE|False)$/.test(passing)) return false;
   throw new OperationalError("invalid-request", "Invalid value for ?passing");
 }
+
+const checks = jsonEncoding<readonly HealthCheck[]>("checks", stringifyWithoutBytes);
 
 const rows = jsonEncoding<readonly InstanceHealth[]>("health", (value, pretty) =>
   stringifyJson(value.map(healthShape), pretty),

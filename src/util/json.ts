@@ -312,11 +312,23 @@ function quoteChar(byte: number): string {
  * @param pretty indents by four spaces, for `?pretty`.
  */
 export function stringifyJson(value: unknown, pretty = false): string {
-  const written = isOrdinary(value)
-    ? (JSON.stringify(value, undefined, pretty ? 4 : undefined) ?? "null")
-    : write(value, pretty, "\n");
-  return needsEscape.test(written) ? written.replace(escaped, escapeOf) : written;
+  return withEscapes(isOrdinary(value) ? writeNatively(value, pretty) : write(value, pretty, "\n"));
 }
+
+/** Like `stringifyJson`, for data that holds no byte arrays. It saves a walk over the data. */
+export function stringifyWithoutBytes(value: unknown, pretty = false): string {
+  try {
+    return withEscapes(writeNatively(value, pretty));
+  } catch {
+    // The engine refuses bigints, which are rare.
+    return stringifyJson(value, pretty);
+  }
+}
+
+const writeNatively = (value: unknown, pretty: boolean): string =>
+  JSON.stringify(value, undefined, pretty ? 4 : undefined) ?? "null";
+
+const withEscapes = (json: string): string => (needsEscape.test(json) ? json.replace(escaped, escapeOf) : json);
 
 const needsEscape = /[<>&\u2028\u2029]/;
 const escaped = /[<>&\u2028\u2029]/g;

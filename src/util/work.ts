@@ -50,13 +50,18 @@ export class SharedWork<T> {
   }
 }
 
+/** A step passes through several generators, which costs more than most tests. */
+const TESTED_AT_ONCE = 8;
+
 /** The rows that pass a test. */
 export function* filtered<T>(rows: Iterable<T>, passes: (row: T) => boolean): Work<T[]> {
   const kept: T[] = [];
+  let tested = 0;
   for (const row of rows) {
     if (passes(row)) kept.push(row);
-    yield 1;
+    if ((tested += 1) % TESTED_AT_ONCE === 0) yield TESTED_AT_ONCE;
   }
+  yield tested % TESTED_AT_ONCE;
   return kept;
 }
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { decode, encode } from "../../src/codec/value.ts";
-import { JsonError, parseJson, parseJsonBody, stringifyJson } from "../../src/util/json.ts";
+import { JsonError, parseJson, parseJsonBody, stringifyJson, stringifyWithoutBytes } from "../../src/util/json.ts";
 import { Random } from "../../src/util/random.ts";
 
 test("parseJson: integers past 2^53 are exact", () => {
@@ -152,4 +152,12 @@ test("stringifyJson: both writers agree, pretty or not", () => {
 
 test("stringifyJson: escapes what Go escapes for HTML", () => {
   assert.equal(stringifyJson({ "<k>": "a&b\u2028\u2029" }), '{"\\u003ck\\u003e":"a\\u0026b\\u2028\\u2029"}');
+});
+
+test("stringifyWithoutBytes: writes what stringifyJson does, with and without a bigint", () => {
+  for (const TTL of [5, 2n ** 60n])
+    for (const pretty of [false, true]) {
+      const rows = [{ Output: "<a> & \u2028", Definition: { TTL }, Absent: undefined }];
+      assert.equal(stringifyWithoutBytes(rows, pretty), stringifyJson(rows, pretty));
+    }
 });
