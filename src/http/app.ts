@@ -24,11 +24,11 @@ import {
   headerValue,
   reply,
   type Reply,
-  SharedReply,
   TEXT,
   textReply,
   toResponse,
   withFinalNewline,
+  withHeaders,
 } from "./reply.ts";
 import type { HttpRequest } from "./request.ts";
 import { RouteMetrics } from "./route-metrics.ts";
@@ -269,7 +269,7 @@ export class HttpApp {
     let dressed = this.#dressed.get(answer);
     if (dressed === undefined) {
       const own = this.#deniesByDefault ? denyingByDefault(answer.headers) : answer.headers;
-      dressed = new SharedReply({ ...answer, headers: [...own, ...this.#headers] });
+      dressed = withHeaders(answer, [...own, ...this.#headers]);
       this.#dressed.set(answer, dressed);
     }
     return dressed;

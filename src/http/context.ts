@@ -33,7 +33,16 @@ import { LongList } from "./long-list.ts";
 import type { PastRequest } from "./past.ts";
 import type { QueryString } from "./query-string.ts";
 import { readOptionsOf } from "./read-options.ts";
-import { agedReply, emptyReply, jsonReply, LAST_CONTACT, prepared, type Reply, SharedReply } from "./reply.ts";
+import {
+  agedReply,
+  briefReply,
+  emptyReply,
+  jsonReply,
+  LAST_CONTACT,
+  prepared,
+  type Reply,
+  SharedReply,
+} from "./reply.ts";
 import type { HttpRequest } from "./request.ts";
 import { tokenOf } from "./token.ts";
 
@@ -340,7 +349,8 @@ export class Context implements Origin {
     let reply = encodings.get(form) as Reply | undefined;
     if (reply === undefined) {
       const headers = answerHeaders(this, answer, consistency, effective);
-      reply = new SharedReply(prepared(encoding.encode(answer.shared.read.value, headers)));
+      const encode = encoding.encode.bind(encoding, answer.shared.read.value, headers);
+      reply = asked.index === 0 ? new SharedReply(prepared(encode())) : briefReply(encode, this.agent.timers);
       encodings.set(form, reply);
     }
     this.kept = { shared: answer.shared, consistency: asked.maxStaleMs === undefined ? consistency : "default" };

@@ -1,4 +1,5 @@
 // An HTTP reply as plain data, so that many clients can share it and a runtime can write it without a `Response`.
+import type { Timers } from "../host/timers.ts";
 import { concat, utf8 } from "../util/bytes.ts";
 
 export type ReplyBody = string | Uint8Array<ArrayBuffer> | ReadableStream<Uint8Array<ArrayBuffer>> | null;
@@ -51,6 +52,54 @@ export class SharedReply implements Reply {
     return (this.#webHeaders ??= new Headers(pairs(this.headers)));
   }
 }
+
+/** A shorter body is not worth a timer. */
+const BRIEF_BYTES_MIN = 16 * 1024;
+/** Long enough for the blocking queries that wake together, and short enough for the body to die young. */
+const BRIEF_MS = 50;
+
+/**
+ * A reply for blocking queries. They rarely ask for one answer twice, so a large body is let go soon. If it is needed
+ * after that, it is encoded again and kept.
+ *
+ * Dropping the whole reply would not do. The promises of a query that has waited are in the old generation, so they keep
+ * their result until a full collection. With many watchers, those bodies would cause one every few seconds.
+ */
+export function briefReply(encode: () => Reply, timers: Pick<Timers, "after">): Reply {
+  const first = new SharedReply(prepared(encode()));
+  if (first.body instanceof ReadableStream || (first.body?.length ?? 0) < BRIEF_BYTES_MIN) return first;
+  let body: ReplyBody = first.body;
+  timers.after(BRIEF_MS, () => (body = null));
+  return new LazyReply(first.status, first.headers, () => (body ??= prepared(encode()).body));
+}
+
+/** A reply that asks for its body each time. */
+class LazyReply implements Reply {
+  readonly status: number;
+  readonly headers: readonly string[];
+  declare readonly body: ReplyBody;
+  readonly #body: () => ReplyBody;
+  /** An own property, so that a copy made with `...` has the body too. */
+  static readonly #BODY: PropertyDescriptor = {
+    enumerable: true,
+    get(this: LazyReply) {
+      return this.#body();
+    },
+  };
+
+  constructor(status: number, headers: readonly string[], body: () => ReplyBody) {
+    this.status = status;
+    this.headers = headers;
+    this.#body = body;
+    Object.defineProperty(this, "body", LazyReply.#BODY);
+  }
+}
+
+/** A shared reply with other headers. It holds the body no longer than the original does. */
+export const withHeaders = (origin: Reply, headers: readonly string[]): Reply =>
+  origin instanceof LazyReply
+    ? new LazyReply(origin.status, headers, () => origin.body)
+    : new SharedReply({ ...origin, headers });
 
 /** A copy of a reply that differs only in its last contact, so a runtime can reuse the rest of its encoding. */
 export class AgedReply implements Reply {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { SharedReply, textReply, toResponse } from "../../src/http/reply.ts";
+import { briefReply, SharedReply, textReply, toResponse, withHeaders } from "../../src/http/reply.ts";
 
 test("a shared reply: each response has headers of its own", async () => {
   const plain = textReply(404, "none", ["X-Twice", "1", "X-Twice", "2"]);
@@ -11,4 +11,22 @@ test("a shared reply: each response has headers of its own", async () => {
   const [expected, second] = [toResponse(plain), toResponse(shared)];
   assert.deepEqual([...second.headers], [...expected.headers]);
   assert.deepEqual([second.status, await second.text()], [404, "none"]);
+});
+
+test("a brief reply lets go of a large body, and keeps it once it is needed again", () => {
+  const text = "é".repeat(70_000);
+  const timers: (() => void)[] = [];
+  let encoded = 0;
+  const encode = () => {
+    encoded += 1;
+    return textReply(200, text);
+  };
+  const brief = briefReply(encode, { after: (_ms, fire) => timers.push(fire) as never });
+  const dressed = withHeaders(brief, ["X-More", "1"]);
+  const expected = new TextEncoder().encode(text);
+  assert.deepEqual([brief.body, dressed.body, encoded], [expected, expected, 1]);
+  timers.pop()!();
+  assert.deepEqual([dressed.body, encoded], [expected, 2]);
+  assert.deepEqual({ ...brief }, { ...textReply(200, text), body: expected });
+  assert.deepEqual([dressed.headers, encoded, timers], [["X-More", "1"], 2, []]);
 });
