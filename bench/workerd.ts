@@ -34,15 +34,23 @@ interface HeapUsage {
 export class HeapProbe {
   readonly #socket: WebSocket;
   #id = 0;
+  /** workerd has no default context to evaluate in. */
+  #contextId: number | undefined;
 
   private constructor(socket: WebSocket) {
     this.#socket = socket;
+    socket.addEventListener("message", ({ data }) => {
+      const { method, params } = JSON.parse(data as string) as { method?: string; params: { context: { id: number } } };
+      if (method === "Runtime.executionContextCreated") this.#contextId = params.context.id;
+    });
   }
 
   static async open(worker: LocalWorker): Promise<HeapProbe> {
     const socket = new WebSocket(await worker.inspectorUrl());
     await new Promise((resolve, reject) => Object.assign(socket, { onopen: resolve, onerror: reject }));
-    return new HeapProbe(socket);
+    const probe = new HeapProbe(socket);
+    await probe.#call("Runtime.enable");
+    return probe;
   }
 
   /**
@@ -59,7 +67,7 @@ export class HeapProbe {
       const beforeMs = performance.now();
       isLast = await Promise.race([ended, sleep(collects ? COLLECT_MS : SAMPLE_MS, false)]);
       // Array buffers are freed in the background, and a second collection waits for that.
-      if (collects) await this.#call("Runtime.evaluate", { expression: "gc(), gc()" });
+      if (collects) await this.#call("Runtime.evaluate", { expression: "gc(), gc()", contextId: this.#contextId });
       const { usedSize, embedderHeapUsedSize, backingStorageSize } =
         await this.#call<HeapUsage>("Runtime.getHeapUsage");
       peak.bytes = Math.max(peak.bytes, usedSize + embedderHeapUsedSize + backingStorageSize);
@@ -75,12 +83,18 @@ export class HeapProbe {
   #call<T>(method: string, params?: object): Promise<T> {
     const id = ++this.#id;
     this.#socket.send(JSON.stringify({ id, method, params }));
-    return new Promise((resolve) => {
+    return new Promise((resolve, reject) => {
       const heard = ({ data }: MessageEvent): void => {
-        const message = JSON.parse(data as string) as { id?: number; result: T };
+        const message = JSON.parse(data as string) as {
+          id?: number;
+          result?: T & { exceptionDetails?: object };
+          error?: object;
+        };
         if (message.id !== id) return;
         this.#socket.removeEventListener("message", heard);
-        resolve(message.result);
+        const failure = message.error ?? message.result?.exceptionDetails;
+        if (failure === undefined) resolve(message.result as T);
+        else reject(new Error(`${method} failed: ${JSON.stringify(failure)}`));
       };
       this.#socket.addEventListener("message", heard);
     });
