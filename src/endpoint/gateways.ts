@@ -21,6 +21,8 @@ export interface GatewayLink {
   /** The listener's port; 0 for a terminating gateway. */
   port: number;
   isFromWildcard: boolean;
+  /** Whether a terminating gateway replaces the `Host` header. */
+  rewritesHost: boolean;
   /** The TLS files and server name that a terminating gateway uses to connect to the service. */
   tls: Partial<Record<"CAFile" | "CertFile" | "KeyFile" | "SNI", string>>;
 }
@@ -32,6 +34,7 @@ interface NamedService {
   CertFile?: string;
   KeyFile?: string;
   SNI?: string;
+  DisableAutoHostRewrite?: boolean;
 }
 type ShownLink = { Service: { Name: string } } & Record<string, unknown>;
 
@@ -49,14 +52,15 @@ export function gatewayLinks(state: StateStore): Read<GatewayLink[]> {
   const link = (gateway: string, kind: GatewayLink["kind"], listener: Listener): void => {
     const { Port: port, Protocol: protocol, Services } = listener;
     const named = new Set((Services ?? []).map(({ Name = "" }) => Name));
-    for (const { Name = "", Hosts, CAFile, CertFile, KeyFile, SNI } of Services ?? []) {
+    for (const { Name = "", Hosts, CAFile, CertFile, KeyFile, SNI, DisableAutoHostRewrite } of Services ?? []) {
       const isFromWildcard = Name === "*";
       const names = isFromWildcard
         ? (everything ??= typicalServices(state)).value.filter((name) => !named.has(name))
         : [Name];
       const tls = { CAFile, CertFile, KeyFile, SNI };
+      const rewritesHost = kind === "terminating-gateway" && !DisableAutoHostRewrite;
       for (const service of names)
-        links.push({ gateway, kind, service, hosts: Hosts ?? [], protocol, port, isFromWildcard, tls });
+        links.push({ gateway, kind, service, hosts: Hosts ?? [], protocol, port, isFromWildcard, rewritesHost, tls });
     }
   };
   for (const { Name, Listeners } of ingress.value)
@@ -83,10 +87,24 @@ export const catalogGatewayServices: QueryEndpoint<string, readonly ShownLink[]>
     const links = gatewayLinks(state);
     const own = links.value.filter((each) => each.gateway === gateway);
     own.sort((a, b) => (a.service === b.service ? a.port - b.port : a.service < b.service ? -1 : 1));
-    return { ...links, value: own.map(linkShape) };
+    const hasKinds = own.some(({ kind }) => kind === "terminating-gateway");
+    const reads = hasKinds ? [state.services(), state.configEntries("service-defaults")] : [];
+    const rows = own.map((each) => ({
+      ...linkShape(each),
+      ServiceKind: serviceKind(state, each),
+      AutoHostRewrite: each.rewritesHost || undefined,
+    }));
+    return joined(rows, links, ...reads);
   },
   key: (gateway) => keyOf("catalog.gateway-services", gateway),
 };
+
+/** Whether a terminating gateway leads to registered instances, or to the addresses in `service-defaults`. */
+function serviceKind(state: StateStore, { kind, service }: GatewayLink): string | undefined {
+  if (kind !== "terminating-gateway") return undefined;
+  if (state.countInstances(service, false) > 0) return "service";
+  return state.configEntry("service-defaults", service).value?.["Destination"] ? "destination" : undefined;
+}
 
 const linkShape = ({ gateway, service, kind, port, protocol, hosts, tls, isFromWildcard }: GatewayLink): ShownLink => ({
   Gateway: { Name: gateway },

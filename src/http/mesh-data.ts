@@ -78,7 +78,7 @@ async function chain(c: Context, overrides: ChainOverrides): Promise<Reply> {
   const service = c.requireTail("Missing chain name");
   const datacenter = c.query.get("compile-dc") || c.datacenter || c.agent.datacenter;
   const trustDomain = await trustDomainOf(c);
-  return c.readJson(discoveryChain, { service, datacenter, usedIn: c.agent.datacenter, trustDomain, overrides });
+  return c.readJson(discoveryChain, { service, datacenter, trustDomain, overrides });
 }
 
 async function trustDomainOf(c: Context): Promise<string> {

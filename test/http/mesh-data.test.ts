@@ -137,7 +137,7 @@ withAgent(
       [
         ["db", { protocol: "grpc", connect_timeout_ms: 5 }, { Mode: "local" }],
         ["cache", { protocol: "http", connect_timeout_ms: 7 }, { Mode: "none" }],
-        ["*", { protocol: "http", connect_timeout_ms: 5 }, { Mode: "local" }],
+        ["*", { connect_timeout_ms: 5 }, { Mode: "local" }],
       ],
     );
     assert.deepEqual((await get("health/connect/web?merge-central-config"))[0].Service.Proxy, Proxy);
@@ -146,6 +146,73 @@ withAgent(
     assert.deepEqual((await get("health/connect/web"))[0].Service.Proxy.Config, { own: false });
   },
 );
+
+withAgent("an upstream at a peer gets no protocol from central defaults", {}, async ({ get, put }) => {
+  const far = { DestinationPeer: "east", DestinationName: "db", LocalBindPort: 2 };
+  const Upstreams = [far, { ...far, DestinationName: "own", LocalBindPort: 3, Config: { protocol: "grpc" } }];
+  const Service = {
+    Service: "proxy",
+    Kind: "connect-proxy",
+    Port: 1,
+    Proxy: { DestinationServiceName: "web", Mode: "transparent", Upstreams },
+  };
+  await put("catalog/register", { Node: "m", Address: "10.0.0.1", Service });
+  await put("config", GLOBAL);
+  const Defaults = { Protocol: "http2", ConnectTimeoutMs: 5 };
+  await put("config", { Kind: "service-defaults", Name: "web", UpstreamConfig: { Defaults } });
+  const [db, own, rest] = (await get("health/connect/web?merge-central-config"))[0].Service.Proxy.Upstreams;
+  assert.deepEqual([db.Config, own.Config], [{ connect_timeout_ms: 5 }, { connect_timeout_ms: 5, protocol: "grpc" }]);
+  assert.deepEqual(rest, {
+    DestinationType: "",
+    DestinationNamespace: "default",
+    DestinationPartition: "default",
+    DestinationName: "*",
+    Datacenter: "",
+    Config: { protocol: "http2", connect_timeout_ms: 5 },
+    MeshGateway: { Mode: "local" },
+    CentrallyConfigured: true,
+  });
+});
+
+withAgent("a chain has the gateway mode, direct dialing, extensions and request timeout", {}, async ({ get, put }) => {
+  const extension = (Name: string) => ({ Name, Required: false, Arguments: null, ConsulVersion: "", EnvoyVersion: "" });
+  const chain = async (name: string) => {
+    const { Nodes, StartNode, Targets, EnvoyExtensions } = (await get(`discovery-chain/${name}`)).Chain;
+    const { Target, RequestTimeout } = Nodes[StartNode].Resolver;
+    return [Targets[Target].MeshGateway, Targets[Target].TransparentProxy, RequestTimeout, EnvoyExtensions];
+  };
+  assert.deepEqual(await chain("web"), [{}, {}, undefined, undefined]);
+  const [lua, wasm] = [extension("builtin/lua"), extension("builtin/wasm")];
+  await put("config", { ...GLOBAL, TransparentProxy: { DialedDirectly: true }, EnvoyExtensions: [lua] });
+  await put("config", { Kind: "service-defaults", Name: "web", EnvoyExtensions: [wasm] });
+  await put("config", { Kind: "service-resolver", Name: "web", RequestTimeout: "1500ms" });
+  assert.deepEqual(await chain("web"), [{ Mode: "local" }, { DialedDirectly: true }, 1.5e9, [lua, wasm]]);
+  await put("config", { Kind: "service-defaults", Name: "outside", ExternalSNI: "a.example" });
+  assert.deepEqual(await chain("outside"), [{}, {}, undefined, [lua]]);
+});
+
+withAgent("a terminating gateway's services have a kind, and say whether the host is rewritten", {}, async (mesh) => {
+  const { get, put, fetch, advance } = mesh;
+  const register = (Service: string) =>
+    put("catalog/register", { Node: "m", Address: "10.0.0.1", Service: { Service } });
+  const Destination = { Addresses: ["a.example"], Port: 443 };
+  await put("config", { Kind: "service-defaults", Name: "api", Destination });
+  await register("web");
+  const Services = [{ Name: "api" }, { Name: "db", DisableAutoHostRewrite: true }, { Name: "*" }];
+  await put("config", { Kind: "terminating-gateway", Name: "out", Services });
+  const link = (Name: string) => ({ Gateway: { Name: "out" }, Service: { Name }, GatewayKind: "terminating-gateway" });
+  assert.deepEqual(await get("catalog/gateway-services/out"), [
+    { ...link("api"), ServiceKind: "destination", AutoHostRewrite: true },
+    link("db"),
+    { ...link("web"), FromWildcard: true, ServiceKind: "service", AutoHostRewrite: true },
+  ]);
+  await put("config", { Kind: "terminating-gateway", Name: "out", Services: [{ Name: "db" }] });
+  const path = "catalog/gateway-services/out";
+  const blocked = get(`${path}?index=${(await fetch("GET", `/v1/${path}`)).header("x-consul-index")}`);
+  await advance(100);
+  await register("db");
+  assert.equal((await blocked)[0].ServiceKind, "service");
+});
 
 withAgent("a change of the defaults wakes blocking reads", {}, async ({ get, put, fetch, advance }) => {
   await put("agent/service/register", PROXY);

@@ -5,6 +5,7 @@ import type { ConfigEntryInput } from "../../state/command.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { UserMap } from "../../types/records.ts";
 import { utf8 } from "../../util/bytes.ts";
+import { parseDuration } from "../../util/duration.ts";
 import { fnv1a64 } from "../../util/fnv.ts";
 import { quote } from "../../util/quote.ts";
 import { userMap } from "../../util/user-map.ts";
@@ -23,8 +24,6 @@ export interface ChainRequest {
   service: string;
   /** The datacenter of targets that name none. */
   datacenter: string;
-  /** The datacenter of the proxy. Targets there need no mesh gateway. */
-  usedIn: string;
   trustDomain: string;
   overrides: ChainOverrides;
 }
@@ -106,6 +105,10 @@ class Compiler {
     const start = this.#placeOf(service, {});
     const StartNode = LAYER_7.has(Protocol) ? this.#router(start) : this.#resolver(start);
     const isDefault = StartNode.startsWith("resolver:") && isNeutral(this.#resolverEntry(service));
+    const defaults = this.#view("service-defaults", service);
+    const extensions = [this.#view("proxy-defaults", "global"), defaults].flatMap((entry) =>
+      items(entry ?? {}, "EnvoyExtensions"),
+    );
     const hash = fnv1a64(utf8([...this.#applied].sort().join()))
       .toString(16)
       .padStart(16, "0")
@@ -117,7 +120,8 @@ class Compiler {
       CustomizationHash: this.#applied.size > 0 && hash,
       Default: isDefault,
       Protocol,
-      ServiceMeta: this.#view("service-defaults", service)?.["Meta"],
+      ServiceMeta: defaults?.["Meta"],
+      EnvoyExtensions: extensions.length > 0 && extensions,
       StartNode,
       Nodes: this.#nodes,
       Targets: this.#targets,
@@ -177,7 +181,8 @@ class Compiler {
     const Policy = failover?.Policy ?? this.#view("proxy-defaults", "global")?.["FailoverPolicy"];
     const Resolver = present({
       ConnectTimeout: this.#connectTimeout(entry),
-      RequestTimeout: entry.RequestTimeout,
+      // Consul gives this duration in nanoseconds, but the one above as text.
+      RequestTimeout: entry.RequestTimeout && parseDuration(entry.RequestTimeout),
       Default: isNeutral(entry),
       Target,
       Failover: Targets.length > 0 && present({ Targets, Policy }),
@@ -203,7 +208,7 @@ class Compiler {
 
   #target(place: Place): string {
     const { service, subset, datacenter, peer } = place;
-    const { usedIn, trustDomain, overrides } = this.#request;
+    const { trustDomain, overrides } = this.#request;
     const entry = peer === "" ? this.#resolverEntry(service) : {};
     const Subset = subset === "" ? {} : ownValue(entry.Subsets, subset);
     if (Subset === undefined)
@@ -212,8 +217,8 @@ class Compiler {
     const external = peer === "" ? defaults?.["ExternalSNI"] : undefined;
     const Mode =
       external === undefined &&
-      datacenter !== usedIn &&
       this.#overridden(gatewayMode(defaults) || gatewayMode(common), overrides.OverrideMeshGateway?.Mode);
+    const DialedDirectly = external === undefined && [defaults, common].some(isDialedDirectly);
     const Name = peer === "" && `${subsetPrefix(subset)}${service}.default.${datacenter}.internal.${trustDomain}`;
     const ID = idOf(place);
     this.#targets[ID] = present({
@@ -225,6 +230,7 @@ class Compiler {
       Peer: peer,
       MeshGateway: present({ Mode }),
       Subset,
+      TransparentProxy: present({ DialedDirectly }),
       ConnectTimeout: this.#connectTimeout(entry),
       External: external !== undefined,
       SNI: external ?? Name,
@@ -303,6 +309,9 @@ const isNeutral = (entry: ResolverEntry): boolean => Object.keys(entry).every((f
 
 const gatewayMode = (entry: ConfigEntryInput | null): string =>
   (entry?.["MeshGateway"] as { Mode?: string } | undefined)?.Mode ?? "";
+
+const isDialedDirectly = (entry: ConfigEntryInput | null): boolean =>
+  (entry?.["TransparentProxy"] as { DialedDirectly?: boolean } | undefined)?.DialedDirectly === true;
 
 const ownValue = <T>(map: UserMap<T> | undefined, key: string): T | undefined =>
   map !== undefined && Object.hasOwn(map, key) ? map[key] : undefined;

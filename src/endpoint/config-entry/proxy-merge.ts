@@ -43,6 +43,15 @@ const UPSTREAM_KEYS = {
   BalanceOutboundConnections: "balance_outbound_connections",
 };
 
+/** The fields of an upstream that only the config entries name. */
+const UNLISTED = {
+  DestinationType: "",
+  DestinationNamespace: "default",
+  DestinationPartition: "default",
+  Datacenter: "",
+  CentrallyConfigured: true,
+};
+
 const block = (value: unknown): Block => (value ?? {}) as Block;
 const blocks = (value: unknown): Block[] => (Array.isArray(value) ? value.map(block) : []);
 const isSet = (value: unknown): boolean =>
@@ -137,15 +146,19 @@ function upstreamsOf(
   const merged = (upstream: Block): Block => {
     if (!isService(upstream)) return upstream;
     const override = overrideOf.get(upstreamKey(upstream));
+    // The global protocol on "*" would override the protocol that each service sets for itself.
     const protocol =
-      (!upstream.DestinationPeer && protocolOf.get(upstream.DestinationName)) || block(global?.Config).protocol;
+      (!upstream.DestinationPeer && protocolOf.get(upstream.DestinationName)) ||
+      (upstream.DestinationName !== "*" && block(global?.Config).protocol);
     budget.spend(protocol, common, override, global?.MeshGateway, own?.MeshGateway, proxy.MeshGateway);
-    const Config = layered(
+    const central = layered(
       setFields({ protocol }),
       renamed(common, UPSTREAM_KEYS),
       renamed(block(override), UPSTREAM_KEYS),
-      upstream.Config,
     );
+    // A peer decides the protocol of its own services.
+    if (upstream.DestinationPeer && !upstream.CentrallyConfigured) delete central.protocol;
+    const Config = layered(central, upstream.Config);
     const MeshGateway = layered(...[global, own, common, proxy, override, upstream].map((layer) => layer?.MeshGateway));
     return layered(upstream, setFields({ Config }), { MeshGateway });
   };
@@ -154,9 +167,7 @@ function upstreamsOf(
   // A transparent proxy also reaches services that it does not list. "*" carries the defaults for all of those.
   const unlisted = [...overrides, { Name: "*" } as Block]
     .filter((override) => !listedKeys.has(overrideKey(override)))
-    .map(({ Name, Peer }) =>
-      merged(setFields({ DestinationName: Name, DestinationPeer: Peer, CentrallyConfigured: true })),
-    )
+    .map(({ Name, Peer }) => merged(layered(UNLISTED, setFields({ DestinationName: Name, DestinationPeer: Peer }))))
     .filter(({ Config, MeshGateway }) => isSet(Config) || isSet(MeshGateway));
   return [...listed.map(merged), ...unlisted];
 }
