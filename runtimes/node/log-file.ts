@@ -27,6 +27,7 @@ export class LogFile implements RotatedFile {
     const stats = fstatSync(this.#descriptor);
     this.#canRotate = stats.isFile() && !/^\/dev\/(std|fd\/)/.test(options.path);
     this.#bytes = stats.size;
+    if (this.#canRotate) this.#prune();
   }
 
   write(line: string): void {
@@ -60,8 +61,7 @@ export class LogFile implements RotatedFile {
   }
 
   #rotate(now: number): void {
-    const suffix = extname(this.#path);
-    const stem = this.#path.slice(0, this.#path.length - suffix.length);
+    const { stem, suffix } = nameParts(this.#path);
     const old = this.#descriptor;
     try {
       renameSync(this.#path, `${stem}-${now}000000${suffix}`);
@@ -73,27 +73,35 @@ export class LogFile implements RotatedFile {
       // Close the old file only once the new one is open. Otherwise a failed open would leave us writing to a closed
       // descriptor, whose number could be reused, even for the Raft log.
       closeSync(old);
-      this.#prune(stem, suffix);
     } catch {
       // A failed rotation must not stop the agent.
     }
+    this.#prune();
     this.#bytes = 0;
     this.#openedAt = now;
   }
 
-  #prune(stem: string, suffix: string): void {
+  #prune(): void {
     const { rotateMaxFiles } = this.#options;
     if (rotateMaxFiles === 0) return;
+    const { stem, suffix } = nameParts(this.#path);
     const prefix = `${basename(stem)}-`;
-    const old = readdirSync(dirname(stem))
-      .filter(
-        (name) =>
-          name.startsWith(prefix) &&
-          name.endsWith(suffix) &&
-          /^\d+$/.test(name.slice(prefix.length, name.length - suffix.length)),
-      )
-      .sort();
-    const kept = Math.max(0, rotateMaxFiles);
-    for (const name of old.slice(0, Math.max(0, old.length - kept))) unlinkSync(join(dirname(stem), name));
+    // Release 0.2.0 added no ".log" to a name without an extension. Its files count too.
+    const endings = [suffix, extname(this.#path)];
+    const isRotated = (name: string): boolean =>
+      name.startsWith(prefix) && endings.includes(/^\d{19}(.*)$/.exec(name.slice(prefix.length))?.[1] ?? "/");
+    try {
+      const old = readdirSync(dirname(stem)).filter(isRotated).sort();
+      const extra = Math.max(0, old.length - Math.max(0, rotateMaxFiles));
+      for (const name of old.slice(0, extra)) unlinkSync(join(dirname(stem), name));
+    } catch {
+      // A file that cannot be deleted must not stop the agent.
+    }
   }
+}
+
+/** A rotated file has the time between these two parts. As in Consul, a name without an extension gets ".log". */
+function nameParts(path: string): { stem: string; suffix: string } {
+  const extension = extname(path);
+  return { stem: path.slice(0, path.length - extension.length), suffix: extension || ".log" };
 }

@@ -47,3 +47,22 @@ test("log_file: one that somebody has deleted is made anew when it is rotated, a
     await rm(dir, { recursive: true });
   }
 });
+
+test("log_file: a name without an extension gets .log when it is rotated, and old files go at the start", async () => {
+  const dir = await mkdtemp(join(tmpdir(), "log-"));
+  try {
+    const old = ["server-1700000000000000000", "server-1700000001000000000.log", "server-1700000002000000000.log"];
+    for (const name of [...old, "server-2.log"]) closeSync(openSync(join(dir, name), "w"));
+    const options = { level: "info", json: false, rotateBytes: 1, rotateDurationMs: 0, rotateMaxFiles: 2 } as const;
+    const sink = new LogSink({ ...options, file: join(dir, "server") });
+    assert.deepEqual((await readdir(dir)).sort(), ["server", old[1], old[2], "server-2.log"]);
+    for (const message of ["one", "two"]) sink.report({ type: "log", level: "info", module: "test", message });
+    sink.close();
+    const [current, kept, rotated = "", ...others] = (await readdir(dir)).sort();
+    assert.deepEqual([current, kept, others], ["server", old[2], ["server-2.log"]]);
+    assert.match(rotated, /^server-\d{19}\.log$/);
+    assert.match(await readFile(join(dir, rotated), "utf8"), /one/);
+  } finally {
+    await rm(dir, { recursive: true });
+  }
+});
