@@ -48,7 +48,7 @@ export function configurationPage(): string {
     ),
     "## Keys without an effect",
     "The agent warns about the keys that it does not implement. [Compatibility](../compatibility.md#configuration-keys) lists them with the reasons.",
-    "These belong to Consul Enterprise:",
+    "These belong to Consul Enterprise. As in Consul's community edition, `segment` and `segments` are refused, and the others cause a warning:",
     codeList(paths("enterprise").sort()),
     "These have fixed values, as in Consul:",
     codeList(paths("fixed").sort()),

@@ -29,7 +29,7 @@ import { enrolmentConfig } from "./enrolment.ts";
 import { journalConfig } from "./journal.ts";
 import { kvReplicationOf } from "./kv-replication.ts";
 import { parseLogLevel } from "./log-level.ts";
-import { type ConfigSource, type EnterpriseKeys, mergeSources } from "./merge.ts";
+import { type ConfigSource, mergeSources } from "./merge.ts";
 import { migrationOf } from "./migration.ts";
 import { remoteDatacenters } from "./remote-datacenters.ts";
 import { SettingReader } from "./setting-reader.ts";
@@ -54,19 +54,13 @@ export interface ConfigInput {
   hostname: string;
   /** The addresses of the interfaces that are up, or null if the runtime does not expose them. */
   interfaces: readonly InterfaceAddress[] | null;
-  /** Whether Consul Enterprise keys are errors (`refuse`, the default) or warnings (`warn`). */
-  enterpriseKeys?: EnterpriseKeys;
 }
 
 export type ConfigResult = { config: types.AgentConfig; warnings: string[] } | { errors: string[] };
 
 /** Builds and validates the configuration. The caller must check that `data_dir` is usable. */
 export function buildConfig(input: ConfigInput): ConfigResult {
-  const merged = mergeSources({
-    sources: input.sources,
-    flags: input.flags,
-    enterpriseKeys: input.enterpriseKeys ?? "refuse",
-  });
+  const merged = mergeSources(input);
   if ("errors" in merged) return merged;
   const errors: string[] = [];
   const { warnings } = merged;

@@ -55,13 +55,9 @@ export function orderConfigDir(
   return { files, warnings };
 }
 
-/** Whether to refuse Consul Enterprise keys, or only warn as Consul's community edition does. */
-export type EnterpriseKeys = "refuse" | "warn";
-
 export interface MergeInput {
   sources: readonly ConfigSource[];
   flags: AgentFlags | null;
-  enterpriseKeys: EnterpriseKeys;
 }
 
 export interface Merged {
@@ -80,13 +76,13 @@ export function mergeSources(input: MergeInput): Merged | { errors: string[] } {
   const places = new Places();
   const read = (source: ConfigSource): Settings => {
     const settings = sourceSettings(source, errors, places);
-    warnings.push(...enterpriseFaults(settings, input.enterpriseKeys, source.name, errors));
+    warnings.push(...enterpriseFaults(settings, source.name, errors));
     warnings.push(...moveDeprecatedKeys(settings));
     return settings;
   };
   const fromFlags = flags?.settings ?? { lists: new Map(), values: new Map(), warnings: [] };
   warnings.push(...fromFlags.warnings);
-  warnings.push(...enterpriseFaults(fromFlags.values, input.enterpriseKeys, "flags", errors));
+  warnings.push(...enterpriseFaults(fromFlags.values, "flags", errors));
   const files = input.sources.map(read);
   const fragments = (flags?.hcl ?? []).map((text, index) => read({ name: `flags-${index}.hcl`, format: "hcl", text }));
   if (errors.length > 0) return { errors };
@@ -138,8 +134,8 @@ function foldSingular(settings: Settings, one: string, many: string): void {
   settings.set(many, [...((settings.get(many) ?? []) as readonly RawObject[]), single as RawObject]);
 }
 
-/** Removes Enterprise keys from `settings`. Each non-empty one adds an error or a returned warning. */
-function enterpriseFaults(settings: Settings, how: EnterpriseKeys, source: string, errors: string[]): string[] {
+/** Removes Enterprise keys from `settings`. Returns a warning for each. As in Consul, segments are an error. */
+function enterpriseFaults(settings: Settings, source: string, errors: string[]): string[] {
   const warnings: string[] = [];
   for (const [path, value] of settings) {
     if (configKeys.get(path)?.support !== "enterprise") continue;
@@ -147,7 +143,7 @@ function enterpriseFaults(settings: Settings, how: EnterpriseKeys, source: strin
     const empty = value === "" || (typeof value === "object" && Object.values(value).every((item) => item === false));
     if (empty) continue;
     const key = quote(path);
-    if (how === "warn" && path !== "segment" && path !== "segments") {
+    if (path !== "segment" && path !== "segments") {
       warnings.push(`${key} is a Consul Enterprise configuration and will have no effect`);
     } else {
       errors.push(`${source}: ${key} is a Consul Enterprise configuration, which this build does not have`);

@@ -915,14 +915,9 @@ test("buildConfig warns of scripts that anyone may register", () => {
   assert.deepEqual(warningsOf(fenced), []);
 });
 
-test("buildConfig: Enterprise keys are refused, or warned of", () => {
+test("buildConfig: Enterprise keys are warned of", () => {
   const json = { data_dir: "d", partition: "p" };
-  assert.deepEqual(errorsOf({ json }), [
-    'a.json: "partition" is a Consul Enterprise configuration, which this build does not have',
-  ]);
-  assert.deepEqual(warningsOf({ json, enterpriseKeys: "warn" }), [
-    '"partition" is a Consul Enterprise configuration and will have no effect',
-  ]);
+  assert.deepEqual(warningsOf({ json }), ['"partition" is a Consul Enterprise configuration and will have no effect']);
 });
 
 test("buildConfig: hostile texts end in errors, not in exceptions", () => {

@@ -7,7 +7,6 @@ interface Given {
   json?: string[];
   hcl?: string[];
   flags?: string[];
-  enterpriseKeys?: "refuse" | "warn";
 }
 
 function merge(given: Given): Merged | { errors: string[] } {
@@ -19,7 +18,7 @@ function merge(given: Given): Merged | { errors: string[] } {
   ): { name: string; format: ConfigFormat; text: string }[] =>
     (texts ?? []).map((text, index) => ({ name: `${index}.${format}`, format, text }));
   const sources = [...files(given.json, "json"), ...files(given.hcl, "hcl")];
-  return mergeSources({ sources, flags, enterpriseKeys: given.enterpriseKeys ?? "refuse" });
+  return mergeSources({ sources, flags });
 }
 
 function merged(given: Given): Merged {
@@ -208,11 +207,8 @@ const enterprise: readonly [string, string][] = [
 ];
 
 for (const [text, key] of enterprise) {
-  test(`mergeSources: ${text} is refused, or a warning`, () => {
-    assert.deepEqual(merge({ json: [text] }), {
-      errors: [`0.json: "${key}" is a Consul Enterprise configuration, which this build does not have`],
-    });
-    const { settings, warnings } = merged({ json: [text], enterpriseKeys: "warn" });
+  test(`mergeSources: ${text} is a warning`, () => {
+    const { settings, warnings } = merged({ json: [text] });
     assert.deepEqual(warnings, [`"${key}" is a Consul Enterprise configuration and will have no effect`]);
     assert.equal(settings.has(key), false);
   });
@@ -220,9 +216,9 @@ for (const [text, key] of enterprise) {
 
 test("mergeSources: segments are refused whatever else is only warned of", () => {
   for (const text of ['{"segment": "a"}', '{"segments": [{"name": "a"}]}']) {
-    assert.ok("errors" in merge({ json: [text], enterpriseKeys: "warn" }), text);
+    assert.ok("errors" in merge({ json: [text] }), text);
   }
-  assert.ok("errors" in merge({ flags: ["-segment=a"], enterpriseKeys: "warn" }));
+  assert.ok("errors" in merge({ flags: ["-segment=a"] }));
 });
 
 test("mergeSources: Enterprise keys without a value ask for nothing", () => {

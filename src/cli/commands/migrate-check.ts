@@ -107,7 +107,7 @@ async function snapshotOf(call: Invocation): Promise<Uint8Array> {
 async function configOf({ io, flags }: Invocation): Promise<AgentConfig> {
   const { sources } = await readConfigFiles(io, flags.strings("config"), null);
   const required = { name: "defaults", format: "hcl", text: 'data_dir = "data"' } as const;
-  const result = buildConfig({ sources: [required, ...sources], flags: null, ...ANY_MACHINE, enterpriseKeys: "warn" });
+  const result = buildConfig({ sources: [required, ...sources], flags: null, ...ANY_MACHINE });
   if ("errors" in result) throw new CliError(`Error in -config: ${result.errors.join("\n")}`);
   return result.config;
 }

@@ -56,7 +56,7 @@ const someMachine: MachineInfo = {
 async function judge(call: Invocation, format: ConfigFormat | null): Promise<string[]> {
   const { sources, warnings } = await readConfigFiles(call.io, call.args, format);
   const { hostname, interfaces } = call.io.machine?.() ?? someMachine;
-  const result = buildConfig({ sources, flags: null, hostname, interfaces, enterpriseKeys: "warn" });
+  const result = buildConfig({ sources, flags: null, hostname, interfaces });
   if ("errors" in result) throw new CliError(result.errors.join("\n"));
   bootstrapEntries(result.config);
   if (tlsSettingInUse(result.config) !== null && !call.flags.bool("skip-certificates"))
