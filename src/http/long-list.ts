@@ -6,7 +6,7 @@ import { rowsWorth } from "../rpc/answer-weight.ts";
 import type { Rest } from "../rpc/answer.ts";
 import { gzipChunks } from "../server/snapshots/gzip-chunks.ts";
 import { OperationalError } from "../types/error.ts";
-import { concat, utf8 } from "../util/bytes.ts";
+import { concat, longUtf8, utf8 } from "../util/bytes.ts";
 import { andThen } from "../util/and-then.ts";
 import { listIn, withList } from "../util/list-in.ts";
 import { SharedWork, type Work } from "../util/work.ts";
@@ -222,7 +222,7 @@ function* nextPiece(texts: Iterator<Text>): Work<Uint8Array> {
     piece += next.value[0];
     yield next.value[1];
   }
-  return utf8(piece);
+  return longUtf8(piece);
 }
 
 /** Counts the writing too. Otherwise a thousand readers of one body would all get it in the same turn. */

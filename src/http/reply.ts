@@ -1,6 +1,6 @@
 // An HTTP reply as plain data, so that many clients can share it and a runtime can write it without a `Response`.
 import type { Timers } from "../host/timers.ts";
-import { concat, utf8 } from "../util/bytes.ts";
+import { concat, longUtf8, utf8 } from "../util/bytes.ts";
 
 export type ReplyBody = string | Uint8Array<ArrayBuffer> | ReadableStream<Uint8Array<ArrayBuffer>> | null;
 
@@ -32,7 +32,7 @@ const SHARED_BYTES_MIN = 64 * 1024;
 export function prepared(reply: Reply): Reply {
   const { status, headers, body } = reply;
   if (typeof body !== "string" || body.length < SHARED_BYTES_MIN) return reply;
-  return { status, headers, body: utf8(body) as Uint8Array<ArrayBuffer> };
+  return { status, headers, body: longUtf8(body) };
 }
 
 /** A reply that is sent many times. It builds its web `Headers` only once. */

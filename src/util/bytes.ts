@@ -10,6 +10,14 @@ export function utf8(text: string): Uint8Array<ArrayBuffer> {
   return encoder.encode(text);
 }
 
+/** Like `utf8`, for a long text that is likely to be ASCII. It saves the engine a pass to measure the text. */
+export function longUtf8(text: string): Uint8Array<ArrayBuffer> {
+  const bytes = new Uint8Array(text.length);
+  const { read, written } = encoder.encodeInto(text, bytes);
+  if (read === text.length) return bytes;
+  return concat([bytes.subarray(0, written), utf8(text.slice(read))]) as Uint8Array<ArrayBuffer>;
+}
+
 /** Decodes UTF-8. Invalid sequences become U+FFFD, as in Go. */
 export function text(bytes: Uint8Array): string {
   return decoder.decode(bytes);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { concat, equal, hex, isUtf8, isUuid, text, utf8, uuid } from "../../src/util/bytes.ts";
+import { concat, equal, hex, isUtf8, isUuid, longUtf8, text, utf8, uuid } from "../../src/util/bytes.ts";
 
 test("utf8 and text: there and back, byte order mark kept, bad bytes replaced", () => {
   assert.deepEqual([...utf8("é")], [0xc3, 0xa9]);
@@ -33,4 +33,13 @@ test("hex, uuid and isUuid", () => {
   ]) {
     assert.equal(isUuid(bad), false, bad);
   }
+});
+
+test("longUtf8: equals utf8, wherever a wide character falls", () => {
+  for (const wide of ["", "é", "€", "😀", "é😀€😀"])
+    for (const before of [0, 1, 40, 5000])
+      for (let after = 0; after < 8; after += 1) {
+        const mixed = "a".repeat(before) + wide + "b".repeat(after);
+        assert.deepEqual(longUtf8(mixed), utf8(mixed));
+      }
 });
