@@ -221,8 +221,10 @@ export const historyUndo: CommandEndpoint<UndoArgs, boolean> = {
   needs: (range) => [toWriteRange(range)],
   prepare({ state }, args) {
     checkForm(undoForm(args) ?? (args.writes.every(({ key }) => inRange(args, key)) ? null : "writes"));
-    if ((args.recurse ? state.kvKeys(args.key, "/") : state.kvGet(args.key)).index !== args.cas)
-      return { answer: false };
+    const { index, beside } = args.recurse ? state.kvKeys(args.key, "/") : state.kvGet(args.key);
+    // The index of an empty folder also rises with writes elsewhere.
+    const earliest = beside === undefined ? index : state.kvTouched(args.key);
+    if (args.cas < earliest || args.cas > index) return { answer: false };
     if (args.writes.length === 0) return { answer: true };
     // Each operation compares again, because other entries may be on their way through the log.
     const operations = args.writes.map(({ key, value, flags }): TxnOperation => {

@@ -165,7 +165,8 @@ async function undoKeys(c: Context): Promise<Reply> {
   const cas = indexIn(c, "cas", "the X-Consul-Index of a read of the same key or folder");
   const then = await pastEntries(c, range, past);
   const now = await entriesOf(c, range, READ_NOW);
-  if (now.index !== cas) return c.reply(false);
+  // Only the leader can tell whether an empty folder has changed.
+  if (now.index !== cas && now.entries.length > 0) return c.reply(false);
   const writes = await soon(turnsOf(c.agent.timers), undoWrites(now.entries, then), {
     asker: c.asker,
     name: historyUndo.name,

@@ -11,6 +11,13 @@ export interface Read<T> {
   value: T;
   index: number;
   topics: readonly string[];
+  /** Set if `index` also rises with other topics, whose changes leave the value as it is. */
+  beside?: {
+    /** A change to this topic raises the index, but wakes nobody. */
+    all: string;
+    /** A change to this topic may wake a few queries (`server/reads/neighbours.ts`). */
+    near: string | null;
+  };
 }
 
 /** A service instance with its node: a row of /v1/catalog/service/:service. */

@@ -14,6 +14,7 @@ import type { StateStore } from "../../state/store.ts";
 import type { Watches, WatchHandle } from "../../state/watch.ts";
 import type { Random } from "../../util/random.ts";
 import { checkFence } from "../migration-fence.ts";
+import { Neighbours } from "./neighbours.ts";
 import { type ReadCache, uncachedWide } from "./read-cache.ts";
 
 /** Up to a sixteenth of the wait is added at random, so that clients that arrive together do not return together. */
@@ -53,7 +54,7 @@ export class Blocking {
       run: (state, endpoint, args) => host.cache.run(state, endpoint, args),
       wide: (state, request, rights) => host.cache.wide(state, request, rights, turnsOf(host.timers)),
     };
-    this.#room = { host, waiting, woken, runner };
+    this.#room = { host, waiting, woken, runner, neighbours: new Neighbours(host.watches) };
   }
 
   /** How many queries are waiting. */
@@ -138,6 +139,7 @@ interface WaitingRoom {
   readonly host: BlockingHost;
   readonly waiting: Set<Waiting>;
   readonly woken: WorkSlicer<Waiting>;
+  readonly neighbours: Neighbours;
 }
 
 interface Waiting {
@@ -157,6 +159,7 @@ class BlockedQuery<A, R> implements Waiting {
   #watch: WatchHandle | null = null;
   #fingerprint: string | undefined;
   #forgetRights: (() => void) | undefined;
+  #forgetFolder: (() => void) | undefined;
 
   constructor(
     room: WaitingRoom,
@@ -178,13 +181,14 @@ class BlockedQuery<A, R> implements Waiting {
   }
 
   wait(seen: SharedRead<R>): void {
-    const { host, woken } = this.#room;
-    const { topics, index } = seen.read;
+    const { host, woken, neighbours } = this.#room;
+    const { topics, index, beside } = seen.read;
     const wake = (): void => woken.add(this);
     this.#unwatch();
     this.#watch = host.watches.add(topics, Math.max(this.#request.read.index, index), wake);
     this.#fingerprint = seen.fingerprint;
     this.#forgetRights = host.gate.watch(seen, wake);
+    if (beside?.near) this.#forgetFolder = neighbours.add(beside.near, wake);
   }
 
   finish(isReplaced: boolean = false): void {
@@ -236,6 +240,7 @@ class BlockedQuery<A, R> implements Waiting {
     this.#watch?.cancel();
     this.#watch = null;
     this.#forgetRights?.();
+    this.#forgetFolder?.();
   }
 
   #end(): void {

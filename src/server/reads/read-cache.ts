@@ -137,7 +137,8 @@ export class ReadCache {
   }
 
   #keep<R>(key: string, kept: CachedRead<R>): CachedRead<R> {
-    kept.handle = this.#watches.onTouch(kept.read.topics, () => kept.drop());
+    const { topics, beside } = kept.read;
+    kept.handle = this.#watches.onTouch(beside === undefined ? topics : [beside.all], () => kept.drop());
     this.#kept.set(key, kept);
     return kept;
   }

@@ -1,0 +1,69 @@
+// Blocking queries on prefixes without keys, which Spring Cloud Consul makes in turn with the one that has its settings.
+import assert from "node:assert/strict";
+import { afterEach, beforeEach, test } from "node:test";
+import { startTestAgent, type TestAgent } from "../support/agent.ts";
+
+let agent: TestAgent;
+beforeEach(async () => {
+  agent = await startTestAgent();
+  await put("config/app/a");
+});
+afterEach(() => agent.stop());
+
+const put = (key: string) => agent.fetch("PUT", `/v1/kv/${key}`, "x");
+const indexOf = async (path: string) => Number((await agent.fetch("GET", path)).header("x-consul-index"));
+
+/** Starts blocking queries, and returns the statuses of those that have ended. */
+async function park(paths: string[]): Promise<number[]> {
+  const ended: number[] = [];
+  for (const path of paths)
+    void agent.fetch("GET", `${path}&index=${await indexOf(path)}`).then(({ status }) => ended.push(status));
+  await agent.settle();
+  return ended;
+}
+
+for (const form of ["recurse", "keys"])
+  test(`?${form} of an empty prefix returns at once if any key was written after its index`, async () => {
+    const path = `/v1/kv/empty/?${form}`;
+    const before = await indexOf(path);
+    await put("elsewhere");
+    assert.equal(await indexOf(`${path}&index=${before}`), await indexOf("/v1/kv/elsewhere"));
+  });
+
+test("a waiting query on an empty prefix wakes for its own keys and its folder's, but for no others", async () => {
+  const top = await park(["/v1/kv/empty/?recurse"]);
+  const inFolder = await park(["/v1/kv/config/app,prod/?recurse"]);
+  await put("elsewhere");
+  await agent.advance(10);
+  assert.deepEqual([top, inFolder], [[], []]);
+  await put("config/app/a2");
+  await agent.advance(10);
+  assert.deepEqual([top, inFolder], [[], [404]]);
+  await put("empty/first");
+  await agent.advance(10);
+  assert.deepEqual(top, [200]);
+});
+
+test("a write does not wake a crowd that waits on empty prefixes in its folder", async () => {
+  const ended = await park(Array.from({ length: 100 }, (_, at) => `/v1/kv/config/${at}/?recurse`));
+  await put("config/7/a");
+  await agent.advance(10);
+  assert.deepEqual(ended, [200]);
+});
+
+test("a deleted folder can be undone while other keys change, unless it has changed itself", async () => {
+  const [path, to] = ["/v1/kv/config/?recurse", await indexOf("/v1/kv/config/app/a")];
+  const undo = async (cas: number) =>
+    (await agent.fetch("PUT", `/v1/history/undo/kv/config/?recurse&to=${to}&cas=${cas}`)).text.trim();
+  await agent.fetch("DELETE", path);
+  const cas = await indexOf(path);
+  await put("elsewhere");
+  assert.deepEqual([await undo(to), await undo(cas)], ["false", "true"]);
+});
+
+test("a blocking query for peerings waits", async () => {
+  const ended = await park(["/v1/peerings?wait=5s"]);
+  assert.deepEqual(ended, []);
+  await agent.advance(6000);
+  assert.deepEqual(ended, [200]);
+});
