@@ -36,7 +36,7 @@ test("a sidecar has its service's name, tags, metadata and address, a port of th
     ["connect-proxy", "web-sidecar-proxy", "10.0.0.1"],
   );
   assert.deepEqual([sidecar.Tags, sidecar.Meta], [["v1"], { a: "b" }]);
-  assert.ok(sidecar.Port >= 21_000 && sidecar.Port <= 21_255, String(sidecar.Port));
+  assert.equal(sidecar.Port, 21_000);
   const { DestinationServiceName, DestinationServiceID, LocalServiceAddress, LocalServicePort } = sidecar.Proxy;
   assert.deepEqual(
     [DestinationServiceName, DestinationServiceID, LocalServiceAddress, LocalServicePort],
@@ -192,5 +192,18 @@ test("after a restart a sidecar is still one", async () => {
     assert.equal((await get("/v1/agent/services", own))["web-sidecar-proxy"].Port, port);
     await own.fetch("PUT", "/v1/agent/service/deregister/web");
     assert.deepEqual(await get("/v1/agent/services", own), {});
+  });
+});
+
+test("a sidecar gets the lowest free port, and keeps it", async () => {
+  await withAgent({}, async (own) => {
+    const portOf = async (Name: string) => {
+      await register({ Name, Connect: { SidecarService: {} } }, own);
+      return (await get(`/v1/agent/service/${Name}-sidecar-proxy`, own)).Port;
+    };
+    await register({ Name: "plain", Port: 21_001 }, own);
+    assert.deepEqual([await portOf("a"), await portOf("b")], [21_000, 21_002]);
+    await own.fetch("PUT", "/v1/agent/service/deregister/a");
+    assert.deepEqual([await portOf("b"), await portOf("c")], [21_002, 21_000]);
   });
 });

@@ -178,7 +178,7 @@ export class LocalAgent {
     source: Source,
     replaceExistingChecks = false,
   ): ServiceRegistration[] {
-    const ports = new SidecarPorts(this.state, this.#config.ports, this.#options.random);
+    const ports = new SidecarPorts(this.state, this.#config.ports);
     for (const { id, port } of definitions) ports.reserve(id, port);
     return definitions.flatMap((given) => {
       const definition = { ...given, locality: given.locality ?? this.#config.locality };

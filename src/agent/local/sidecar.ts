@@ -9,8 +9,6 @@ import {
 import { type ProxyDefinition, proxyFields } from "../../config/definitions/proxy-definition.ts";
 import { OperationalError } from "../../types/error.ts";
 import { joinHostPort } from "../../util/ip-address.ts";
-import type { Random } from "../../util/random.ts";
-import { shuffled } from "../../util/shuffle.ts";
 import type { LocalState } from "./local-state.ts";
 import { sidecarId } from "./registration.ts";
 
@@ -25,13 +23,11 @@ export interface SidecarPortRange {
 /** Assigns sidecar ports for one registration or one configuration. */
 export class SidecarPorts {
   readonly #range: SidecarPortRange;
-  readonly #random: Random;
   /** Ports of existing services and of those being registered, by service id. */
   readonly #ports = new Map<string, number>();
 
-  constructor(local: Pick<LocalState, "services">, range: SidecarPortRange, random: Random) {
+  constructor(local: Pick<LocalState, "services">, range: SidecarPortRange) {
     this.#range = range;
-    this.#random = random;
     for (const [id, { service }] of local.services) this.#ports.set(id, service.Port);
   }
 
@@ -40,7 +36,7 @@ export class SidecarPorts {
     this.#ports.set(serviceId, port);
   }
 
-  /** Returns the sidecar's previous port, or a random unused one. @throws OperationalError `invalid-request` */
+  /** Returns the sidecar's previous port, or the lowest free one. @throws OperationalError `invalid-request` */
   pick(id: string): number {
     const { sidecarMin, sidecarMax } = this.#range;
     if (sidecarMin <= 0 || sidecarMax <= 0)
@@ -48,9 +44,9 @@ export class SidecarPorts {
     const before = this.#ports.get(id) ?? 0;
     if (before >= sidecarMin && before <= sidecarMax) return before;
     const taken = new Set(this.#ports.values());
-    const range = Array.from({ length: Math.max(0, sidecarMax - sidecarMin + 1) }, (_, at) => sidecarMin + at);
-    const port = shuffled(range, this.#random).find((one) => !taken.has(one));
-    if (port === undefined) {
+    let port = sidecarMin;
+    while (taken.has(port)) port += 1;
+    if (port > sidecarMax) {
       const configured = `[${sidecarMin}, ${sidecarMax}]`;
       throw invalid(`no port provided for sidecar_service and none left in the configured range ${configured}`);
     }
