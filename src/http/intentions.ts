@@ -12,6 +12,7 @@ import {
   intentionMatch,
   type ServicePair,
 } from "../endpoint/intention.ts";
+import { ANY_AGE } from "../rpc/answer.ts";
 import { OperationalError } from "../types/error.ts";
 import type { Intention } from "../types/intention.ts";
 import { isUuid, uuid } from "../util/bytes.ts";
@@ -22,7 +23,7 @@ import { toUserMap } from "../util/user-map.ts";
 import { indexes, noSamenessGroup, onlyDefault, record } from "./body.ts";
 import type { Context } from "./context.ts";
 import { jsonEncoding } from "./json-encoding.ts";
-import { withMesh } from "./mesh-settings.ts";
+import { meshSettingsOrLast, withMesh } from "./mesh-settings.ts";
 import { jsonReply, type Reply, textReply, TRUE } from "./reply.ts";
 import { READ_PARAMS, type RouteRow } from "./route-table.ts";
 
@@ -109,7 +110,7 @@ export const intentionRoutes: readonly RouteRow[] = [
     path: "/v1/agent/connect/authorize",
     params: [],
     summary: "Tells a service whether to accept a connection from a client",
-    handle: withMesh(authorizeConnection),
+    handle: withMesh(authorizeConnection, meshSettingsOrLast),
   },
 ];
 
@@ -253,7 +254,9 @@ function serviceOfUri(uri: string): string {
 async function authorizeConnection(c: Context, { defaultAllow }: MeshSettings): Promise<Reply> {
   const { Target, ClientCertURI } = await c.json(authorizeBody);
   if (Target === "") throw invalid("Target service must be specified");
-  const { shared } = await c.ask(intentionAuthorize, { source: serviceOfUri(ClientCertURI), destination: Target });
+  const pair = { source: serviceOfUri(ClientCertURI), destination: Target };
+  // Always cached, as in Consul, so that a service stays open while no server answers.
+  const { shared } = await c.ask(intentionAuthorize, pair, { ...c.queryOptions(), cache: ANY_AGE });
   const found = shared.read.value;
   if (found === null) return c.reply({ Authorized: defaultAllow, Reason: "Default behavior configured by ACLs" });
   const layer = found.Permissions === undefined ? "L4" : "L7";

@@ -104,6 +104,27 @@ agentTest("intentions: by ID, and bad requests", async ({ fetch }) => {
   }
 });
 
+test("intentions: a client agent goes on authorizing connections while no server answers", async () => {
+  const cluster = await Cluster.start(1, { seed: 4, config: { connect: testConfig({}).connect } });
+  try {
+    const client = await cluster.join("client");
+    await cluster.untilLeader();
+    await cluster.advance(5000);
+    const body = { Target: "db", ClientCertURI: "spiffe://x.consul/ns/default/dc/dc1/svc/web" };
+    const ask = async () => (await cluster.run(client.fetch("POST", "/v1/agent/connect/authorize", body))).json();
+    for (const Action of ["deny", "allow"]) {
+      await cluster.run(client.fetch("PUT", exact("web", "db"), { Action }));
+      await cluster.advance(1000);
+      assert.equal((await ask()).Authorized, Action === "allow");
+    }
+    await cluster.servers[0]!.crash();
+    await cluster.advance(60_000);
+    assert.match((await ask()).Reason, /Action: ALLOW/);
+  } finally {
+    await cluster.stop();
+  }
+});
+
 test("intentions: concurrent writes to one destination are all kept", async () => {
   const cluster = await Cluster.start(3, { seed: 3, config: { connect: testConfig({}).connect } });
   try {
