@@ -50,9 +50,10 @@ export const agentRoutes: readonly RouteRow[] = [
       c.reply({
         SHA: "",
         BuildDate: "0001-01-01T00:00:00Z",
-        HumanVersion: VERSION,
+        HumanVersion: CONSUL_VERSION,
         FIPS: "",
         ConsulVersion: CONSUL_VERSION,
+        ProconsulVersion: VERSION,
       }),
   },
   {

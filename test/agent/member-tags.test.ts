@@ -59,8 +59,6 @@ test("member tags: a server's say what others need to know of it", () => {
       acls: "0",
       ft_fs: "1",
       ft_si: "1",
-      grpc_port: "8502",
-      grpc_tls_port: "8503",
       expect: "3",
     },
   );

@@ -70,8 +70,6 @@ export function memberTags(config: AgentConfig): UserMap {
       ["ft_fs", "1"],
       ["ft_si", "1"],
     );
-    if (ports.grpc > 0) tags.push(["grpc_port", String(ports.grpc)]);
-    if (ports.grpcTls > 0) tags.push(["grpc_tls_port", String(ports.grpcTls)]);
     if (config.bootstrap || config.dev) tags.push(["bootstrap", "1"]);
     if (config.bootstrapExpect > 0) tags.push(["expect", String(config.bootstrapExpect)]);
   }
@@ -142,8 +140,6 @@ function serverMeta(tags: Tags, versions: Versions): UserMap {
     ["serf_protocol_max", String(versions.protocolMax)],
     ["version", versionOf(tags)],
   ];
-  for (const key of ["grpc_port", "grpc_tls_port"] as const)
-    if (portOf(tags[key]) > 0) meta.push([key, tags[key] as string]);
   return toUserMap(meta);
 }
 
