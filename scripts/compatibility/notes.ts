@@ -20,9 +20,9 @@ const CA =
 const LOGIN = "Only the types `jwt` and `kubernetes` exist, not `aws-iam`.";
 
 export const ROUTE_NOTES: Notes = {
-  missing: { "* peering*, GET imported-services": NO_PEERING, "* /api/*": NO_RESOURCES },
+  missing: { "* peering/*": NO_PEERING, "* /api/*": NO_RESOURCES },
   placeholders: {
-    "GET internal/ui/exported-services": NO_PEERING,
+    "GET internal/ui/exported-services, GET peerings, GET imported-services": NO_PEERING,
     "GET internal/federation-state*": "There is no federation through mesh gateways, so these find nothing.",
     "*/pprof/cmdline, */pprof/symbol, */pprof/trace": "They belong to Go's runtime.",
   },

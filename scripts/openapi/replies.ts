@@ -37,7 +37,10 @@ type Created = Record<"ID", string>;
 export interface Replies {
   "GET /v1/agent/self": api.AgentSelf;
   "GET /v1/agent/members": api.AgentMember[];
-  "GET /v1/agent/version": Record<"SHA" | "BuildDate" | "HumanVersion" | "FIPS" | "ConsulVersion", string>;
+  "GET /v1/agent/version": Record<
+    "SHA" | "BuildDate" | "HumanVersion" | "FIPS" | "ConsulVersion" | "ProconsulVersion",
+    string
+  >;
   "GET /v1/agent/host": shown.HostInfo;
   "GET /v1/agent/monitor": Text;
   "GET /v1/agent/metrics": MetricsSummary | Text;
@@ -204,6 +207,8 @@ export interface Replies {
   "DELETE /v1/connect/intentions/{intention}": true;
   "GET /v1/discovery-chain/{service}": { Chain: shown.DiscoveryChain };
   "POST /v1/discovery-chain/{service}": { Chain: shown.DiscoveryChain };
+  "GET /v1/peerings": never[];
+  "GET /v1/imported-services": never[];
   "GET /v1/exported-services": ExportedService[];
 
   "GET /v1/watch": Events | Text;

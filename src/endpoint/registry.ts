@@ -23,6 +23,7 @@ import * as mesh from "./mesh.ts";
 import * as kv from "./kv.ts";
 import * as kvFeed from "./kv-feed.ts";
 import * as operator from "./operator.ts";
+import * as peering from "./peering.ts";
 import * as query from "./query.ts";
 import * as queryFailover from "./query-failover.ts";
 import * as session from "./session.ts";
@@ -67,6 +68,7 @@ const areas: readonly object[] = [
   kvFeed,
   mesh,
   operator,
+  peering,
   query,
   queryFailover,
   session,

@@ -31,7 +31,7 @@ const ROUTES: readonly (readonly [name: RegExp, path: string])[] = [
   [/^intention\.list$/, "connect/intentions"],
   [/^intention\..*/, "connect/intentions/exact"],
   [/^mesh\.discovery-chain$/, "discovery-chain/*"],
-  [/^mesh\.(exported-services)$/, "$1"],
+  [/^mesh\.(exported-services|imported-services|peerings)$/, "$1"],
   [/^ca\.roots$/, "connect/ca/roots"],
   [/^ca\.config-.*/, "connect/ca/configuration"],
   [/^ca\.sign$/, "agent/connect/ca/leaf/*"],

@@ -17,12 +17,12 @@ import { intentionRoutes } from "./intentions.ts";
 import { internalRoutes } from "./internal.ts";
 import { kvRoutes } from "./kv.ts";
 import { meshDataRoutes } from "./mesh-data.ts";
-import { meshRoutes } from "./mesh.ts";
 import { metricsRoutes } from "./metrics.ts";
 import { migrationRoutes } from "./migration.ts";
 import { openApiRoutes } from "./openapi.ts";
 import { operatorRoutes } from "./operator.ts";
 import { pageRoutes } from "./page.ts";
+import { peeringRoutes } from "./peering.ts";
 import { queryRoutes } from "./query.ts";
 import type { RouteRow } from "./route-table.ts";
 import { sessionRoutes } from "./session.ts";
@@ -60,6 +60,6 @@ export const routes: readonly RouteRow[] = [
   ...aclRightsRoutes,
   ...intentionRoutes,
   ...meshDataRoutes,
-  ...meshRoutes,
+  ...peeringRoutes,
   ...openApiRoutes,
 ];
