@@ -10,6 +10,10 @@ export type CloudPlatform = Pick<Platform, "now" | "discover">;
 /** Where lookups report their results. */
 export type CloudLog = Pick<Logger, "info" | "warn">;
 
+/** After this many lookups without news, each doubles the wait, up to `INTERVALS_MAX` retry intervals. */
+const STEADY_LOOKUPS = 3;
+const INTERVALS_MAX = 16;
+
 interface Lookup {
   readonly query: CloudQuery;
   /** The last list that the cloud returned. It stays in use while the cloud's API is down. */
@@ -17,11 +21,14 @@ interface Lookup {
   /** Why there are no addresses. */
   reason: string;
   startedAt: number;
+  /** How many lookups in a row have failed or brought the same addresses. */
+  repeats: number;
   pending: Promise<void> | null;
 }
 
 /**
- * Looks up each entry at most once per retry interval, because clouds limit the request rate.
+ * Looks up each entry at most once per retry interval, because clouds limit the request rate. In an outage all agents
+ * ask, and would use up the allowance that new servers need, so they back off.
  *
  * Only configured entries are looked up. An entry can name a URL to send credentials to, or a kubeconfig that runs a
  * program, so one that arrives through the API or gossip must have no effect.
@@ -39,7 +46,14 @@ export class CloudAddresses {
     for (const entry of configured.addresses.filter(isCloudEntry)) {
       const query = parseCloudEntry(entry);
       if (typeof query !== "string")
-        this.#lookups.set(entry, { query, addresses: [], reason: "no reply yet", startedAt: -Infinity, pending: null });
+        this.#lookups.set(entry, {
+          query,
+          addresses: [],
+          reason: "no reply yet",
+          startedAt: -Infinity,
+          repeats: 0,
+          pending: null,
+        });
     }
   }
 
@@ -48,7 +62,7 @@ export class CloudAddresses {
     await Promise.all(
       entries.map(async (entry) => {
         const lookup = this.#lookups.get(entry);
-        if (lookup !== undefined && this.#platform.now() >= lookup.startedAt + this.#intervalMs)
+        if (lookup !== undefined && this.#platform.now() >= lookup.startedAt + this.#waitMs(lookup))
           lookup.pending ??= this.#ask(lookup).finally(() => (lookup.pending = null));
         await lookup?.pending;
       }),
@@ -69,16 +83,24 @@ export class CloudAddresses {
     return { addresses, failures };
   }
 
+  #waitMs({ repeats }: Lookup): number {
+    return this.#intervalMs * Math.min(INTERVALS_MAX, 2 ** Math.max(0, repeats - STEADY_LOOKUPS));
+  }
+
   async #ask(lookup: Lookup): Promise<void> {
     const { provider } = lookup.query;
     lookup.startedAt = this.#platform.now();
     try {
       const found = (await this.#platform.discover?.(lookup.query))?.toSorted() ?? [];
       const servers = found.join(" ");
-      if (servers !== lookup.addresses.join(" ")) this.#log.info("Discovered servers", { provider, servers });
+      const isNews = servers !== lookup.addresses.join(" ");
+      // An empty list means that the servers are still being started.
+      lookup.repeats = isNews || found.length === 0 ? 0 : lookup.repeats + 1;
+      if (isNews) this.#log.info("Discovered servers", { provider, servers });
       lookup.addresses = found;
       lookup.reason = "no running machine matches";
     } catch (error) {
+      lookup.repeats += 1;
       lookup.reason = (error as Error).message;
       this.#log.warn("Cannot discover address", { provider, error: lookup.reason });
     }
