@@ -50,6 +50,12 @@ export async function instanceMetadata(host: CloudHost): Promise<(path: string) 
   } catch (error) {
     // Version 1 needs no token. With a hop limit of 1, it is the only version that a container can use.
     if (isTrue(env["AWS_EC2_METADATA_V1_DISABLED"])) throw error;
+    const hint = `no session token was given (${(error as Error).message}): in a container, set the instance's hop limit to 2`;
+    return (path) =>
+      fetchText(host, { url: `${base}/${path}`, isMetadata: true }).catch((refusal: Error) => {
+        if (/\b401\b/.test(refusal.message)) refusal.message += `; ${hint}`;
+        throw refusal;
+      });
   }
   return (path) => fetchText(host, { url: `${base}/${path}`, headers, isMetadata: true });
 }

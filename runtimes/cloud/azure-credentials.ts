@@ -20,7 +20,7 @@ export async function azureToken(host: CloudHost, query: CloudQuery, resource: s
   const url = `${authority}/${encodeURIComponent(tenant ?? "")}/oauth2/v2.0/token`;
   const client_assertion = client_secret ? undefined : await clientAssertion(host, client_id, url);
   if (!client_secret && !client_assertion)
-    return managedIdentityToken(host, client_id, `${resource}/`).catch((first: Error) =>
+    return machineToken(host, client_id, `${resource}/`).catch((first: Error) =>
       cliToken(host, tenant, `${resource}/`).catch((second: Error) =>
         fail(
           `no Azure credentials: set secret_access_key, or assign an identity (${first.message}; ${second.message})`,
@@ -37,6 +37,16 @@ export async function azureToken(host: CloudHost, query: CloudQuery, resource: s
     client_assertion_type: client_assertion && "urn:ietf:params:oauth:client-assertion-type:jwt-bearer",
   });
   return fetchAccessToken(host, request);
+}
+
+/** Consul ignores a `client_id` that has no secret, so one that names no identity falls back on the machine's own. */
+async function machineToken(host: CloudHost, client: string | undefined, resource: string): Promise<string> {
+  try {
+    return await managedIdentityToken(host, client, resource);
+  } catch (error) {
+    if (!client || !/\b400\b/.test((error as Error).message)) throw error;
+    return managedIdentityToken(host, undefined, resource);
+  }
 }
 
 async function clientAssertion(host: CloudHost, client: string | undefined, aud: string): Promise<string | undefined> {

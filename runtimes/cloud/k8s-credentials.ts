@@ -49,8 +49,17 @@ const SERVICE_ACCOUNT = "/var/run/secrets/kubernetes.io/serviceaccount";
 
 /** Returns an authenticated request for the API server's root. @param given the path of a kubeconfig */
 export async function kubernetesAccess(host: CloudHost, given: string | undefined): Promise<CloudRequest> {
-  const files = await readKubeconfigs(host, given);
-  if (files.length === 0) return inCluster(host);
+  try {
+    const files = await readKubeconfigs(host, given);
+    if (files.length > 0) return await fromKubeconfigs(host, files);
+  } catch (error) {
+    // As in Consul, a pod uses its own account if the kubeconfig is unusable.
+    if (!host.env["KUBERNETES_SERVICE_HOST"]) throw error;
+  }
+  return inCluster(host);
+}
+
+async function fromKubeconfigs(host: CloudHost, files: Located<Kubeconfig>[]): Promise<CloudRequest> {
   const current = files.map((file) => file["current-context"]).find(Boolean);
   const context = lookUp(files, "context", current ?? fail("the kubeconfig has no current-context"));
   const cluster = lookUp(files, "cluster", context.cluster ?? "");

@@ -153,6 +153,10 @@ test("azure: tags, scale sets and each kind of credentials", async () => {
   assert.equal(verified(await token({ AZURE_CLIENT_CERTIFICATE_PATH: "/pem" })).x5t, "qZk-NkcGgWq6PiVxeFDCbJzQ2J0");
   assert.equal(await token({ IDENTITY_ENDPOINT: "http://app/", IDENTITY_HEADER: "app" }), "app");
   assert.equal(await token({}), "vm c");
+  const onlyOwn = ({ fields }: Seen) =>
+    fields.client_id ? new Response("Identity not found", { status: 400 }) : { access_token: "own" };
+  const machine = { routes: { ...routes, [`${METADATA}/metadata/identity/oauth2/token`]: onlyOwn } };
+  assert.equal((await find(`${AZURE} client_id=unknown`, machine)).token, "own");
   const programs = { az: () => ({ accessToken: "cli" }) };
   assert.equal((await find(AZURE, { routes: { [NICS]: {} }, programs })).token, "cli");
   await assert.rejects(find(AZURE, { routes: { [NICS]: { nextLink: "https://other/" } }, programs }), /another host/);
@@ -186,6 +190,7 @@ test("k8s: ready pods and their ports, from inside the cluster", async () => {
     ["a b:1 [fd00::2]:3", "pod", "ca", "a=b,c"],
   );
   assert.equal((await find("k8s namespace=n host_network=true", machine)).found, "host host:2 host:3");
+  assert.equal((await find("k8s namespace=n kubeconfig=/missing", machine)).token, "pod");
 });
 
 test("k8s: merged kubeconfig files, with paths relative to each", async () => {
@@ -270,6 +275,11 @@ const FAILURES: [string, Machine, RegExp][] = [
   ["gce tag_value=t credentials_file=/f", { files: { "/f": "SECRET" } }, /not a JSON object/],
   ["k8s kubeconfig=/f", { files: { "/f": "a: SECRET: b" } }, /not valid YAML \(line 1\)/],
   [AWS, {}, /set region/],
+  [
+    AWS,
+    { routes: { [`${METADATA}/latest/meta-data/placement/region`]: () => new Response("", { status: 401 }) } },
+    /hop limit to 2/,
+  ],
   [AZURE, {}, /no Azure credentials/],
   ["gce tag_value=t", {}, /set project_name/],
   ["k8s", {}, /set kubeconfig/],
