@@ -47,6 +47,10 @@ test("DogStatsD gets tags, and a busy timer keeps its count, mean and extremes i
     [points.length, points[0]![1], points[1]![1], Math.round(total(() => 1))],
     [100, "1", "12345", 12_345],
   );
+  assert.equal(
+    points.reduce((sum, [, , rate = 1]) => sum + Math.trunc(1 / Number(rate)), 0),
+    12_345,
+  );
   assert.ok(Math.abs(total((value) => value) / sample.totalSum - 1) < 0.01);
 });
 

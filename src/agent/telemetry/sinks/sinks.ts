@@ -104,7 +104,8 @@ function otlpSender(agent: TelemetryAgent, otlp: NonNullable<TelemetryConfig["ot
     const body = otlpBody(metrics, gauges, { resource, startMs, endMs: platform.wall() });
     const reply = await exchange({ ...request, ...tls, body }, limits, agent, signal);
     // The reply's body is not logged, because it may quote a credential.
-    if (reply.status >= 300) throw new Error(`${otlp.url} replied with status ${reply.status}`);
+    const hint = reply.status === 404 && !otlp.url.endsWith("/v1/metrics") ? ": add /v1/metrics to otlp_endpoint" : "";
+    if (reply.status >= 300) throw new Error(`${otlp.url} replied with status ${reply.status}${hint}`);
     const rejected = /"rejectedDataPoints":\s*"?([1-9]\d*)/.exec(text(reply.body))?.[1];
     if (rejected !== undefined) throw new Error(`${otlp.url} rejected ${rejected} data points: see its log`);
   };

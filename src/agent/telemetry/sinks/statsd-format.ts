@@ -46,11 +46,14 @@ function timerPoints(sample: Sample, { count, min, max }: Figures, isWeighted: b
   while (rank < endRank) {
     const weight = Math.ceil((endRank - rank) / (POINTS_MAX - points.length));
     const value = Math.min(max, Math.max(min, sample.quantile((rank + weight / 2) / count)));
-    points.push(`${decimal(value)}|ms${weight === 1 ? "" : `|@${1 / weight}`}`);
+    points.push(`${decimal(value)}|ms${weight === 1 ? "" : `|@${rateOf(weight)}`}`);
     rank += weight;
   }
   return points;
 }
+
+/** Some servers truncate the inverse, and 1 / (1 / 93) is just below 93. */
+const rateOf = (weight: number): number => (1 / (1 / weight) < weight ? (1 - 1e-12) / weight : 1 / weight);
 
 /** Clients choose some label values, so separators must not get through. */
 const safeName = (name: string): string => name.replace(/[^\w./-]/g, "_");
