@@ -56,7 +56,7 @@ function contents({ executable, licences }: Binary): Files {
     ...Object.fromEntries(monitoring.map((path) => [`usr/share/proconsul/${path}`, read(path)])),
     "etc/proconsul.d/proconsul.hcl": read("packaging/debian/proconsul.hcl"),
     // The absolute path keeps an older npm install in /usr/local from being started instead.
-    "lib/systemd/system/proconsul.service": read("systemd/proconsul.service")
+    "usr/lib/systemd/system/proconsul.service": read("systemd/proconsul.service")
       .replace("\nExecStart=", "$&/usr/bin/")
       .replace("\n[Unit]\n", "$&Documentation=man:proconsul(1)\n"),
     "usr/bin/proconsul": readFileSync(executable),

@@ -133,7 +133,7 @@ test("the Debian package has a working command, a valid conffile and the unit", 
   const read = (path: string) => readFileSync(join(tree, path), "utf8");
   assert.match(read("DEBIAN/control"), /^Depends: adduser, libc6/m);
   assert.equal(read("DEBIAN/conffiles"), "/etc/proconsul.d/proconsul.hcl\n");
-  assert.match(read("lib/systemd/system/proconsul.service"), /^ExecStart=\/usr\/bin\/proconsul agent/m);
+  assert.match(read("usr/lib/systemd/system/proconsul.service"), /^ExecStart=\/usr\/bin\/proconsul agent/m);
   assert.ok(!existsSync(join(tree, "var")), "dpkg must not own the data");
   const bind = folder("bind", { "bind.hcl": 'bind_addr = "127.0.0.1"' });
   execFileSync(join(tree, "usr/bin/proconsul"), ["validate", join(tree, "etc/proconsul.d"), bind]);
