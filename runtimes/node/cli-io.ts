@@ -80,7 +80,7 @@ export function nodeCliIo(args: readonly string[], version: VersionInfo, runAgen
 
 /**
  * Returns options for `createClient` that reach the agent as the command line does: from `settings`, then from the
- * `CONSUL_*` variables in `env`. TLS settings apply if the address starts with `https://`, or if it has no scheme and
+ * `CONSUL_*` variables in `env`. TLS settings apply if the address starts with `https://`, or if
  * `CONSUL_HTTP_SSL` is true. Files are read once.
  *
  * ```ts

@@ -20,7 +20,7 @@ export const connectionFlags: readonly FlagSpec[] = [
     placeholder: "address",
     group,
     usage:
-      "Address and port of the agent: an IP address or a DNS name, optionally prefixed with http:// or https://, or unix:// and the path of a socket. Also CONSUL_HTTP_ADDR. The default is http://127.0.0.1:8500.",
+      "Address and port of the agent: an IP address or a DNS name, optionally prefixed with http:// or https://, or unix:// and the path of a socket. Also CONSUL_HTTP_ADDR. The default is http://127.0.0.1:8500. CONSUL_HTTP_SSL=true turns TLS on for any address.",
   },
   {
     name: "token",
@@ -153,18 +153,21 @@ export async function resolveConnection(io: ConnectionIo, settings: ConnectionSe
   const { env } = io;
   const given = settings.address || env.CONSUL_HTTP_ADDR || "127.0.0.1:8500";
   const ssl = envBool(env, "CONSUL_HTTP_SSL") ?? false;
-  const scheme = /^([a-z][a-z0-9+.-]*):\/\//i.exec(given)?.[1]?.toLowerCase() ?? (ssl ? "https" : "http");
+  const scheme = /^([a-z][a-z0-9+.-]*):\/\//i.exec(given)?.[1]?.toLowerCase() ?? "http";
   const rest = given.replace(/^[^:/]*:\/\//, "");
+  // Either one turns TLS on, and neither turns it off.
+  const isTls = ssl || scheme === "https";
   if (scheme !== "http" && scheme !== "https" && scheme !== "unix")
     throw new CliError(`Error connecting to Consul agent: Unknown protocol scheme: ${scheme}`);
   const transport: TransportOptions = {};
   if (scheme === "unix" && rest === "") throw new CliError("Error connecting to Consul agent: unix:// needs a path");
   if (scheme === "unix") transport.unixSocket = rest;
-  if (scheme === "https") await readTls(io, settings, transport);
+  if (isTls) await readTls(io, settings, transport);
   const headers: Record<string, string> = {};
   const auth = env.CONSUL_HTTP_AUTH;
   if (auth) headers.Authorization = `Basic ${encodeBase64(utf8(auth.includes(":") ? auth : `${auth}:`))}`;
-  const address = scheme === "unix" ? "http://localhost" : `${scheme}://${rest}`;
+  const place = scheme === "unix" ? "localhost" : rest.replace(/^(?=:\d)/, "127.0.0.1");
+  const address = `${isTls ? "https" : "http"}://${place}`;
   if (!URL.canParse(address)) throw new CliError(`Error connecting to Consul agent: bad address "${given}"`);
   return {
     address,
@@ -193,11 +196,11 @@ function refuseTenancy(what: string, name: string | undefined): void {
     );
 }
 
-/** Settings override the environment. Within each, a token file overrides a literal token. */
+/** Settings override the environment. Within each, a token file that is not empty overrides a literal token. */
 async function resolveToken(io: ConnectionIo, { token, tokenFile }: ConnectionSettings): Promise<string | undefined> {
   const file = tokenFile || (token ? undefined : io.env.CONSUL_HTTP_TOKEN_FILE);
-  if (file) return (await readText(io, file, "token file")).trim() || undefined;
-  return token || io.env.CONSUL_HTTP_TOKEN || undefined;
+  const fromFile = file && (await readText(io, file, "token file")).trim();
+  return fromFile || token || io.env.CONSUL_HTTP_TOKEN || undefined;
 }
 
 async function readTls(io: ConnectionIo, settings: ConnectionSettings, into: TransportOptions): Promise<void> {
@@ -214,7 +217,7 @@ async function readTls(io: ConnectionIo, settings: ConnectionSettings, into: Tra
     into.cert = await readText(io, cert, "client certificate");
     into.key = await readText(io, key, "client key");
   }
-  if (serverName) into.serverName = serverName;
+  if (serverName) into.serverName = serverName.replace(/^(?:\[(.*)\]|([^:]*)):\d*$/, "$1$2");
   if ((settings.verify ?? envBool(env, "CONSUL_HTTP_SSL_VERIFY")) === false) into.insecure = true;
 }
 

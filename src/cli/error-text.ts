@@ -44,7 +44,7 @@ export function errorText(error: unknown): string {
   const inner = (error.cause as { cause?: { code?: string } }).cause?.code;
   const detail = `${code ?? ""} ${inner ?? ""} ${error.message.slice(request.length + 2)}`;
   if (PLAIN.test(detail))
-    return `${request}: http: server gave HTTP response to HTTPS client. Write http:// in the address.`;
+    return `${request}: http: server gave HTTP response to HTTPS client. Write http:// in the address, and unset CONSUL_HTTP_SSL.`;
   if (code === "ERR_TLS_CERT_ALTNAME_INVALID")
     return `${error.message}. Set -tls-server-name to a name in the agent's certificate.`;
   const handshake = handshakes.find(([form]) => form.test(detail));

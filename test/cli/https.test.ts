@@ -1,6 +1,7 @@
 // The command line and the typed client against a real HTTPS server, with certificates from `tls cert create`.
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { createServer as createPlainServer } from "node:http";
 import type { ServerOptions } from "node:https";
 import { createServer } from "node:https";
 import type { AddressInfo } from "node:net";
@@ -64,6 +65,9 @@ test("the agent's certificate must have a trusted CA and the right name", () =>
       ["-ca-file=empty", {}, /no PEM-encoded certificate/],
       ["-tls-server-name=server.dc1.consul", { CONSUL_TLS_SERVER_NAME: "other" }],
       ["", { CONSUL_TLS_SERVER_NAME: "other" }, /Set -tls-server-name/],
+      ["", { CONSUL_TLS_SERVER_NAME: "server.dc1.consul:8501" }],
+      ["", { CONSUL_HTTP_ADDR: `http://${env["CONSUL_HTTP_ADDR"]}` }],
+      ["", { CONSUL_HTTP_ADDR: `https://${env["CONSUL_HTTP_ADDR"]}`, CONSUL_HTTP_SSL: "false" }],
       ["-tls-server-name=127.0.0.9", {}],
       ["-tls-server-name=127.0.0.8", {}, /Set -tls-server-name/],
     ]),
@@ -97,3 +101,34 @@ test("loadClientOptions gives the typed client the same connection", () =>
       rmSync(directory, { recursive: true });
     }
   }));
+
+test("with CONSUL_HTTP_SSL, an http:// address gets no token in plain text", async () => {
+  const tokens: unknown[] = [];
+  const plain = createPlainServer(({ headers }, reply) => {
+    tokens.push(headers["x-consul-token"]);
+    reply.end('["dc1"]');
+  });
+  await new Promise<void>((resolve) => void plain.listen(0, "127.0.0.1", resolve));
+  const address = `http://127.0.0.1:${(plain.address() as AddressInfo).port}`;
+  try {
+    const env = { CONSUL_HTTP_SSL: "1", CONSUL_HTTP_ADDR: address, CONSUL_HTTP_TOKEN: "secret" };
+    await expect(env, [["", {}, /"https:/]]);
+    await assert.rejects(createClient(await loadClientOptions({ address }, env)).status.leader(), { status: 0 });
+    assert.deepEqual(tokens, []);
+  } finally {
+    plain.close();
+    plain.closeAllConnections();
+  }
+});
+
+test("the variables mean what they mean to Consul", async () => {
+  const rows: [Env, address: string, token?: string][] = [
+    [{ CONSUL_HTTP_ADDR: ":8600" }, "http://127.0.0.1:8600"],
+    [{ CONSUL_HTTP_ADDR: "unix:///run/c.sock", CONSUL_HTTP_SSL: "T" }, "https://localhost"],
+    [{ CONSUL_HTTP_TOKEN_FILE: "/dev/null", CONSUL_HTTP_TOKEN: "t" }, "http://127.0.0.1:8500", "t"],
+  ];
+  for (const [env, address, token] of rows) {
+    const options = await loadClientOptions({}, env);
+    assert.deepEqual([options.address, options.token], [address, token]);
+  }
+});

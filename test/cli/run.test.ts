@@ -317,7 +317,10 @@ test("https:// to an agent that speaks plain HTTP is told so, whichever runtime 
       throw Object.assign(new TypeError("fetch failed"), failure);
     });
     assert.equal(code, 1);
-    assert.match(err, /: http: server gave HTTP response to HTTPS client\. Write http:\/\/ in the address\.\n$/);
+    assert.match(
+      err,
+      /: http: server gave HTTP response to HTTPS client\. Write http:\/\/ in the address, and unset CONSUL_HTTP_SSL\.\n$/,
+    );
   }
 });
 
