@@ -221,10 +221,10 @@ export const historyUndo: CommandEndpoint<UndoArgs, boolean> = {
   needs: (range) => [toWriteRange(range)],
   prepare({ state }, args) {
     checkForm(undoForm(args) ?? (args.writes.every(({ key }) => inRange(args, key)) ? null : "writes"));
-    const { index, beside } = args.recurse ? state.kvKeys(args.key, "/") : state.kvGet(args.key);
-    // The index of an empty folder also rises with writes elsewhere.
-    const earliest = beside === undefined ? index : state.kvTouched(args.key);
-    if (args.cas < earliest || args.cas > index) return { answer: false };
+    const { index } = args.recurse ? state.kvPrefixSnapshot(args.key) : state.kvGet(args.key);
+    // A read of an empty folder has a later index than the folder's last change.
+    const isEmpty = args.recurse && !state.isStored && state.kvCountInMemory(args.key, 1) === 0;
+    if (args.cas < index || args.cas > (isEmpty ? state.lastIndex : index)) return { answer: false };
     if (args.writes.length === 0) return { answer: true };
     // Each operation compares again, because other entries may be on their way through the log.
     const operations = args.writes.map(({ key, value, flags }): TxnOperation => {
