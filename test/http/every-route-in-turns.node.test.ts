@@ -2,13 +2,10 @@
 // handles. A new route is included by itself.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { HEADERS, populate, samplesOf, SETTINGS } from "../../scripts/reference/sample-requests.ts";
-import { isServed } from "../../scripts/reference/served-routes.ts";
-import { isEndless } from "../../src/http/reply.ts";
-import { routes } from "../../src/http/routes.ts";
+import { HEADERS, populate, SETTINGS } from "../../scripts/reference/sample-requests.ts";
 import { BPlusTree } from "../../src/state/bplus-tree.ts";
-import { text } from "../../src/util/bytes.ts";
 import { startTestAgent } from "../support/agent.ts";
+import { askInTurns, everyRead, fill } from "../support/every-read.ts";
 
 const TURN_ROWS = 64;
 /** Rows of each kind. */
@@ -19,8 +16,6 @@ const CHARS_A_TURN_MAX = 1024 * TURN_ROWS;
 
 /** These work in slices of a fixed size that is larger than this test's turns. */
 const IN_OWN_SLICES = ["/v1/snapshot", "/v1/openapi.json"];
-
-const WHOLE_KV = [{ target: "/v1/kv/?recurse" }, { target: "/v1/kv/?keys" }];
 
 const used = { rows: 0, chars: 0 };
 
@@ -56,40 +51,15 @@ function count(t) {
   });
 }
 
-async function fill(agent) {
-  const put = async (path, body) => assert.equal((await agent.fetch("PUT", `/v1/${path}`, body, HEADERS)).status, 200);
-  for (let at = 0; at < ROWS; at += 25) {
-    const operations = Array.from({ length: 25 }, (_, each) => {
-      const [Node, ID] = [`node-${at + each}`, `svc-${(at + each) % 300}`];
-      return [
-        { KV: { Verb: "set", Key: `web/${at + each}`, Value: "dg==" } },
-        { Node: { Verb: "set", Node: { Node, Address: "10.0.0.1" } } },
-        { Service: { Verb: "set", Node, Service: { ID, Service: ID } } },
-        { Check: { Verb: "set", Check: { Node, CheckID: "c", Name: "c", ServiceID: ID } } },
-      ];
-    });
-    await put("txn", operations.flat());
-  }
-}
-
 /** The most that one turn handled until the reply had ended, or until a stream had sent its state. */
-async function busiestTurn(agent, method, { target, body }, headers) {
+async function busiestTurn(agent, sample, headers) {
   const most = { rows: 0, chars: 0 };
   const endTurn = () => {
     for (const unit of ["rows", "chars"]) [most[unit], used[unit]] = [Math.max(most[unit], used[unit]), 0];
   };
-  const { wake } = agent.platform;
-  agent.platform.wake = () => (endTurn(), wake());
   Object.assign(used, most);
-  const reply = await agent.running.handle(agent.request(method, target, body, headers));
-  if (reply.body instanceof ReadableStream) {
-    const reader = reply.body.getReader();
-    if (target.startsWith("/v1/watch")) while (text((await reader.read()).value).includes('"More":true'));
-    else if (!isEndless(reply.body)) while (!(await reader.read()).done);
-    await reader.cancel();
-  }
+  await askInTurns(agent, sample, headers, { turn: endTurn });
   endTurn();
-  agent.platform.wake = wake;
   return most;
 }
 
@@ -97,36 +67,13 @@ test("no read handles more than a few turns' worth of rows at once, with or with
   const agent = await startTestAgent({ settings: SETTINGS, platform: { turnRows: TURN_ROWS } });
   t.after(() => agent.stop());
   const fixtures = await populate(agent);
-  await fill(agent);
+  await fill(agent, ROWS);
   count(t);
   const over = new Set();
-  const reads = routes.filter((row) => isServed(row) && row.method === "GET" && !row.path.startsWith("/debug"));
-  assert.ok(reads.length > 90);
-  for (const row of reads)
-    for (const sample of samplesOf(row, fixtures))
-      for (const headers of [{}, HEADERS]) {
-        const { rows, chars } = await busiestTurn(agent, "GET", sample, headers);
-        if (rows > ROWS_A_TURN_MAX || chars > CHARS_A_TURN_MAX) over.add(sample.target);
-      }
-  const tree = { KV: { Verb: "get-tree", Key: "web/" } };
-  const { lastIndex } = agent.agent.server.state;
-  const more = [
-    ["PUT", "/v1/txn", [tree]],
-    ["PUT", "/v1/txn?at=0s", [tree]],
-    ["PUT", "/v1/txn", [{ KV: { Verb: "set", Key: "written" } }, tree]],
-    ["GET", "/v1/watch/kv/?recurse"],
-    ["GET", "/v1/watch/internal/ui/nodes?flat"],
-    ["GET", "/v1/history?limit=10000"],
-    ["GET", `/v1/history/undo/kv/web/?to=${lastIndex}`],
-    ["PUT", `/v1/history/undo/kv/web/?recurse&to=${lastIndex}&cas=${lastIndex}`],
-  ];
-  for (const row of reads.filter(({ params }) => params.includes("at")))
-    for (const { target } of [...samplesOf(row, fixtures).slice(0, 1), ...(row.path === "/v1/kv/*" ? WHOLE_KV : [])])
-      more.push(["GET", `${target}${target.includes("?") ? "&" : "?"}at=${lastIndex}`]);
-  for (const [method, target, body] of more)
+  for (const sample of everyRead(agent, fixtures))
     for (const headers of [{}, HEADERS]) {
-      const { rows, chars } = await busiestTurn(agent, method, { target, body }, headers);
-      if (rows > ROWS_A_TURN_MAX || chars > CHARS_A_TURN_MAX) over.add(`${method} ${target}`);
+      const { rows, chars } = await busiestTurn(agent, sample, headers);
+      if (rows > ROWS_A_TURN_MAX || chars > CHARS_A_TURN_MAX) over.add(sample.target);
     }
   assert.ok(over.has("/v1/openapi.json"), "the test counts what a turn handles");
   assert.deepEqual(
