@@ -4,6 +4,7 @@ import { readFile } from "node:fs/promises";
 import { type ClientRequest, type IncomingMessage, request as httpRequest } from "node:http";
 import { request as httpsRequest } from "node:https";
 import { homedir } from "node:os";
+import { asciiFileText } from "../../src/config/file-text.ts";
 import { checkTlsOptions } from "../node/checks/check-tls.ts";
 import { requestByProxy, requestByTunnel } from "../node/checks/http-proxy.ts";
 import { proxyFor } from "../node/checks/proxy-environment.ts";
@@ -22,7 +23,7 @@ export function processHost(env: CloudHost["env"]): CloudHost {
     wall: () => Date.now(),
     fetch: (request) => fetchWithTimeout(request, env),
     readFile: (path) =>
-      readFile(path, "utf8").catch(({ code }: NodeJS.ErrnoException) =>
+      readFile(path).then(asciiFileText, ({ code }: NodeJS.ErrnoException) =>
         code === "ENOENT" || code === "ENOTDIR" ? null : fail(`cannot read ${path}: ${code}`),
       ),
     run: (program, args, added) => run(program, args, { ...env, ...added }),

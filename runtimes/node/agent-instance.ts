@@ -34,6 +34,7 @@ import { acquireDataDir, type DataDirLock } from "./storage/data-dir-lock.ts";
 import { trackLastSeen } from "./storage/last-seen.ts";
 import { openLogStore } from "./storage/log-store.ts";
 import { withNodeId } from "./storage/node-id.ts";
+import { type TextFiles, textFiles } from "./storage/text-files.ts";
 import type { NodeTls } from "./tls/agent-tls.ts";
 
 /** The parts that differ between runtimes. */
@@ -247,14 +248,14 @@ export class AgentInstance {
   }
 
   /** @param notice called for each repair made after a crash */
-  async #storage(notice: (message: string) => void): Promise<{ log: LogStore; blobs: Blobs; raftFiles?: Blobs }> {
+  async #storage(notice: (message: string) => void): Promise<{ log: LogStore; blobs: Blobs; raftFiles?: TextFiles }> {
     const { dataDir } = this.#config;
     if (dataDir === "") return { log: new MemoryLogStore(), blobs: new MemoryBlobs() };
     this.#lock = await acquireDataDir(dataDir);
     keepSpareDescriptors();
     const log = await openLogStore(join(dataDir, "raft"), { notice, segmentBytes: this.#config.raft.segmentBytes });
     this.#log = log;
-    return { log, blobs: await openBlobs(dataDir), raftFiles: await openBlobs(join(dataDir, "raft")) };
+    return { log, blobs: await openBlobs(dataDir), raftFiles: textFiles(await openBlobs(join(dataDir, "raft"))) };
   }
 
   async #listen(running: RunningAgent, config: AgentConfig): Promise<void> {

@@ -4,6 +4,7 @@ import { setTimeout } from "node:timers/promises";
 import { autoConfigSource } from "../../src/agent/ca/auto-config.ts";
 import { configuredServers, enrolmentPauseMs } from "../../src/agent/ca/enrolment-call.ts";
 import type { AgentConfig } from "../../src/config/config-types.ts";
+import { fileText } from "../../src/config/file-text.ts";
 import type { ConfigSource } from "../../src/config/merge.ts";
 import type { LogLevel, Platform } from "../../src/platform.ts";
 import { OperationalError } from "../../src/types/error.ts";
@@ -14,7 +15,7 @@ import { readableError } from "./file-error.ts";
 export function readIntroToken({ enrolment: { introToken, introTokenFile: path } }: AgentConfig): string {
   let token = process.env["CONSUL_INTRO_TOKEN"] || introToken;
   try {
-    if (token === "" && path !== "") token = readFileSync(path, "utf8").trim();
+    if (token === "" && path !== "") token = fileText(readFileSync(path)).trim();
   } catch (error) {
     throw new OperationalError("refused", `auto_config.intro_token_file: ${readableError(path, error).message}`, {
       cause: error,

@@ -4,6 +4,7 @@ import { Agent as HttpAgent, type IncomingMessage, request as httpRequest, type 
 import { request as httpsRequest } from "node:https";
 import type { Agent } from "../../src/agent/agent.ts";
 import type { MigrationCode } from "../../src/agent/migration.ts";
+import { asciiFileText } from "../../src/config/file-text.ts";
 import type { MigrationConfig } from "../../src/config/migration.ts";
 import type { ConsulTransport } from "../../src/migration/consul.ts";
 import { startMigration } from "../../src/migration/index.ts";
@@ -30,7 +31,7 @@ export function consulTransport({ address, caFile }: Pick<MigrationConfig, "addr
   const isTls = /^https/i.test(address);
   const connect = (): RequestOptions =>
     isTls
-      ? withChainCheck(tlsOptions(caFile === "" ? {} : { ca: readFileSync(caFile, "utf8") }))
+      ? withChainCheck(tlsOptions(caFile === "" ? {} : { ca: asciiFileText(readFileSync(caFile)) }))
       : { agent: new HttpAgent({ keepAlive: true, maxFreeSockets: IDLE_MAX }) };
   let connection: RequestOptions | undefined;
   return ({ method, target, body }, token, signal) =>

@@ -94,12 +94,8 @@ function blockRules(resource: Resource, kind: string, name: string, argument: (n
   const check = (field: string, written: string): Ranked => {
     const disposition = dispositionOf(written, resource);
     if (disposition !== null) return ranked(disposition, written);
-    // For key rules, the error text matches Consul's recorded reply.
-    const detail =
-      resource === "key"
-        ? `&acl.KeyRule{Prefix:${quote(name)}, Policy:${quote(policy)}, EnterpriseRule:acl.EnterpriseRule{}}`
-        : `${text}: set ${field} to "read", "write" or "deny"`;
-    throw new OperationalError("refused", `Invalid ${kind} policy: ${detail}`);
+    const levels = `"read", "write"${resource === "key" ? ', "list"' : ""} or "deny"`;
+    throw new OperationalError("refused", `Invalid ${kind} policy: ${text}: set ${field} to ${levels}`);
   };
   const rule: Rule = { resource, name, isPrefix: kind !== resource, ...check("policy", policy), text };
   if (resource !== "service") return [rule];

@@ -1,8 +1,7 @@
 // Reads the HCL and JSON files named on the command line, through `CliIo`.
 import { type ConfigFiles, type FileAnswer, type FileQuestion, readConfigPaths } from "../config/config-paths.ts";
-import { fileText } from "../config/file-text.ts";
 import type { ConfigFormat } from "../config/merge.ts";
-import { CliError, type Invocation } from "./command.ts";
+import { CliError } from "./command.ts";
 import type { CliIo } from "./io.ts";
 
 type FileIo = Pick<CliIo, "readFile" | "listDir" | "stat">;
@@ -39,14 +38,4 @@ async function ask(io: FileIo, { type, path }: FileQuestion): Promise<FileAnswer
   if (type === "list") return io.listDir(path);
   const info = await io.stat(path);
   return info && (info.isDirectory ? "directory" : "file");
-}
-
-/** Reads a configuration file or standard input as text. @throws CliError if it cannot be read or decoded. */
-export async function readText(call: Invocation, path: string): Promise<string> {
-  const bytes = await call.readFile(path);
-  try {
-    return fileText(bytes);
-  } catch (error) {
-    throw new CliError(`Error: failed to parse ${path}: ${(error as Error).message}`, { cause: error });
-  }
 }

@@ -1,4 +1,4 @@
-// Decodes configuration files as editors save them: UTF-8 with or without a byte order mark, or Windows UTF-16.
+// Decodes text files as editors save them: UTF-8 with or without a byte order mark, or Windows UTF-16.
 import { isUtf8, text } from "../util/bytes.ts";
 
 const NEWLINE = 0x0a;
@@ -11,7 +11,18 @@ export function fileText(bytes: Uint8Array): string {
   if ((first === 0xff && second === 0xfe) || (first && second === 0)) return cleaned(utf16(bytes, 0));
   if ((first === 0xfe && second === 0xff) || (first === 0 && second)) return cleaned(utf16(bytes, 1));
   if (isUtf8(bytes)) return cleaned(text(bytes));
-  throw new Error(`line ${faultyLine(bytes)} is not UTF-8 but perhaps Latin-1: save the file as UTF-8`);
+  throw new Error(`line ${faultyLine(bytes)} is not UTF-8 but perhaps Windows-1252 or Latin-1: save the file as UTF-8`);
+}
+
+/**
+ * For certificates and credentials. What counts in them is ASCII, so a comment in another encoding does no harm.
+ */
+export function asciiFileText(bytes: Uint8Array): string {
+  try {
+    return fileText(bytes);
+  } catch {
+    return text(bytes);
+  }
 }
 
 /** @param low the offset of the low byte in each pair. */

@@ -40,7 +40,7 @@ const READ_ONLY = /^(?:createindex|modifyindex|hash)$/i;
 export function readConfigEntry(value: unknown): ConfigEntryInput {
   if (typeof value !== "object" || value === null || Array.isArray(value))
     throw new Error(
-      `json: cannot unmarshal ${Array.isArray(value) ? "array" : typeof value} into Go value of type map[string]interface {}`,
+      `json: cannot unmarshal ${Array.isArray(value) ? "array" : typeof value} into value of type object`,
     );
   const given = value as Record<string, unknown>;
   const kind = Object.hasOwn(given, "Kind") ? given["Kind"] : given["kind"];

@@ -239,7 +239,7 @@ class JsonParser {
     }
     const value = Number(whole);
     if (!Number.isFinite(value))
-      throw new JsonError(`json: cannot unmarshal number ${shortened(whole)} into Go value of type float64`, false);
+      throw new JsonError(`json: cannot unmarshal number ${shortened(whole)} into value of type float64`, false);
     if (fraction !== undefined || exponent !== undefined) return value;
     // No 64-bit integer has more digits; reading millions of them exactly would only cost time.
     if (Number.isSafeInteger(value) || whole.length > 20) return value;

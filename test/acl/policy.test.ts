@@ -41,7 +41,10 @@ test("policy: accepts both syntaxes and Consul's oddities", () => {
 
 test("policy: refuses invalid rules and says why", () => {
   const cases: [string, RegExp][] = [
-    ['key "a" { policy = "sideways" }', /^Invalid key policy: &acl.KeyRule\{Prefix:"a", Policy:"sideways", /],
+    [
+      'key "a" { policy = "sideways" }',
+      /^Invalid key policy: key "a" \{ policy = "sideways" \}: set policy to "read", "write", "list" or "deny"$/,
+    ],
     ['service "a" { policy = "list" }', /set policy to/],
     ['node_prefix "a" { }', /^Invalid node_prefix policy/],
     ['service "a" { policy = "read" intentions = "all" }', /set intentions to/],

@@ -9,6 +9,7 @@ const texts = [
   ' \n\t\r{ "a" : [ ] , "b" : [ { } , -0.5e-3 ] } \n',
   String.raw`{"a": "\"\\\/\b\f\n\r\t\u00e9\ud83d\ude00"}`,
   '{"__proto__": {"a": 1}, "": 0}',
+  '{"a": 1, "b": null, "a": 2, "b": {}}',
   '{"grüße": "😀"}',
 ];
 
@@ -31,19 +32,19 @@ const faults: readonly [string, string][] = [
   ["{a: 1}", `At 1:2: expected a key in double quotes, got "a"`],
   ['{"a" 1}', `At 1:6: expected ':', got "1"`],
   ['{"a": }', `At 1:7: expected a value, got "}"`],
-  ['{"a": 1,}', `At 1:9: expected a key in double quotes, got "}"`],
+  ['{"a": 1,}', "At 1:8: JSON allows no comma before '}'"],
   ['{"a": 1\n"b": 2}', `At 2:1: expected ',' or '}', got "\\""`],
   ['{"a": 1e400}', "At 1:7: number out of range"],
   ['{"a": [1 2]}', `At 1:10: expected ',' or ']', got "2"`],
-  ['{"a": [1,]}', `At 1:10: expected a value, got "]"`],
+  ['{"a": [1,]}', "At 1:9: JSON allows no comma before ']'"],
   ['{"a": 01}', `At 1:8: expected ',' or '}', got "1"`],
   ['{"a": nul}', `At 1:7: expected a value, got "n"`],
   ['{"a": "x}', "At 1:7: string not terminated"],
   ['{"a": "x\ny"}', "At 1:9: control character in a string"],
   [String.raw`{"a": "\x"}`, "At 1:7: invalid escape in a string"],
   ["{} {}", `At 1:4: expected the end of the text, got "{"`],
-  ['{\n  "a": 1,\n  "a": 2\n}', 'At 3:3: duplicate key "a"'],
-  ['{"a": 1 // one\n}', `At 1:9: expected ',' or '}', got "/"`],
+  ['{\n  "a": {},\n  "a": 2\n}', 'At 3:3: duplicate key "a"'],
+  ['{"a": 1 // one\n}', "At 1:9: JSON allows no comments"],
 ];
 
 for (const [text, message] of faults) {

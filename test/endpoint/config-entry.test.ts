@@ -171,7 +171,7 @@ const badForms: readonly [string, unknown, string][] = [
     { Kind: "service-defaults", Name: "web", MaxInboundConnections: "many" },
     "1 error(s) decoding:\n\n* 'MaxInboundConnections' expected type 'int', got unconvertible type 'string'",
   ],
-  ["a list", [], "json: cannot unmarshal array into Go value of type map[string]interface {}"],
+  ["a list", [], "json: cannot unmarshal array into value of type object"],
 ];
 
 for (const [name, given, wanted] of badForms) {
@@ -572,7 +572,7 @@ test("what is handed on to proxies as it is: must be a map", () => {
     for (const given of [proxies({ Config: value }), defaults({ EnvoyExtensions: [{ Name: "a", Arguments: value }] })])
       assert.match(
         message(() => readConfigEntry(given)),
-        /expected type 'map\[string\]interface \{\}'/,
+        /expected type 'map'/,
         JSON.stringify(given),
       );
 });

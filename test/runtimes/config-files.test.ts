@@ -55,7 +55,7 @@ for (const [format, text] of Object.entries(texts)) {
     });
   test(`configuration files: ${format} in Latin-1 is refused with the line`, async () => {
     writeFileSync(join(folder, `a.${format}`), Buffer.from(text, "latin1"));
-    const says = `failed to parse a.${format}: line 6 is not UTF-8 but perhaps Latin-1: save the file as UTF-8`;
+    const says = `failed to parse a.${format}: line 6 is not UTF-8 but perhaps Windows-1252 or Latin-1: save the file as UTF-8`;
     assert.equal(await read(`a.${format}`), says);
   });
 }

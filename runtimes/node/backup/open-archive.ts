@@ -5,6 +5,7 @@ import type { ArchiveAccess, ObjectStorage } from "../../../src/archive/archive.
 import { type ArchiveKey, parseKeys } from "../../../src/archive/keys.ts";
 import { archiveUrlFlaw, type BackupConfig, shownUrl } from "../../../src/config/backup.ts";
 import { hidePasswords } from "../../../src/config/definitions/definition-display.ts";
+import { asciiFileText } from "../../../src/config/file-text.ts";
 import type { ArchivePlace } from "../../../src/platform.ts";
 import { OperationalError } from "../../../src/types/error.ts";
 import { reasonOf } from "../../../src/util/reason-of.ts";
@@ -62,7 +63,7 @@ function readKeys(path: string): ArchiveKey[] {
   if (path === "") return [];
   let text: string;
   try {
-    text = readFileSync(path, "utf8");
+    text = asciiFileText(readFileSync(path));
   } catch (error) {
     throw new OperationalError("invalid-request", `cannot read the backup key: ${readableError(path, error).message}`);
   }

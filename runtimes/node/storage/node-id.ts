@@ -2,8 +2,9 @@
 import { createHash } from "node:crypto";
 import { readFileSync } from "node:fs";
 import type { AgentConfig } from "../../../src/config/agent-config.ts";
+import { asciiFileText } from "../../../src/config/file-text.ts";
 import type { Blobs } from "../../../src/platform.ts";
-import { text, utf8, uuid } from "../../../src/util/bytes.ts";
+import { utf8, uuid } from "../../../src/util/bytes.ts";
 
 const FILE = "node-id";
 /** Where Linux identifies the machine. Only root can read the first. */
@@ -16,8 +17,8 @@ export async function withNodeId(
   hostFiles: readonly string[] = HOST_FILES,
 ): Promise<AgentConfig> {
   const kept = await blobs.read(FILE);
-  const nodeId = config.nodeId || (kept === null ? newId(config, hostFiles) : text(kept).trim());
-  if (kept === null || text(kept).trim() !== nodeId) await blobs.write(FILE, utf8(nodeId));
+  const nodeId = config.nodeId || (kept === null ? newId(config, hostFiles) : asciiFileText(kept).trim());
+  if (kept === null || asciiFileText(kept).trim() !== nodeId) await blobs.write(FILE, utf8(nodeId));
   return { ...config, nodeId };
 }
 

@@ -3,6 +3,7 @@ import { createPrivateKey, X509Certificate } from "node:crypto";
 import { readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import type { TlsListener } from "../../../src/config/config-types.ts";
+import { asciiFileText } from "../../../src/config/file-text.ts";
 import { OperationalError } from "../../../src/types/error.ts";
 import { readableError } from "../file-error.ts";
 
@@ -57,7 +58,7 @@ export function parseCertificates(pem: string, name: string): X509Certificate[] 
 
 function read(setting: string, path: string): string {
   try {
-    return readFileSync(path, "utf8");
+    return asciiFileText(readFileSync(path));
   } catch (error) {
     throw invalid(`${setting}: ${readableError(path, error).message}`, error);
   }

@@ -4,8 +4,8 @@ import { parseHcl } from "../../config/syntax/hcl.ts";
 import { plainObject, type RawObject } from "../../config/syntax/raw-value.ts";
 import { stringifyJson } from "../../util/json.ts";
 import { CliError, type Command, type Invocation, UsageError } from "../command.ts";
-import { readText } from "../config-files.ts";
 import { errorText } from "../error-text.ts";
+import { readText } from "../text-input.ts";
 
 const casFlags: readonly FlagSpec[] = [
   { name: "cas", type: "bool", usage: "Only if the entry's index is -modify-index." },
@@ -134,6 +134,7 @@ function casOptions(call: Invocation): { cas?: number | bigint } {
 /** Returns the entry as written. The server validates its fields and accepts either spelling. */
 async function readEntry(call: Invocation, path: string): Promise<RawObject> {
   const source = await readText(call, path);
+  if (source.trim() === "") throw new CliError("Failed to decode config entry input: the input is empty");
   try {
     return plainObject(parseHcl(source).root);
   } catch (error) {

@@ -1,10 +1,10 @@
 // `connect ca`: reads and changes the configuration of the certificate authority.
 // https://developer.hashicorp.com/consul/commands/connect/ca
 import type { CaConfiguration } from "../../types/ca.ts";
-import { parseJson, stringifyJson } from "../../util/json.ts";
+import { stringifyJson } from "../../util/json.ts";
 import { CliError, type Command, type Invocation, UsageError } from "../command.ts";
-import { readText } from "../config-files.ts";
 import { errorText } from "../error-text.ts";
+import { parseJsonText, readText } from "../text-input.ts";
 
 const getConfig: Command = {
   name: "connect ca get-config",
@@ -53,7 +53,7 @@ async function current(call: Invocation): Promise<CaConfiguration> {
 
 function parsed(text: string): Partial<CaConfiguration> {
   try {
-    return parseJson(text) as Partial<CaConfiguration>;
+    return parseJsonText(text) as Partial<CaConfiguration>;
   } catch (error) {
     throw new CliError(`Error parsing config file: ${(error as Error).message}`, { cause: error });
   }

@@ -2,9 +2,9 @@
 // https://developer.hashicorp.com/consul/commands/intention
 import type { IntentionInput, IntentionPair } from "../../client/intention.ts";
 import { CliError, type Command, type Invocation, UsageError } from "../command.ts";
-import { readText } from "../config-files.ts";
 import { errorText } from "../error-text.ts";
 import { columns } from "../table.ts";
+import { parseJsonText, readText } from "../text-input.ts";
 
 const shown = ({ SourceName, DestinationName, Action, Permissions = [] }: IntentionInput): string =>
   `${SourceName} => ${DestinationName} (${Action || `${Permissions.length} permission${Permissions.length === 1 ? "" : "s"}`})`;
@@ -69,7 +69,7 @@ async function draftsOf(call: Invocation): Promise<IntentionInput[]> {
     return Promise.all(
       call.args.map((path) =>
         readText(call, path)
-          .then((json) => ({ ...(JSON.parse(json) as IntentionInput) }))
+          .then((json) => ({ ...(parseJsonText(json) as IntentionInput) }))
           .catch(failed(`reading ${path}`)),
       ),
     );

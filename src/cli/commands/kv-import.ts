@@ -1,9 +1,8 @@
 // `kv import`: writes the output of `kv export` back into the store.
 import { decodeBase64 } from "../../util/base64.ts";
-import { text } from "../../util/bytes.ts";
-import { parseJson } from "../../util/json.ts";
 import type { Command } from "../command.ts";
 import { CliError } from "../command.ts";
+import { missingAtHint, parseJsonText, readTextOperand } from "../text-input.ts";
 
 /** An entry in the format of either `kv export` or the API. */
 interface Exported {
@@ -29,7 +28,7 @@ Existing entries are overwritten.
   async run(call) {
     const [operand] = call.args;
     if (operand === undefined || operand === "") throw new CliError("Error! Missing DATA argument");
-    const entries = parseExport(text(await call.readOperand(operand)));
+    const entries = parseExport(await readTextOperand(call, operand), await missingAtHint(call, operand));
     const { kv } = await call.client();
     for (const { key, flags, value } of entries) {
       const under = underPrefix(call.flags.string("prefix"), key);
@@ -41,12 +40,12 @@ Existing entries are overwritten.
 };
 
 /** Parses the whole input up front, so that bad input writes nothing. */
-function parseExport(json: string): { key: string; flags: number | bigint; value: Uint8Array }[] {
+function parseExport(json: string, hint: string): { key: string; flags: number | bigint; value: Uint8Array }[] {
   let parsed: unknown;
   try {
-    parsed = parseJson(json);
+    parsed = parseJsonText(json);
   } catch (error) {
-    throw new CliError(`Cannot unmarshal data: ${(error as Error).message}`, { cause: error });
+    throw new CliError(`Cannot unmarshal data: ${(error as Error).message}${hint}`, { cause: error });
   }
   if (!Array.isArray(parsed)) throw new CliError("Cannot unmarshal data: a list of entries is expected");
   return parsed.map((entry: Partial<Exported> | null) => {

@@ -1,9 +1,9 @@
 // `kv put`: writes a value, optionally with check-and-set or a lock.
 import type { PutOptions } from "../../client/kv.ts";
 import { decodeBase64 } from "../../util/base64.ts";
-import { text } from "../../util/bytes.ts";
 import type { Command, Invocation } from "../command.ts";
 import { CliError } from "../command.ts";
+import { readTextOperand } from "../text-input.ts";
 
 export const kvPut: Command = {
   name: "kv put",
@@ -77,10 +77,11 @@ function written(call: Invocation, key: string): number {
 }
 
 async function readValue(call: Invocation, operand: string | undefined): Promise<Uint8Array> {
-  const raw = operand === undefined ? new Uint8Array(0) : await call.readOperand(operand);
-  if (!call.flags.bool("base64")) return raw;
+  if (operand === undefined) return new Uint8Array(0);
+  if (!call.flags.bool("base64")) return call.readOperand(operand);
+  const encoded = await readTextOperand(call, operand);
   try {
-    return decodeBase64(text(raw));
+    return decodeBase64(encoded);
   } catch (error) {
     throw new CliError(`Error! Cannot base 64 decode data: ${(error as Error).message}`, { cause: error });
   }

@@ -12,8 +12,9 @@ import { settingsOf } from "../../config/settings.ts";
 import { quote } from "../../util/quote.ts";
 import type { Command, Invocation } from "../command.ts";
 import { CliError, UsageError } from "../command.ts";
-import { readConfigFiles, readText } from "../config-files.ts";
+import { readConfigFiles } from "../config-files.ts";
 import { errorText } from "../error-text.ts";
+import { readText } from "../text-input.ts";
 
 const register: Command = {
   name: "services register",

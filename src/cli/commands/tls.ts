@@ -1,9 +1,10 @@
 // `tls ca create` and `tls cert create`: a small CA in files, with Consul's file names.
 // https://developer.hashicorp.com/consul/commands/tls
+import { asciiFileText } from "../../config/file-text.ts";
 import type { FlagSpec } from "../../config/flags.ts";
 import type { Authority, CertificateInfo, Terms } from "../../pki/index.ts";
 import { loadPki } from "../../pki/index.ts";
-import { hex, text, utf8 } from "../../util/bytes.ts";
+import { hex, utf8 } from "../../util/bytes.ts";
 import type { Command, Invocation } from "../command.ts";
 import { CliError, UsageError } from "../command.ts";
 
@@ -157,7 +158,7 @@ function termsOf({ flags, io }: Invocation, defaultDays: number): Terms {
 
 async function readAuthority({ io }: Invocation, caPath: string, keyPath: string): Promise<Authority> {
   const read = (path: string, what: string): Promise<string> =>
-    io.readFile(path).then(text, (error: Error) => {
+    io.readFile(path).then(asciiFileText, (error: Error) => {
       throw new CliError(`Error reading ${what}: ${error.message}\nRun "tls ca create" first, or set -ca and -key.`);
     });
   const pki = await loadPki();

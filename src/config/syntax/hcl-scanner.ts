@@ -1,7 +1,7 @@
 // The tokens of HCL version 1 (https://github.com/hashicorp/hcl/tree/hcl1), which Consul's files, service definitions,
 // config entries and ACL rules are written in.
 import { text } from "../../util/bytes.ts";
-import { ConfigSyntaxError, type Position, PositionCounter } from "./raw-value.ts";
+import { ConfigSyntaxError, type Position, PositionCounter, usualCause } from "./raw-value.ts";
 
 export type TokenType = "identifier" | "string" | "number" | "bool" | "end" | "{" | "}" | "[" | "]" | "," | "=";
 
@@ -60,7 +60,7 @@ export class HclScanner {
     }
     const number = this.#number();
     if (number !== null) return { type: "number", value: number, position };
-    throw this.#error(start, "illegal char");
+    throw this.#error(start, `illegal char${usualCause(character)}`);
   }
 
   #match(form: RegExp): string | null {

@@ -41,6 +41,8 @@ class HclParser {
   }
 
   document(): RawDocument {
+    // Only a comment can have kept this text from being read as JSON.
+    if (this.#token.type === "{") throw new ConfigSyntaxError({ line: 1, column: 1 }, "JSON allows no comments");
     return { root: this.#items("end", 0), positions: this.#positions };
   }
 

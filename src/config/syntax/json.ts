@@ -1,4 +1,4 @@
-// Parses JSON (RFC 8259) configuration files. Unlike JSON.parse, it reports error positions, refuses duplicate keys and
+// Parses JSON (RFC 8259) configuration files. Unlike JSON.parse, it reports error positions, refuses repeated blocks and
 // keeps integers above 2^53 exact. API requests use util/json.ts instead.
 import { wellFormed } from "../../util/bytes.ts";
 import { quote } from "../../util/quote.ts";
@@ -12,6 +12,7 @@ import {
   type RawDocument,
   type RawObject,
   type RawValue,
+  usualCause,
 } from "./raw-value.ts";
 
 const number = /-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?/y;
@@ -30,6 +31,11 @@ export function parseJson(source: string, members?: Members): RawDocument {
   return new ConfigJsonParser(source, members).document();
 }
 
+/** Parses a document with any value at its root. @throws ConfigSyntaxError */
+export function parseAnyJson(source: string): RawValue {
+  return new ConfigJsonParser(source, undefined).whole();
+}
+
 class ConfigJsonParser {
   readonly #source: string;
   readonly #positions: Positions = new WeakMap();
@@ -45,9 +51,13 @@ class ConfigJsonParser {
 
   document(): RawDocument {
     if (this.#peek() !== "{") throw this.#unexpected("'{'");
-    const root = this.#object(1);
+    return { root: this.whole() as RawObject, positions: this.#positions };
+  }
+
+  whole(): RawValue {
+    const root = this.#value(0);
     if (this.#peek() !== "") throw this.#unexpected("the end of the text");
-    return { root, positions: this.#positions };
+    return root;
   }
 
   /** Skips white space and returns the next character without consuming it, or "" at the end. */
@@ -98,7 +108,9 @@ class ConfigJsonParser {
       if (this.#peek() !== '"') throw this.#unexpected("a key in double quotes");
       const start = this.#at;
       const key = this.#string();
-      if (this.#members === undefined && key in object) throw this.#error(start, `duplicate key ${quote(key)}`);
+      // As in Consul the last value wins, but it must not drop a whole block or list, such as a service.
+      if (this.#members === undefined && object[key] && typeof object[key] === "object")
+        throw this.#error(start, `duplicate key ${quote(key)}`);
       positions.set(key, this.#counter.position(start));
       if (this.#peek() !== ":") throw this.#unexpected("':'");
       this.#at += 1;
@@ -130,8 +142,9 @@ class ConfigJsonParser {
   #comma(closing: "}" | "]"): boolean {
     const character = this.#peek();
     if (character !== "," && character !== closing) throw this.#unexpected(`',' or '${closing}'`);
-    this.#at += 1;
-    const isTrailing = character === "," && this.#members !== undefined && this.#peek() === closing;
+    const at = this.#at++;
+    const isTrailing = character === "," && this.#peek() === closing;
+    if (isTrailing && this.#members === undefined) throw this.#error(at, `JSON allows no comma before '${closing}'`);
     if (isTrailing) this.#at += 1;
     return character === "," && !isTrailing;
   }
@@ -161,7 +174,8 @@ class ConfigJsonParser {
 
   #unexpected(wanted: string): ConfigSyntaxError {
     const character = this.#peek();
+    if (character === "/" || character === "#") return this.#error(this.#at, "JSON allows no comments");
     const got = character === "" ? "the end of the text" : quote(character);
-    return this.#error(this.#at, `expected ${wanted}, got ${got}`);
+    return this.#error(this.#at, `expected ${wanted}, got ${got}${usualCause(character)}`);
   }
 }

@@ -55,6 +55,12 @@ export class ConfigSyntaxError extends Error {
   }
 }
 
+/** Names the usual cause of an unexpected character, or returns "". */
+export function usualCause(character: string): string {
+  if (/['‘-„]/.test(character)) return ': use straight double quotes (")';
+  return /[\s\p{Cf}]/u.test(character) ? ": delete this invisible character" : "";
+}
+
 /** Converts offsets to lines and columns. It resumes from the last offset, so a forward scan is linear. */
 export class PositionCounter {
   readonly #source: string;

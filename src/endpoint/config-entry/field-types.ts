@@ -155,7 +155,7 @@ export const opaqueMap: Field = {
   read(value, path) {
     if (isAbsent(value)) return null;
     const object = soleItem(value);
-    if (!isObject(object)) throw wrongType(value, path, "map[string]interface {}");
+    if (!isObject(object)) throw wrongType(value, path, "map");
     return plain(object);
   },
 };

@@ -5,8 +5,8 @@ import type { FlagSpec } from "../../../config/flags.ts";
 import { stringifyJson } from "../../../util/json.ts";
 import type { Command, Invocation } from "../../command.ts";
 import { CliError, UsageError } from "../../command.ts";
-import { readText } from "../../config-files.ts";
 import { errorText } from "../../error-text.ts";
+import { readTextOperand } from "../../text-input.ts";
 
 /** A result in both output formats. */
 export interface View {
@@ -89,7 +89,5 @@ export function kept<T>({ flags }: Invocation, current: T): T | undefined {
 
 /** Reads a flag whose value is literal text, "@path" or "-". Undefined if it was not given. */
 export async function dataFlag(call: Invocation, name: string): Promise<string | undefined> {
-  if (!call.flags.has(name)) return undefined;
-  const value = call.flags.string(name);
-  return value === "-" || value.startsWith("@") ? readText(call, value.replace(/^@/, "")) : value;
+  return call.flags.has(name) ? readTextOperand(call, call.flags.string(name)) : undefined;
 }

@@ -2,9 +2,10 @@
 import type { AclAuthMethod, AclAuthMethodInput } from "../../../client/acl-types.ts";
 import type { FlagSpec } from "../../../config/flags.ts";
 import { formatDuration } from "../../../util/duration.ts";
-import { parseJson, stringifyJson } from "../../../util/json.ts";
+import { stringifyJson } from "../../../util/json.ts";
 import type { Command, Invocation } from "../../command.ts";
 import { CliError, UsageError } from "../../command.ts";
+import { parseJsonText } from "../../text-input.ts";
 import type { View } from "./action.ts";
 import { action, dataFlag, descriptionFlag, formatted, kept, metaFlag, noMergeFlag, required } from "./action.ts";
 import { fieldLines, listView, metaFields, pick, section } from "./layout.ts";
@@ -116,9 +117,9 @@ async function readConfig(call: Invocation, type: string, base: Config): Promise
   if (stray !== undefined)
     throw new UsageError(`-${stray.name} needs the type "kubernetes", and cannot be combined with -config`);
   if (json === undefined) return base;
-  if (!json.trimStart().startsWith("{")) throw new UsageError('-config must be a JSON object, "@path" or "-"');
+  if (!/^\s*[{/#]/.test(json)) throw new UsageError('-config must be a JSON object, "@path" or "-"');
   try {
-    return parseJson(json) as Config;
+    return parseJsonText(json) as Config;
   } catch (error) {
     throw new CliError(`Failed to parse -config: ${(error as Error).message}`, { cause: error });
   }

@@ -13,7 +13,7 @@ import { parseHcl } from "../../../config/syntax/hcl.ts";
 import { plainObject } from "../../../config/syntax/raw-value.ts";
 import type { Invocation } from "../../command.ts";
 import { CliError, UsageError } from "../../command.ts";
-import { readText } from "../../config-files.ts";
+import { readText } from "../../text-input.ts";
 import { fullId } from "./lookup.ts";
 
 /** The lists that grant rights to a token or role. A role never has `Roles`. */

@@ -1,9 +1,8 @@
 // All access control commands, including the two that set up a cluster: `acl bootstrap` and `acl set-agent-token`.
 // https://developer.hashicorp.com/consul/commands/acl
-import { text } from "../../../util/bytes.ts";
 import type { Command } from "../../command.ts";
 import { CliError, UsageError } from "../../command.ts";
-import { readText } from "../../config-files.ts";
+import { readText, readTextOperand } from "../../text-input.ts";
 import { action, formatted } from "./action.ts";
 import { authMethodCommands } from "./auth-method.ts";
 import { bindingRuleCommands } from "./binding-rule.ts";
@@ -54,7 +53,7 @@ acl.enable_token_persistence is on. TOKEN is a secret, "@path" for a file,
     // The error does not repeat the type: if the user swapped the operands, it would print the secret.
     if (!isRecovery && !AGENT_TOKENS.includes(type))
       throw new UsageError(`Unknown token type: use one of ${AGENT_TOKENS.join(", ")}`);
-    const token = text(await call.readOperand(operand)).trim();
+    const token = (await readTextOperand(call, operand)).trim();
     await (await call.client()).agent.setToken(isRecovery ? "agent_recovery" : type, token);
     call.print(`ACL token "${type}" set successfully`);
   },

@@ -5,7 +5,7 @@ import type { FlagSpec } from "../../../config/flags.ts";
 import { utf8 } from "../../../util/bytes.ts";
 import type { Command, Invocation } from "../../command.ts";
 import { CliError } from "../../command.ts";
-import { readText } from "../../config-files.ts";
+import { readText } from "../../text-input.ts";
 import { action, required } from "./action.ts";
 
 const REPLICATION_TRIES = 20;

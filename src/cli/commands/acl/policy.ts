@@ -1,7 +1,7 @@
 // `acl policy`: https://developer.hashicorp.com/consul/commands/acl/policy
 import type { AclPolicy, AclPolicyInput } from "../../../client/acl-types.ts";
 import type { FlagSpec } from "../../../config/flags.ts";
-import type { Command, Invocation } from "../../command.ts";
+import { CliError, type Command, type Invocation } from "../../command.ts";
 import {
   action,
   dataFlag,
@@ -13,6 +13,7 @@ import {
   required,
   type View,
 } from "./action.ts";
+import { missingAtHint } from "../../text-input.ts";
 import { byName, fieldLines, listView, metaFields, pick, section } from "./layout.ts";
 import { found, idFlag, selectedId } from "./lookup.ts";
 
@@ -88,9 +89,20 @@ async function readPolicy(call: Invocation, base?: AclPolicy): Promise<AclPolicy
   return {
     Name: flags.string("name", base?.Name) || required(call, "name"),
     Description: flags.string("description", base?.Description),
-    Rules: (await dataFlag(call, "rules")) ?? base?.Rules,
+    Rules: (await readRules(call)) ?? base?.Rules,
     Datacenters: flags.has("valid-datacenter") ? [...flags.strings("valid-datacenter")] : base?.Datacenters,
   };
+}
+
+/** Reads -rules. As in Consul, a policy may have none, but an empty file is more often a mistake. */
+async function readRules(call: Invocation): Promise<string | undefined> {
+  const [given, rules] = [call.flags.string("rules"), await dataFlag(call, "rules")];
+  const hint = await missingAtHint(call, given);
+  // Rules have braces, "=" or "#", so a bare file name is never valid.
+  if (hint !== "" && !/[=#]|^\s*\/[/*]/.test(given)) throw new CliError(`-rules takes the rules themselves.${hint}`);
+  if (rules !== undefined && rules !== given && rules.trim() === "")
+    call.warn(`Warning: ${given === "-" ? "standard input" : given.slice(1)} is empty, so the policy has no rules.`);
+  return rules;
 }
 
 /** Shows a policy. List entries have no `Rules`. */
