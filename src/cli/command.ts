@@ -9,7 +9,7 @@ import { CliError, UsageError } from "./cli-error.ts";
 import { connect } from "./connection.ts";
 import type { CliIo } from "./io.ts";
 import { parseLocalMoment } from "./moment.ts";
-import { printable } from "./printable.ts";
+import { printable, printableLine } from "./printable.ts";
 
 export { CliError, UsageError } from "./cli-error.ts";
 
@@ -64,6 +64,11 @@ export class Invocation {
   /** Writes a line of output, with control characters escaped. */
   print(line: string): void {
     this.io.stdout(printable(`${line}\n`));
+  }
+
+  /** Writes exactly one line, even if a name in it has a line break. */
+  printRow(row: string): void {
+    this.print(printableLine(row));
   }
 
   /** Writes a line of errors, warnings or progress. */

@@ -7,4 +7,7 @@ const escape = (char: string): string => `\\u${char.charCodeAt(0).toString(16).p
 export const printable = (text: string): string => text.replaceAll(/[^\P{Cc}\t\r\n]|\r(?!\n)/gu, escape);
 
 /** Keeps only tabs, so that the text cannot forge further lines. */
-export const printableLine = (line: string): string => line.replaceAll(/[^\P{Cc}\t]/gu, escape);
+export const printableLine = (line: string): string => line.replaceAll(/[^\P{Cc}\t]|[\u2028\u2029]/gu, escape);
+
+/** Escapes tabs too, so that the text cannot forge further columns. */
+export const printableCell = (cell: string): string => printableLine(cell).replaceAll("\t", escape);

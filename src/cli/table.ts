@@ -1,4 +1,5 @@
 // Aligned columns, in the two forms Consul prints: tables with a header, and rows with a wide gap.
+import { printableCell } from "./printable.ts";
 
 /** Columns two spaces apart, the last one ragged. The text ends without a newline. */
 export function columns(rows: readonly (readonly string[])[]): string {
@@ -10,7 +11,8 @@ export function wideColumns(rows: readonly (readonly string[])[]): string {
   return align(rows, 6);
 }
 
-function align(rows: readonly (readonly string[])[], gap: number): string {
+function align(given: readonly (readonly string[])[], gap: number): string {
+  const rows = given.map((row) => row.map(printableCell));
   const widths: number[] = [];
   for (const row of rows)
     for (let i = 0; i < row.length; i++) widths[i] = Math.max(widths[i] ?? 0, width(row[i] ?? ""));

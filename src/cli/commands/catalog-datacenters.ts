@@ -11,7 +11,7 @@ export const catalogDatacenters: Command = {
   async run(call) {
     const { catalog } = await call.client();
     try {
-      for (const name of (await catalog.datacenters()).value) call.print(name);
+      for (const name of (await catalog.datacenters()).value) call.printRow(name);
     } catch (error) {
       throw new CliError(`Error listing datacenters: ${errorText(error)}`, { cause: error });
     }

@@ -2,6 +2,7 @@
 import type { Client } from "../../client/client.ts";
 import { CliError, type Command, type Invocation } from "../command.ts";
 import { errorText } from "../error-text.ts";
+import { printableLine } from "../printable.ts";
 import { wideColumns } from "../table.ts";
 
 export const catalogServices: Command = {
@@ -37,7 +38,7 @@ export const catalogServices: Command = {
     const names = [...services.keys()].sort();
     if (call.flags.bool("tags"))
       call.print(wideColumns(names.map((name) => [name, [...(services.get(name) ?? [])].sort().join(",")])));
-    else call.print(names.join("\n"));
+    else call.print(names.map(printableLine).join("\n"));
     return 0;
   },
 };

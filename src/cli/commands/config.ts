@@ -34,7 +34,7 @@ const write: Command = {
       throw new CliError(`Error writing config entry ${kind}/${name}: ${errorText(error)}`, { cause: error });
     }
     if (!done) throw new CliError(`Error writing config entry ${kind}/${name}: CAS failed`);
-    call.print(`Config entry written: ${kind}/${name}`);
+    call.printRow(`Config entry written: ${kind}/${name}`);
     return 0;
   },
 };
@@ -75,7 +75,7 @@ const list: Command = {
     const { config } = await call.client();
     try {
       const filter = call.flags.string("filter") || undefined;
-      for (const entry of (await config.list(kind, { ...call.reads, filter })).value) call.print(entry.Name);
+      for (const entry of (await config.list(kind, { ...call.reads, filter })).value) call.printRow(entry.Name);
     } catch (error) {
       throw new CliError(`Error listing config entries for kind "${kind}": ${errorText(error)}`, { cause: error });
     }
@@ -114,7 +114,7 @@ const remove: Command = {
       throw new CliError(`Error deleting config entry ${kind}/${name}: ${errorText(error)}`, { cause: error });
     }
     if (!done) throw new CliError(`Config entry not deleted: ${kind}/${name}`);
-    call.print(`Config entry deleted: ${kind}/${name}`);
+    call.printRow(`Config entry deleted: ${kind}/${name}`);
     return 0;
   },
 };

@@ -175,12 +175,12 @@ class Job {
       const written = text(await this.#value(key));
       // Empty output is a heartbeat.
       if (written === "") say(this.#call, `    ${node}: heartbeat received`);
-      else for (const line of written.replace(/\n$/, "").split("\n")) this.#call.print(`    ${node}: ${line}`);
+      else for (const line of written.replace(/\n$/, "").split("\n")) this.#call.printRow(`    ${node}: ${line}`);
     } else if (kind === "exit") {
       const code = Number(text(await this.#value(key)));
       this.#completed += 1;
       if (code !== 0) this.#failed += 1;
-      this.#call.print(`==> ${node}: finished with exit code ${code}`);
+      this.#call.printRow(`==> ${node}: finished with exit code ${code}`);
     }
   }
 

@@ -11,7 +11,7 @@ export const info: Command = {
     for (const section of Object.keys(Stats).sort()) {
       call.print(`${section}:`);
       const facts = Stats[section] ?? {};
-      for (const name of Object.keys(facts).sort()) call.print(`\t${name} = ${facts[name]}`);
+      for (const name of Object.keys(facts).sort()) call.printRow(`\t${name} = ${facts[name]}`);
     }
     return 0;
   },

@@ -60,7 +60,7 @@ async function store(call: Invocation, draft: IntentionInput): Promise<void> {
   const pair = { source: draft.SourceName, destination: draft.DestinationName };
   if (call.flags.bool("replace") && (await intention.get(pair)).value !== null) return intention.set(draft);
   await intention.create(draft);
-  call.print(`Created: ${shown(draft)}`);
+  call.printRow(`Created: ${shown(draft)}`);
 }
 
 async function draftsOf(call: Invocation): Promise<IntentionInput[]> {
@@ -169,7 +169,7 @@ const match: Command = {
     const by = call.flags.bool("source") ? "source" : "destination";
     const { intention } = await call.client();
     const { value } = await intention.match(by, name, call.reads).catch(failed("matching intentions"));
-    for (const row of value) call.print(shown(row));
+    for (const row of value) call.printRow(shown(row));
     return 0;
   },
 };

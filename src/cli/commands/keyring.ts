@@ -77,11 +77,11 @@ function list(call: Invocation, pools: readonly KeyringResponse[], isPrimary: bo
       call.print("");
       call.print(`${name}:`);
       const keys = Object.entries(isPrimary ? pool.PrimaryKeys : pool.Keys).sort(([a], [b]) => (a < b ? -1 : 1));
-      for (const [key, count] of keys) call.print(`  ${key} [${count}/${pool.NumNodes}]`);
+      for (const [key, count] of keys) call.printRow(`  ${key} [${count}/${pool.NumNodes}]`);
     }
     const messages = Object.entries(pool.Messages ?? {});
     if (messages.length > 0 && pool.NumNodes === 0) call.print(`\n${name}:`);
-    for (const [node, message] of messages) call.print(`  ${node}: ${message}`);
+    for (const [node, message] of messages) call.printRow(`  ${node}: ${message}`);
   }
   if (faults.length === 0) return 0;
   throw new CliError(`error: ${faults.join("; ")}`);

@@ -34,12 +34,12 @@ deletes everything.
     const { kv } = await call.client();
     if (recurse) {
       await kv.deleteTree(key);
-      call.print(`Success! Deleted keys with prefix: ${key}`);
+      call.printRow(`Success! Deleted keys with prefix: ${key}`);
       return 0;
     }
     if (!(await kv.delete(key, cas ? { cas: index } : {})))
       throw new CliError(`Error! Did not delete key ${key}: CAS failed`);
-    call.print(`Success! Deleted key: ${key}`);
+    call.printRow(`Success! Deleted key: ${key}`);
     return 0;
   },
 };

@@ -4,7 +4,7 @@ import { encodeBase64 } from "../../util/base64.ts";
 import { text } from "../../util/bytes.ts";
 import { CliError, type Command, type Invocation } from "../command.ts";
 import { readTree } from "../kv-tree.ts";
-import { printable } from "../printable.ts";
+import { printableLine } from "../printable.ts";
 import { wideColumns } from "../table.ts";
 
 export const kvGet: Command = {
@@ -42,7 +42,7 @@ the keys.
     const { kv } = await call.client();
     if (flags.bool("keys")) {
       const separator = recurse ? "" : flags.string("separator", "/");
-      for (const found of (await kv.keys(key, { ...call.reads, separator })).value) call.print(found);
+      for (const found of (await kv.keys(key, { ...call.reads, separator })).value) call.printRow(found);
       return 0;
     }
     if (recurse) {
@@ -75,7 +75,7 @@ async function printTree(call: Invocation, prefix: string): Promise<void> {
         isFirst = false;
         call.print(details(entry, base64));
       } else {
-        call.io.stdout(`${printable(entry.Key)}:`);
+        call.io.stdout(`${printableLine(entry.Key)}:`);
         call.io.stdout(base64 ? encodeBase64(entry.Value) : entry.Value);
         call.print("");
       }
@@ -83,13 +83,18 @@ async function printTree(call: Invocation, prefix: string): Promise<void> {
 }
 
 function details(entry: KeyValue, base64: boolean): string {
-  return wideColumns([
+  const value = base64 ? encodeBase64(entry.Value) : text(entry.Value);
+  // A value of several lines continues in its column.
+  const [first = "", ...more] = value.replace(/\r?\n$/, "").split(/\r?\n/);
+  const table = wideColumns([
     ["CreateIndex", String(entry.CreateIndex)],
     ["Flags", String(entry.Flags)],
     ["Key", entry.Key],
     ["LockIndex", String(entry.LockIndex)],
     ["ModifyIndex", String(entry.ModifyIndex)],
     ["Session", entry.Session || "-"],
-    ["Value", base64 ? encodeBase64(entry.Value) : text(entry.Value)],
   ]);
+  const indent = table.indexOf(String(entry.CreateIndex));
+  const lines = ["Value".padEnd(indent) + first, ...more.map((line) => " ".repeat(indent) + line)];
+  return [table, ...lines.map((line) => printableLine(line).trimEnd())].join("\n");
 }

@@ -33,7 +33,7 @@ Existing entries are overwritten.
     for (const { key, flags, value } of entries) {
       const under = underPrefix(call.flags.string("prefix"), key);
       await kv.put(under, value, { flags });
-      call.print(`Imported: ${under}`);
+      call.printRow(`Imported: ${under}`);
     }
     return 0;
   },

@@ -57,13 +57,13 @@ To write only if the key has not changed since it was read:
     if (acquire) {
       if (!(await kv.put(key, value, { ...options, acquire: session })))
         throw new CliError("Error! Did not acquire lock");
-      call.print(`Success! Lock acquired on: ${key}`);
+      call.printRow(`Success! Lock acquired on: ${key}`);
       return 0;
     }
     if (release) {
       if (!(await kv.put(key, value, { ...options, release: session })))
         throw new CliError("Error! Did not release lock");
-      call.print(`Success! Lock released on: ${key}`);
+      call.printRow(`Success! Lock released on: ${key}`);
       return 0;
     }
     await kv.put(key, value, options);
@@ -72,7 +72,7 @@ To write only if the key has not changed since it was read:
 };
 
 function written(call: Invocation, key: string): number {
-  call.print(`Success! Data written to: ${key}`);
+  call.printRow(`Success! Data written to: ${key}`);
   return 0;
 }
 

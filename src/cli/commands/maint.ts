@@ -2,6 +2,7 @@
 import type { Command, Invocation } from "../command.ts";
 import { CliError, UsageError } from "../command.ts";
 import { errorText } from "../error-text.ts";
+import { printableLine } from "../printable.ts";
 
 const nodeCheck = "_node_maintenance";
 const serviceCheckPrefix = "_service_maintenance:";
@@ -52,10 +53,10 @@ async function show(call: Invocation): Promise<number> {
   const { Config } = (await agent.self()).value;
   const { value: checks } = await agent.checks();
   for (const id of Object.keys(checks).sort()) {
-    const notes = checks[id]?.Notes ?? "";
-    if (id === nodeCheck) call.print(`Node:\n  Name:   ${Config.NodeName}\n  Reason: ${notes}\n`);
+    const notes = printableLine(checks[id]?.Notes ?? "");
+    if (id === nodeCheck) call.print(`Node:\n  Name:   ${printableLine(Config.NodeName)}\n  Reason: ${notes}\n`);
     else if (id.startsWith(serviceCheckPrefix))
-      call.print(`Service:\n  ID:     ${id.slice(serviceCheckPrefix.length)}\n  Reason: ${notes}\n`);
+      call.print(`Service:\n  ID:     ${printableLine(id.slice(serviceCheckPrefix.length))}\n  Reason: ${notes}\n`);
   }
   return 0;
 }

@@ -2,6 +2,7 @@
 import type { MigrationOutcome, MigrationPhase, MigrationStatus, MigrationStep } from "../../types/migration.ts";
 import { CliError, type Command } from "../command.ts";
 import { errorText } from "../error-text.ts";
+import { printableLine } from "../printable.ts";
 import { columns } from "../table.ts";
 
 const PHASES: Record<MigrationPhase, string> = {
@@ -34,7 +35,7 @@ function statusText(status: MigrationStatus, isDetailed: boolean): string {
   if (isDetailed && Unmoved.length > 0)
     lines.push(columns([["Node", "Locks"], ...Unmoved.map(({ Node, Locks }) => [Node, String(Locks)])]));
   if (StrayWrites.length > 0) lines.push(`Stray writes to Consul since the switch: ${StrayWrites.length}${hint}.`);
-  if (isDetailed) lines.push(...StrayWrites.map((write) => `  ${write}`));
+  if (isDetailed) lines.push(...StrayWrites.map((write) => `  ${printableLine(write)}`));
   return [...lines, ...LeftOut.map((line) => `Not copied: ${line}`), ...Errors.map((line) => `Error: ${line}`)].join(
     "\n",
   );

@@ -5,6 +5,7 @@ import { formatDuration } from "../../util/duration.ts";
 import { stringifyJson } from "../../util/json.ts";
 import { CliError, type Command } from "../command.ts";
 import { errorText } from "../error-text.ts";
+import { printableLine } from "../printable.ts";
 
 const getConfig: Command = {
   name: "operator autopilot get-config",
@@ -148,7 +149,7 @@ function stateText(found: AutopilotState): string {
   if (replicas.length > 0) lines.push("Read Replicas:", ...replicas.map((id) => `   ${id}`));
   lines.push("Servers:");
   for (const id of Object.keys(found.Servers).sort()) lines.push(`   ${id}`, ...serverLines(found.Servers[id]));
-  return lines.join("\n");
+  return lines.map(printableLine).join("\n");
 }
 
 function serverLines(server: AutopilotServer | undefined): string[] {

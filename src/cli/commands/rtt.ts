@@ -33,7 +33,7 @@ the agent's own.
     });
     const milliseconds = distance(ends[0] as Coordinate, ends[1] as Coordinate) * 1000;
     const which = wan ? "WAN" : "LAN";
-    call.print(`Estimated ${from} <-> ${to} rtt: ${milliseconds.toFixed(3)} ms (using ${which} coordinates)`);
+    call.printRow(`Estimated ${from} <-> ${to} rtt: ${milliseconds.toFixed(3)} ms (using ${which} coordinates)`);
     return 0;
   },
 };

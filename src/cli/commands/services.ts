@@ -57,7 +57,7 @@ until they are deregistered.
       } catch (error) {
         throw new CliError(`Error registering service ${quote(name)}: ${errorText(error)}`, { cause: error });
       }
-      call.print(`Registered service: ${name}`);
+      call.printRow(`Registered service: ${name}`);
     }
     return 0;
   },
@@ -86,7 +86,7 @@ const deregister: Command = {
       } catch (error) {
         throw new CliError(`Error deregistering service ${quote(each)}: ${errorText(error)}`, { cause: error });
       }
-      call.print(`Deregistered service: ${each}`);
+      call.printRow(`Deregistered service: ${each}`);
     }
     return 0;
   },

@@ -114,7 +114,7 @@ function ruleView(rule: AclBindingRule, form?: "entry"): View {
     lines(meta) {
       const lines = [
         ...fieldLines(pick(rule, "AuthMethod", "Description", "BindType", "BindName")),
-        ...section("BindVars", BindVars ? [`Name: ${BindVars.name}`] : []),
+        ...section("BindVars", BindVars ? fieldLines({ Name: BindVars.name }, 0) : []),
         ...fieldLines({ Selector, ...metaFields(meta, rule) }),
       ];
       return form === "entry" ? section(ID, lines) : [...fieldLines({ ID }), ...lines];

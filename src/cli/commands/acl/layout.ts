@@ -10,6 +10,7 @@ import type { AclGrants } from "../../../types/acl.ts";
 import type { Indexed } from "../../../types/records.ts";
 import { decodeBase64 } from "../../../util/base64.ts";
 import { hex } from "../../../util/bytes.ts";
+import { printableLine } from "../../printable.ts";
 import type { View } from "./action.ts";
 
 type Fields = Record<string, string | number | bigint | boolean | undefined>;
@@ -18,7 +19,7 @@ type Grants = AclGrants & Pick<AclToken, "Roles">;
 /** One line for each defined field, with the values starting at column `width`. */
 export function fieldLines(fields: Fields, width: number = 14): string[] {
   return Object.entries(fields).flatMap(([label, value]) =>
-    value === undefined ? [] : `${label}: `.padEnd(width) + value,
+    value === undefined ? [] : `${label}: `.padEnd(width) + printableLine(String(value)),
   );
 }
 
@@ -35,7 +36,7 @@ export function indented(lines: readonly string[], indent: string = "   "): stri
 
 /** A title with indented lines, or nothing if there are no lines. */
 export function section(title: string, lines: readonly string[] = [], indent?: string): string[] {
-  return lines.length === 0 ? [] : [`${title}:`, ...indented(lines, indent)];
+  return lines.length === 0 ? [] : [`${printableLine(title)}:`, ...indented(lines, indent)];
 }
 
 /** Joins views into a list, with `between` separating their lines. */
@@ -58,12 +59,12 @@ export function pick<T, K extends keyof T>(record: T, ...keys: K[]): Pick<T, K> 
 
 /** Describes a service identity. */
 export function serviceLine({ ServiceName, Datacenters }: AclServiceIdentity): string {
-  return `${ServiceName} (Datacenters: ${Datacenters?.join(", ") || "all"})`;
+  return printableLine(`${ServiceName} (Datacenters: ${Datacenters?.join(", ") || "all"})`);
 }
 
 /** Describes a node identity. */
 export function nodeLine({ NodeName, Datacenter }: AclNodeIdentity): string {
-  return `${NodeName} (Datacenter: ${Datacenter})`;
+  return printableLine(`${NodeName} (Datacenter: ${Datacenter})`);
 }
 
 /** Describes a templated policy's variables and datacenters. */

@@ -43,7 +43,7 @@ export function expandedView(token: AclExpandedToken): View {
       ...expand(token, policies),
       ...section("Roles", roles, "\t"),
       "",
-      `Resolved By Agent: "${token.ResolvedByAgent}"`,
+      `Resolved By Agent: ${JSON.stringify(token.ResolvedByAgent)}`,
       `Default Policy: ${token.AgentACLDefaultPolicy}`,
       `Down Policy: ${token.AgentACLDownPolicy}`,
     ],
