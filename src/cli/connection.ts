@@ -3,10 +3,11 @@
 import type { Client } from "../client/client.ts";
 import { createClient } from "../client/client.ts";
 import type { ClientOptions } from "../client/edge.ts";
+import { asciiFileText } from "../config/file-text.ts";
 import type { FlagSpec, FlagValues } from "../config/flags.ts";
 import { parseBool } from "../config/flags.ts";
 import { encodeBase64 } from "../util/base64.ts";
-import { text, utf8 } from "../util/bytes.ts";
+import { utf8 } from "../util/bytes.ts";
 import { CliError } from "./cli-error.ts";
 import type { CliIo, Fetch, TransportOptions } from "./io.ts";
 
@@ -236,7 +237,7 @@ async function readCaDirectory(io: ConnectionIo, directory: string): Promise<str
 
 async function readText(io: ConnectionIo, path: string, what: string): Promise<string> {
   try {
-    return text(await io.readFile(path));
+    return asciiFileText(await io.readFile(path));
   } catch (error) {
     throw new CliError(`Error reading ${what}: ${(error as Error).message}`, { cause: error });
   }
