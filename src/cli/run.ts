@@ -9,7 +9,7 @@ import { versionText } from "./commands/version.ts";
 import { errorText } from "./error-text.ts";
 import { commandHelp, flagsOf, helpHint, programHelp } from "./help.ts";
 import type { CliIo } from "./io.ts";
-import { flagsFirst, operandsFault } from "./operands.ts";
+import { flagsFirst, ignoredOperands, operandsFault } from "./operands.ts";
 import { printable } from "./printable.ts";
 import { findCommand, misplacedFlag, unknownCommand } from "./suggest.ts";
 
@@ -70,6 +70,8 @@ async function runCommand(
     io.stderr(`${fault}\n${helpHint(command)}\n`);
     return 1;
   }
+  const ignored = ignoredOperands(command, parsed.flags.args);
+  if (ignored !== null) io.stderr(`${ignored}\n`);
   try {
     return await command.run(new Invocation(io, parsed.flags, command.past));
   } catch (error) {

@@ -198,7 +198,7 @@ function assemble({ reader, hostname, dev, ports, addresses: resolved, resolver,
     enableCentralServiceConfig: reader.bool("enable_central_service_config"),
     disableCoordinates: reader.bool("disable_coordinates"),
 
-    ...definitionsOf(reader),
+    ...definitionsOf(reader, warnings),
     checkOutputBytesMax: reader.number("check_output_max_size"),
     checkUpdateIntervalMs: reader.durationMs("check_update_interval"),
     discardCheckOutput: reader.bool("discard_check_output"),

@@ -151,7 +151,36 @@ const OPERANDS: Record<string, readonly [min: number, max: number]> = {
   watch: [0, Infinity],
 };
 
-test("no command takes an operand too many or too few, and then nothing is asked of the agent", async () => {
+/** As in Consul, these ignore extra words. None of them changes data. */
+const IGNORING = [
+  ..."members info keygen version monitor reload debug".split(" "),
+  ...["token", "policy", "role", "auth-method", "binding-rule", "templated-policy"].flatMap((kind) => [
+    `acl ${kind} list`,
+    `acl ${kind} read`,
+  ]),
+  "acl templated-policy preview",
+  "config list",
+  "config read",
+  "intention list",
+  "connect ca get-config",
+  "services exported-services",
+  ...["raft list-peers", "autopilot get-config", "autopilot state", "usage instances"].map(
+    (name) => `operator ${name}`,
+  ),
+];
+
+test("a command that changes nothing ignores extra words with a warning, but never an option", async () => {
+  for (const name of IGNORING) {
+    const [plain, extra] = [await run(name), await run(`${name} x`)];
+    assert.deepEqual([extra.code, extra.out, extra.lines], [plain.code, plain.out, plain.lines], name);
+    assert.equal(extra.err, `Warning: "${name}" takes no arguments, so they are ignored.\n${plain.err}`);
+  }
+  const { code, lines, err } = await run("members x -http-addr=other:8500");
+  assert.deepEqual([code, lines], [1, []]);
+  assert.match(err, /Options come before the arguments/);
+});
+
+test("no other command takes an operand too many or too few, and then nothing is asked of the agent", async () => {
   const commands = commandTable.filter(({ hidden, raw, run: act }) => !hidden && !raw && act !== undefined);
   assert.deepEqual(
     Object.keys(OPERANDS).filter((name) => commands.every((command) => command.name !== name)),
@@ -166,7 +195,7 @@ test("no command takes an operand too many or too few, and then nothing is asked
       assert.deepEqual([few.code, few.lines], [1, []], name);
       assert.notEqual(few.err, "", name);
     }
-    if (max === Infinity) continue;
+    if (max === Infinity || IGNORING.includes(name)) continue;
     const many = await given(max + 1);
     assert.deepEqual([many.code, many.out, many.lines], [1, "", []], name);
     assert.match(many.err, /^Too many arguments \(expected /, name);

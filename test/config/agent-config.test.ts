@@ -707,11 +707,6 @@ const refusals: readonly [string, Given, string][] = [
     `failed to parse a.json: service "a": Scripts are disabled on this agent; to enable, configure 'enable_script_checks' or 'enable_local_script_checks' to true (line 1, column 47)`,
   ],
   [
-    "a check's status",
-    client({ check: { name: "c", ttl: "1s", status: "odd" } }),
-    'failed to parse a.json: check "c": Bad check status (line 1, column 25)',
-  ],
-  [
     "a check's duration",
     client({ check: { name: "c", ttl: "x" } }),
     'failed to parse a.json: check "c": time: invalid duration "x" (line 1, column 37)',
@@ -918,6 +913,17 @@ test("buildConfig warns of scripts that anyone may register", () => {
 test("buildConfig: Enterprise keys are warned of", () => {
   const json = { data_dir: "d", partition: "p" };
   assert.deepEqual(warningsOf({ json }), ['"partition" is a Consul Enterprise configuration and will have no effect']);
+});
+
+test("buildConfig: a check with an unknown first status starts, with a warning", () => {
+  const check = (status: string): object => ({ name: "c", ttl: "1s", status });
+  const json = { data_dir: "d", check: check("odd"), service: { name: "s", check: check("Passing") } };
+  const { checks, services } = built({ json });
+  assert.deepEqual([checks[0]?.status, services[0]?.checks[0]?.status], ["critical", "passing"]);
+  assert.deepEqual(warningsOf({ json }), [
+    'the check status "Passing" is read as passing',
+    'the check status "odd" is read as critical',
+  ]);
 });
 
 test("buildConfig: hostile texts end in errors, not in exceptions", () => {

@@ -3,6 +3,7 @@
 import { bool, duration, int, list, map, mapped, object, optional, string } from "../../util/decode.ts";
 import type { Decoded, Decoder } from "../../util/decode.ts";
 import { formatDuration, nsPerMs } from "../../util/duration.ts";
+import { quote } from "../../util/quote.ts";
 import type { CheckStatus, UserMap } from "../../types/records.ts";
 import {
   decodeDefinition,
@@ -227,9 +228,16 @@ export function checkFault(check: CheckDefinition): string | null {
   return null;
 }
 
-/** True for a valid initial status: empty, passing, warning or critical. */
-export function isInitialStatus(status: string): boolean {
-  return status === "" || status === "passing" || status === "warning" || status === "critical";
+const INITIAL_STATUSES = ["", "passing", "warning", "critical"] as const;
+
+/** True if the first status is valid. With `warnings`, any other is replaced, because Consul starts with it. */
+export function acceptStatus(check: CheckDefinition, { warnings }: DefinitionOptions): boolean {
+  const { status } = check;
+  if (INITIAL_STATUSES.includes(status)) return true;
+  if (warnings === undefined) return false;
+  check.status = INITIAL_STATUSES.find((each) => each === status.toLowerCase()) ?? "critical";
+  warnings.push(`the check status ${quote(status)} is read as ${check.status}`);
+  return true;
 }
 
 /**
@@ -240,7 +248,7 @@ export function decodeCheckDefinition(raw: unknown, options: DefinitionOptions):
   const check = decodeDefinition(checkFields[options.source], raw, options);
   const fromFile = options.source === "file";
   if (check.name === "" && !(fromFile && check.id !== "")) throw invalid("Missing check name");
-  if (!isInitialStatus(check.status)) throw invalid("Bad check status");
+  if (!acceptStatus(check, options)) throw invalid("Bad check status");
   const fault = checkFault(check);
   if (fault !== null) throw invalid(fromFile ? fault : `Invalid check: ${fault}`);
   if (check.id === "") check.id = check.name;

@@ -5,6 +5,8 @@ import { OperationalError } from "../../types/error.ts";
 /** Where a definition comes from: a request body, or a file read by the agent or by `services register`. */
 export interface DefinitionOptions {
   source: "http" | "file";
+  /** Set for the agent's own files, in which an unknown status of a check is only a warning. */
+  warnings?: string[];
 }
 
 /** Accepts `EnableTagOverride` or `enable_tag_override`, ignoring case, and refuses unknown fields. */

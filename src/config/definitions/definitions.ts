@@ -10,7 +10,10 @@ import type { SettingReader } from "../setting-reader.ts";
 import { decodeWatchDefinition } from "./watch-definition.ts";
 
 /** Decodes all definitions, adding any errors to the reader. */
-export function definitionsOf(reader: SettingReader): Pick<AgentConfig, "services" | "checks" | "watches"> {
+export function definitionsOf(
+  reader: SettingReader,
+  warnings: string[],
+): Pick<AgentConfig, "services" | "checks" | "watches"> {
   const mayRun = reader.bool("enable_script_checks") || reader.bool("enable_local_script_checks");
   const runnable = (checks: readonly CheckDefinition[]): void => {
     const script = mayRun ? undefined : checks.find(({ type }) => type === "script" || type === "docker");
@@ -18,12 +21,12 @@ export function definitionsOf(reader: SettingReader): Pick<AgentConfig, "service
   };
   return {
     services: decodeAll(reader, "services", "service", (raw) => {
-      const service = decodeServiceDefinition(raw, { source: "file" });
+      const service = decodeServiceDefinition(raw, { source: "file", warnings });
       runnable(service.checks);
       return service;
     }),
     checks: decodeAll(reader, "checks", "check", (raw) => {
-      const check = decodeCheckDefinition(raw, { source: "file" });
+      const check = decodeCheckDefinition(raw, { source: "file", warnings });
       runnable([check]);
       return check;
     }),

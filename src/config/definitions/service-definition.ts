@@ -18,7 +18,7 @@ import { isUnspecified, parseIp } from "../../util/ip-address.ts";
 import { utf8 } from "../../util/bytes.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { ServiceAddress, ServicePort, UserMap, Weights } from "../../types/records.ts";
-import { type CheckDefinition, checkError, checkFault, checkFields, isInitialStatus } from "./check-definition.ts";
+import { acceptStatus, type CheckDefinition, checkError, checkFault, checkFields } from "./check-definition.ts";
 import {
   blocks,
   decodeDefinition,
@@ -210,24 +210,24 @@ function judge(service: ServiceDefinition, options: DefinitionOptions): void {
   const faults = serviceFaults(service);
   if (fromFile) faults.push(...proxyModeFaults(service.proxy));
   if (faults.length > 0) throw fromFile ? invalid(faults.join("; ")) : validationFailed(faults);
-  judgeChecks(service.checks, fromFile ? null : "Invalid check: ");
+  judgeChecks(service.checks, options, "Invalid check: ");
   const sidecar = service.connect?.sidecarService ?? null;
   if (sidecar === null) return;
   if (service.ports.length > 0) throw invalid("MultiPort cannot be used with Consul Connect.");
-  judgeChecks(sidecar.checks, fromFile ? null : "Invalid check in sidecar_service: ");
+  judgeChecks(sidecar.checks, options, "Invalid check in sidecar_service: ");
   const sidecarMeta = serviceMetadataFault(sidecar.kind, sidecar.meta);
   if (sidecarMeta !== null) throw invalid(`Invalid SidecarService: ${sidecarMeta}`);
 }
 
-/** Validates a service's checks. For files, `prefix` is null and the error names the check instead. */
-function judgeChecks(checks: readonly CheckDefinition[], prefix: string | null): void {
+/** Validates a service's checks. For files, the error names the check instead of starting with `prefix`. */
+function judgeChecks(checks: readonly CheckDefinition[], options: DefinitionOptions, prefix: string): void {
   for (const check of checks) {
     const fault = checkFault(check);
-    if (fault !== null && prefix === null) throw checkError(check, `check ${quote(check.name)}: ${fault}`);
+    if (fault !== null && options.source === "file") throw checkError(check, `check ${quote(check.name)}: ${fault}`);
     if (fault !== null) throw invalid(prefix + fault);
   }
   for (const check of checks) {
-    if (!isInitialStatus(check.status))
+    if (!acceptStatus(check, options))
       throw checkError(check, "Status for checks must 'passing', 'warning', 'critical'");
   }
 }
