@@ -295,6 +295,8 @@ export interface HttpProbeAnswer {
   status: number;
   reason: string;
   body: ReadableStream<Uint8Array> | null;
+  /** The Location header, for a caller that follows redirects itself. */
+  location?: string | null;
 }
 
 /** Brotli (RFC 7932). */

@@ -24,6 +24,8 @@ export interface JwtConfig {
     | { readonly from: "static"; readonly pems: readonly string[] }
     | ({ readonly from: "jwks" | "discovery" } & Remote);
   readonly algorithms: readonly string[];
+  /** Of `algorithms`, only RS256 and those in the provider's discovery document count. */
+  readonly onlyAnnounced: boolean;
   readonly issuer: string;
   readonly audiences: readonly string[];
   /** The lifetime of a JWT without `exp`. */
@@ -130,11 +132,12 @@ function jwtConfig(config: unknown): JwtConfig {
   const unknown = given.JWTSupportedAlgs.find((each) => !JWT_ALGORITHMS.includes(each));
   if (unknown !== undefined)
     throw invalidMethod(`JWTSupportedAlgs has ${quote(unknown)}: choose from ${JWT_ALGORITHMS.join(", ")}`);
-  const defaultAlgorithms = keys.from === "discovery" ? ["RS256"] : JWT_ALGORITHMS;
+  const hasAlgorithms = given.JWTSupportedAlgs.length > 0;
   return {
     type: "jwt",
     keys,
-    algorithms: given.JWTSupportedAlgs.length > 0 ? given.JWTSupportedAlgs : defaultAlgorithms,
+    algorithms: hasAlgorithms ? given.JWTSupportedAlgs : JWT_ALGORITHMS,
+    onlyAnnounced: keys.from === "discovery" && !hasAlgorithms,
     issuer: given.BoundIssuer,
     audiences: given.BoundAudiences,
     expirationLeewayMs: leewayMs(given.ExpirationLeeway, 150_000),

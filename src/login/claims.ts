@@ -12,8 +12,11 @@ export function checkClaims(claims: unknown, config: JwtConfig, now: number): vo
   checkTimes(claims, config, now);
   const { keys, issuer, audiences } = config;
   const iss = valueAt(claims, "iss");
-  if (issuer !== "" && iss !== issuer) throw refused("the JWT's issuer (iss) is not the BoundIssuer");
-  if (keys.from === "discovery" && iss !== keys.url)
+  // Google leaves the scheme out of some tokens.
+  const inFull = keys.from === "discovery" && iss === "accounts.google.com" ? `https://${iss}` : iss;
+  if (issuer !== "" && iss !== issuer && inFull !== issuer)
+    throw refused("the JWT's issuer (iss) is not the BoundIssuer");
+  if (keys.from === "discovery" && inFull !== keys.url)
     throw refused("the JWT's issuer (iss) is not the OIDCDiscoveryURL");
   const aud = asList(valueAt(claims, "aud") ?? []);
   if (audiences.length > 0) {

@@ -16,20 +16,25 @@ export function jwtVerifier(host: LoginHost, config: JwtConfig): Verifier {
   return {
     check: () => keys.check(),
     async verify(jwt) {
-      const claims = await signedClaims(jwt, keys, config.algorithms);
+      const claims = await signedClaims(jwt, keys, config);
       checkClaims(claims, config, host.platform.wall());
       return mapClaims(claims, config);
     },
   };
 }
 
-async function signedClaims(jwt: string, keys: SigningKeys, algorithms: readonly string[]): Promise<unknown> {
+async function signedClaims(jwt: string, keys: SigningKeys, config: JwtConfig): Promise<unknown> {
+  const { algorithms, onlyAnnounced } = config;
   const { alg = "", kid } = parsePart("header", () => decodeProtectedHeader(jwt));
   if (!algorithms.includes(alg))
     throw refused(`the JWT must be signed with one of: ${algorithms.join(", ")} (see JWTSupportedAlgs)`);
   for await (const key of keys.candidates({ alg, kid: kid || undefined })) {
     const verified = await compactVerify(jwt, key, { algorithms: [alg] }).catch(() => null);
-    if (verified !== null) return parsePart("payload", () => parseJson(text(verified.payload)));
+    if (verified === null) continue;
+    // OpenID Connect requires RS256 of every provider.
+    if (onlyAnnounced && alg !== "RS256" && !keys.announced?.includes(alg))
+      throw refused(`the provider does not announce ${alg} (see JWTSupportedAlgs)`);
+    return parsePart("payload", () => parseJson(text(verified.payload)));
   }
   throw refused("no key of the auth method verifies the JWT's signature");
 }

@@ -1,5 +1,5 @@
 // Requests JSON from an identity provider or from Kubernetes, within a time limit and a size limit.
-import type { Remote } from "../acl/auth-method.ts";
+import { isHttpUrl, type Remote } from "../acl/auth-method.ts";
 import { inTime, unlessAborted } from "../host/unless-aborted.ts";
 import type { HttpProbeAnswer } from "../platform.ts";
 import { concat, text } from "../util/bytes.ts";
@@ -7,6 +7,8 @@ import { reasonOf } from "../util/reason-of.ts";
 import { type LoginHost, refused } from "./verifier.ts";
 
 const TIMEOUT_MS = 5000;
+/** As in Go's client. */
+const REDIRECTS_MAX = 9;
 const BODY_BYTES_MAX = 1024 * 1024;
 
 /** A GET, or a POST if it has a body. */
@@ -42,21 +44,40 @@ export async function requestJson(host: LoginHost, purpose: string, request: Jso
   }
 }
 
-type Reply = Pick<HttpProbeAnswer, "status" | "body">;
+type Reply = Pick<HttpProbeAnswer, "status" | "body" | "location">;
 
-function send({ platform }: LoginHost, request: JsonRequest, signal: AbortSignal): Promise<Reply> {
+/** Follows redirects only without a bearer, which they could send to another host. */
+async function send(host: LoginHost, request: JsonRequest, signal: AbortSignal): Promise<Reply> {
+  for (let { url } = request, left = REDIRECTS_MAX; ; left--) {
+    const reply = await sendOnce(host, { ...request, url }, signal);
+    if (reply.status < 300 || reply.status >= 400 || !reply.location || request.bearer !== undefined || left === 0)
+      return reply;
+    void reply.body?.cancel().catch(() => {});
+    const next = new URL(reply.location, url).href;
+    if (!isHttpUrl(next) || dropsTls(url, next)) throw new Error("the reply redirects to an unsafe URL");
+    url = next;
+  }
+}
+
+/** True if a URL that came over TLS leads to one without it. */
+export const dropsTls = (from: string, to: string): boolean => /^https:/i.test(from) && !/^https:/i.test(to);
+
+async function sendOnce({ platform }: LoginHost, request: JsonRequest, signal: AbortSignal): Promise<Reply> {
   const { url, caCert, bearer } = request;
   const body = request.body === undefined ? "" : JSON.stringify(request.body);
   const method = body === "" ? "GET" : "POST";
   const headers: [string, string][] = [
-    ["Accept", "application/json"],
+    // Kubernetes offers its keys only as the second type.
+    ["Accept", "application/json, application/jwk-set+json, */*"],
     ["User-Agent", "Proconsul"],
   ];
   if (body !== "") headers.push(["Content-Type", "application/json"]);
   if (bearer !== undefined) headers.push(["Authorization", `Bearer ${bearer}`]);
-  // Never follow redirects: they could send a JWT to another host, or fetch keys without TLS.
   if (platform.http === undefined) {
-    return platform.fetch(new Request(url, { method, headers, body: body || null, redirect: "manual", signal }));
+    const reply = await platform.fetch(
+      new Request(url, { method, headers, body: body || null, redirect: "manual", signal }),
+    );
+    return { status: reply.status, body: reply.body, location: reply.headers.get("location") };
   }
   const tls = { tlsServerName: "", tlsSkipVerify: false, withoutAgentTls: true, ...(caCert !== "" && { caCert }) };
   return platform.http.request({ url, method, headers, body, followRedirects: false, signal, ...tls });

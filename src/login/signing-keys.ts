@@ -2,7 +2,7 @@
 // Discovery 1.0.
 import { createLocalJWKSet, errors, importSPKI, importX509, type JSONWebKeySet } from "jose";
 import { isHttpUrl, type Remote } from "../acl/auth-method.ts";
-import { requestJson, requireCaSupport } from "./remote-json.ts";
+import { dropsTls, requestJson, requireCaSupport } from "./remote-json.ts";
 import { type LoginHost, refused, valueAt } from "./verifier.ts";
 
 /** After this time keys are fetched again, so that a withdrawn key stops working. */
@@ -20,6 +20,8 @@ export interface KeyHint {
 
 /** A source of keys. Both functions may throw an OperationalError `refused`. */
 export interface SigningKeys {
+  /** The algorithms in the provider's discovery document. */
+  readonly announced?: readonly unknown[];
   check(): Promise<void>;
   /** Yields the keys to try. The caller stops at the first one that fits. */
   candidates(hint: KeyHint): AsyncIterable<CryptoKey>;
@@ -59,6 +61,7 @@ export class StaticKeys implements SigningKeys {
 
 /** A provider's keys. They are cached, and fetched again when they are old or when none of them fits. */
 export class RemoteKeys implements SigningKeys {
+  announced: readonly unknown[] = [];
   readonly #host: LoginHost;
   readonly #remote: Remote;
   readonly #usesDiscovery: boolean;
@@ -108,6 +111,9 @@ export class RemoteKeys implements SigningKeys {
     try {
       const url = this.#usesDiscovery ? await this.#discover() : this.#remote.url;
       const keys = await requestJson(this.#host, "fetch the signing keys", { ...this.#remote, url });
+      // `jose` takes only keys for "sig". A SPIFFE bundle has its own word for them.
+      for (const key of [valueAt(keys, "keys")].flat())
+        if (valueAt(key, "use") === "jwt-svid") (key as { use: string }).use = "sig";
       this.#select = createLocalJWKSet(keys as JSONWebKeySet);
       this.#fetchedAt = this.#host.platform.now();
     } catch (error) {
@@ -128,7 +134,8 @@ export class RemoteKeys implements SigningKeys {
     const keysUrl = valueAt(document, "jwks_uri");
     if (typeof keysUrl !== "string" || !isHttpUrl(keysUrl))
       throw refused("the discovery document has no valid jwks_uri");
-    if (/^https:/i.test(issuer) && !/^https:/i.test(keysUrl)) throw refused("the provider's jwks_uri must use https");
+    if (dropsTls(issuer, keysUrl)) throw refused("the provider's jwks_uri must use https");
+    this.announced = [valueAt(document, "id_token_signing_alg_values_supported")].flat();
     return keysUrl;
   }
 }

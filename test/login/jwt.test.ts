@@ -155,3 +155,72 @@ test("discovery: finds the keys and binds the issuer", async () => {
   document.issuer = "others";
   await assert.rejects(world.authenticator.check(discovery), /must equal the issuer/);
 });
+
+/** Serves a provider at `issuer`. Like Kubernetes, it offers its keys only as a JWK Set. */
+function provider(issuer: string, keys: object[], algorithms?: string[]): World {
+  const world = new World();
+  world.reply = ({ url, headers }) => {
+    if (url !== `${issuer}/keys`)
+      return Response.json({ issuer, jwks_uri: `${issuer}/keys`, id_token_signing_alg_values_supported: algorithms });
+    return Response.json({ keys }, { status: headers.get("accept")?.includes("application/jwk-set+json") ? 200 : 406 });
+  };
+  return world;
+}
+
+test("discovery: the provider's algorithms count, unless the method lists its own", async () => {
+  const [rsa, edwards] = await Promise.all([signer("RS256", "r"), signer("EdDSA", "e")]);
+  const keys = [ours.jwk, rsa.jwk, edwards.jwk];
+  const [discovery, claims] = [method({ OIDCDiscoveryURL: ISSUER }), { iss: ISSUER }];
+  const world = provider(ISSUER, keys, ["ES256", "HS256", "none"]);
+  for (const each of [ours, rsa]) await world.authenticator.verify(discovery, await each.sign(claims));
+  await world.refuses(discovery, await edwards.sign(claims), /does not announce EdDSA/);
+  const symmetric = await new SignJWT(claims).setProtectedHeader({ alg: "HS256" }).sign(utf8(ours.pem));
+  await world.refuses(discovery, symmetric, /must be signed with/);
+  const listed = method({ OIDCDiscoveryURL: ISSUER, JWTSupportedAlgs: ["EdDSA"] });
+  await world.authenticator.verify(listed, await edwards.sign(claims));
+  await world.refuses(listed, await ours.sign(claims), /one of: EdDSA /);
+  await provider(ISSUER, keys).refuses(discovery, await ours.sign(claims), /does not announce ES256/);
+});
+
+test("discovery: only Google may leave the scheme out of its issuer", async () => {
+  const google = "https://accounts.google.com";
+  const jwt = await ours.sign({ iss: "accounts.google.com" });
+  for (const BoundIssuer of ["", google, "accounts.google.com"])
+    await provider(google, [ours.jwk], ["ES256"]).authenticator.verify(
+      method({ OIDCDiscoveryURL: google, BoundIssuer }),
+      jwt,
+    );
+  for (const each of [jwt, await ours.sign({ iss: "idp.test" })])
+    await provider(ISSUER, [ours.jwk], ["ES256"]).refuses(method({ OIDCDiscoveryURL: ISSUER }), each, /issuer/);
+});
+
+test("jwks: of a SPIFFE bundle, only the keys for JWTs count", async () => {
+  const world = provider(ISSUER, [
+    { ...ours.jwk, use: "jwt-svid" },
+    { ...other.jwk, use: "x509-svid" },
+  ]);
+  await world.authenticator.verify(JWKS, await ours.sign());
+  await world.refuses(JWKS, await other.sign(), /no key/);
+});
+
+test("jwks: redirects are followed, but never from HTTPS to HTTP", async () => {
+  const jwt = await ours.sign();
+  const through = (...locations: string[]): World => {
+    const world = new World();
+    world.reply = () => {
+      const location = locations.shift();
+      return location
+        ? new Response(null, { status: 302, headers: { location } })
+        : Response.json({ keys: [ours.jwk] });
+    };
+    return world;
+  };
+  const world = through("https://cdn.test/a/b", "c");
+  await world.authenticator.verify(JWKS, jwt);
+  assert.equal(world.requests.at(-1)?.url, "https://cdn.test/a/c");
+  const plain = method({ JWKSURL: "http://idp.test/keys" });
+  await through("/moved", ISSUER).authenticator.verify(plain, jwt);
+  await through("http://idp.test/keys").refuses(JWKS, jwt, /unsafe URL/);
+  await through(ISSUER, "http://idp.test/keys").refuses(plain, jwt, /unsafe URL/);
+  await through("ftp://idp.test/keys").refuses(plain, jwt, /unsafe URL/);
+});

@@ -6,7 +6,7 @@ import { httpProbeBy } from "../../runtimes/node/checks/http-probe.ts";
 import type { MethodDefinition } from "../../src/acl/auth-method.ts";
 import type { HttpProbeRequest } from "../../src/platform.ts";
 import { certificate } from "../support/certificate.ts";
-import { World } from "./support.ts";
+import { signer, World } from "./support.ts";
 
 const JWT = "eyJoZWFk.eyJib2R5.c2lnbmVk";
 const tls = certificate();
@@ -44,6 +44,34 @@ test("kubernetes: reviews the token, and takes the name from the account's annot
   for (const { headers, followRedirects } of seen) {
     assert.equal(new Headers(headers).get("Authorization"), "Bearer our.own.jwt");
     assert.equal(followRedirects, false);
+  }
+});
+
+test("kubernetes: a redirect gets no token", async () => {
+  let requests = 0;
+  const world = new World({
+    takesCaCert: true,
+    request: async () => (requests++, { status: 307, reason: "", body: null, location: "https://other.test" }),
+  });
+  await world.refuses(method(), JWT, /is a redirect/);
+  assert.equal(requests, 1);
+});
+
+test("jwks: the probe of Node, Bun and Deno follows a redirect", async () => {
+  const ours = await signer();
+  const server = createServer(tls, ({ url }, response) => {
+    if (url === "/moved") response.end(JSON.stringify({ keys: [ours.jwk] }));
+    else response.writeHead(302, { location: "/moved" }).end();
+  });
+  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
+  try {
+    const probe = httpProbeBy({});
+    const world = new World({ ...probe, request: (asked) => probe.request({ ...asked, tlsServerName: "svc.test" }) });
+    const Config = { JWKSURL: `https://127.0.0.1:${(server.address() as AddressInfo).port}`, JWKSCACert: tls.cert };
+    await world.authenticator.verify({ Type: "jwt", Config }, await ours.sign());
+  } finally {
+    server.close();
+    server.closeAllConnections?.();
   }
 });
 

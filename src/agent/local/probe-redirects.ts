@@ -22,7 +22,8 @@ export async function followRedirects(
 ): Promise<HttpProbeAnswer> {
   let next = asked;
   for (let left = REDIRECTS_MAX - 1; ; left--) {
-    const { location, ...answer } = await send(next);
+    const answer = await send(next);
+    const { location } = answer;
     if (!asked.followRedirects || location === null || !REDIRECTS.has(answer.status)) return answer;
     // Do not wait for the connection to close.
     void answer.body?.cancel().catch(() => {});
