@@ -83,7 +83,9 @@ export function templateProblem(template: PolicyTemplate, variables: AclTemplate
  */
 export function renderTemplate(templateName: string, name: string): string {
   const template = POLICY_TEMPLATES.get(templateName);
-  if (template === undefined || templateProblem(template, { name }) !== null) return "";
+  // auto_config gives identities to nodes whose names the API would refuse, such as `DB.example.com`.
+  const isNodeName = templateName === "builtin/node" && /^[\w.-]+$/.test(name);
+  if (template === undefined || (!isNodeName && templateProblem(template, { name }) !== null)) return "";
   return template.Template.replaceAll(NAME, name);
 }
 

@@ -61,9 +61,9 @@ test("automatic certificates", { timeout: 600_000 }, async (t) => {
     client.start();
     await client.answers("/v1/catalog/nodes");
   }
-  const introduced = await ConfiguredAgent.create(dir.path, "introduced", "node");
+  const introduced = await ConfiguredAgent.create(dir.path, "db_1", "node");
   const intro_token_file = join(dir.path, "intro.jwt");
-  writeFileSync(intro_token_file, introToken({ sub: "introduced" }));
+  writeFileSync(intro_token_file, introToken({ sub: "db_1" }));
   clients.push(
     introduced.configure({
       tls: { defaults },

@@ -20,7 +20,7 @@ import { caIntroduce, caSign } from "../actions/ca.ts";
 import type { Agent } from "../agent.ts";
 import { serverTags } from "../pool/member-tags.ts";
 import type { Introduction, Welcome } from "./enrolment-call.ts";
-import type { Issued, SigningRequest } from "./signing-request.ts";
+import { checkHolder, type Issued, type SigningRequest } from "./signing-request.ts";
 
 /** A client agent's request under auto_encrypt. */
 export interface Enrolment {
@@ -31,9 +31,6 @@ export interface Enrolment {
 
 const enrolmentForm = record<Enrolment>({ token: text, node: text, csr: text });
 const introductionForm = record<Introduction>({ jwt: text, node: text, csr: text, wantsSettings: flag });
-
-/** The node name is inserted into assertions, so it must not contain assertion or pattern syntax (CVE-2021-41803). */
-const NODE_NAME = /^[A-Za-z\d][A-Za-z\d-]{0,255}$/;
 
 const denied = (why: string): OperationalError =>
   new OperationalError("permission-denied", `Permission denied: ${why}`);
@@ -91,8 +88,8 @@ export class EnrolmentServer {
   async #authorize({ jwt, node }: Introduction): Promise<void> {
     const { authorization } = this.#agent.config.enrolment;
     if (authorization === null) throw disabled();
-    if (!NODE_NAME.test(node))
-      throw new OperationalError("invalid-request", 'auto_config needs a node name of letters, digits and "-"');
+    // The name is inserted into assertions, so it must not contain their syntax (CVE-2021-41803).
+    checkHolder({ kind: "node", name: node });
     const method = methodOf(authorization.method);
     this.#authenticator ??= import("../../login/authenticator.ts").then(
       (login) => new login.Authenticator(this.#agent),
@@ -172,10 +169,11 @@ function asRule(assertion: string, node: string): Binding {
     ["segment", ""],
     ["partition", "default"],
   ]);
-  const Selector = assertion.replaceAll(/\$\{([^${}]*)\}/g, (_, name: string) => {
+  const Selector = assertion.replaceAll(/\$\{([^${}]*)\}/g, (_, name: string, at: number) => {
     const value = values.get(name.trim());
     if (value === undefined) throw new OperationalError("refused", `unknown variable ${quote(name)}`);
-    return value;
+    // In a pattern, a dot would match any character.
+    return /matches\s+["`][^"`]*$/.test(assertion.slice(0, at)) ? value.replaceAll(".", "[.]") : value;
   });
   return { Selector, BindType: "node", BindName: "unused" };
 }

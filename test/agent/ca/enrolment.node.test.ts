@@ -106,8 +106,8 @@ test("CVE-2021-41803: an intro token enrols its own node only, whatever the name
     return introduce(peersOf(server), "", { node, jwt, csr: request.csr, wantsSettings: true });
   };
   const jwt = introToken({ sub: "a" });
-  for (const node of ['b" or value.node != "', "a/b", "a.", "${node}", ""])
-    await assert.rejects(ask(node, jwt), /needs a node name/);
+  for (const node of ['b" or value.node != "', "a/b", "a*", "a|b", "${node}", ""])
+    await assert.rejects(ask(node, jwt), /node name .* cannot be used/s);
   await assert.rejects(ask("b", jwt, "b"), /Failed JWT claim assertion/);
   await assert.rejects(ask("a", introToken({})), /Failed JWT claim assertion/);
   await assert.rejects(ask("a", jwt, "b"), /must be a SPIFFE ID/);
@@ -123,6 +123,22 @@ test("CVE-2021-41803: an intro token enrols its own node only, whatever the name
   const { agent } = testConfig({ flags: CLIENT, settings: { ...settings } }).acl.tokens;
   const { Local, NodeIdentities } = (await ok(server.fetch("GET", `/v1/acl/token/self?token=${agent}`))).json();
   assert.equal(JSON.stringify([Local, NodeIdentities]), '[true,[{"NodeName":"a","Datacenter":"dc1"}]]');
+});
+
+test("auto_config takes node names with underscores and dots, and a dot is no wildcard", async (t) => {
+  for (const assertion of ['value.node == "${node}"', 'value.node matches "^${node}$"']) {
+    const server = await startServer(t, { acl, auto_config: authorizing(assertion) });
+    const ask = async (node: string, sub: string): Promise<Welcome> => {
+      const { request } = await newSigningRequest({ kind: "node", name: node }, "dc1");
+      return introduce(peersOf(server), "", { node, jwt: introToken({ sub }), csr: request.csr, wantsSettings: true });
+    };
+    for (const Node of ["db_1", "_db", "DB-1.example.com"]) {
+      const { settings } = await ask(Node, Node);
+      const { agent } = testConfig({ flags: CLIENT, settings: { ...settings } }).acl.tokens;
+      await ok(server.fetch("PUT", `/v1/catalog/register?token=${agent}`, { Node, Address: "127.0.0.2" }));
+    }
+    await assert.rejects(ask("db.1", "db_1"), /Failed JWT claim assertion/);
+  }
 });
 
 test("CVE-2021-32574: an issued certificate is no server's, even without verify_server_hostname", () => {
