@@ -10,9 +10,10 @@ import { decodeBase64, encodeBase64 } from "../../util/base64.ts";
 import { concat, hex, text, utf8 } from "../../util/bytes.ts";
 import type { Agent } from "../agent.ts";
 
-/** Both paths are under /raft/, which TLS restricts to servers. */
+/** These paths are under /raft/, which TLS restricts to servers. */
 export const SECRET_PATH = "/raft/1/ca-secret";
 const EXCHANGE_PATH = "/raft/1/ca-exchange";
+const OFFER_PATH = "/raft/1/ca-offer";
 const CALL_MS = 1500;
 const SECRET_ID = /^[\da-f]{32}$/;
 
@@ -32,6 +33,7 @@ export class CaSecrets {
     this.#configured = agent.config.connect.caSecrets.map(decodeBase64);
     door.serve(EXCHANGE_PATH, async () => (await this.#ownExchange()).publicKey);
     door.serve(SECRET_PATH, (from, body) => this.#handOver(from.id, text(body)));
+    door.serve(OFFER_PATH, (_from, body) => this.#fetch(text(body)).then(() => new Uint8Array(0)));
   }
 
   /** True if the configured secret differs from the one that encrypts this key. */
@@ -57,20 +59,16 @@ export class CaSecrets {
    * @throws OperationalError that says how to recover.
    */
   async obtain({ SecretID: id }: WrappedKey): Promise<Uint8Array> {
-    const secret =
-      this.#configured.find((each) => idOf(each) === id) ?? (await this.#read(id)) ?? (await this.#fetch(id));
-    if (secret !== null) return secret;
-    throw new OperationalError(
-      "refused",
-      "this server lacks the secret that encrypts the CA's private key. " +
-        `Copy ${fileOf(id)} from the data directory of a server that had it, or add the secret to connect.ca_secrets. ` +
-        "If it is lost, run: proconsul connect ca set-config -rotate -force-without-cross-signing",
-    );
+    return this.#configured.find((each) => idOf(each) === id) ?? (await this.#read(id)) ?? this.#fetch(id);
   }
 
   async #generate(): Promise<Uint8Array> {
     const secret = this.#agent.platform.random(32);
     await this.#save(secret);
+    // The others fetch it before anything is encrypted with it, so that it outlives this leader.
+    await Promise.allSettled(
+      this.#otherServers.map((peer) => this.#client.call(peer, OFFER_PATH, utf8(idOf(secret)), 2 * CALL_MS)),
+    );
     if (!this.#agent.config.dev)
       this.#agent.log.warn(
         "generated a secret for the CA's private key: back it up, because snapshots do not contain it",
@@ -95,7 +93,7 @@ export class CaSecrets {
     }
   }
 
-  async #fetch(id: string): Promise<Uint8Array | null> {
+  async #fetch(id: string): Promise<Uint8Array> {
     const ask = async (peer: Peer): Promise<Uint8Array> => {
       const shared = await this.#sharedWith(peer);
       const secret = await (
@@ -104,8 +102,23 @@ export class CaSecrets {
       if (idOf(secret) !== id) throw new OperationalError("refused", "a server sent the wrong secret");
       return secret;
     };
-    const secret = await Promise.any(this.#otherServers.map(ask)).catch(() => null);
-    if (secret !== null) await this.#save(secret);
+    const peers = this.#otherServers;
+    const secret = await Promise.any(peers.map(ask)).catch(({ errors }: AggregateError) => {
+      // Only a server that says so lacks the secret. `unreachable` makes the request try again.
+      const silent = peers.filter((_, at) => (errors[at] as OperationalError).code !== "not-found");
+      const advice = `Copy ${fileOf(id)} from the data directory of a server that had it, or add the secret to connect.ca_secrets.`;
+      throw silent.length > 0
+        ? new OperationalError(
+            "unreachable",
+            `no answer yet from ${silent.map(({ address }) => address).join(", ")}, which may have the CA's secret: try again. Is it gone for good? ${advice}`,
+          )
+        : new OperationalError(
+            "refused",
+            `this server lacks the secret that encrypts the CA's private key. ${advice} ` +
+              "If it is lost, run: proconsul connect ca set-config -rotate -force-without-cross-signing",
+          );
+    });
+    await this.#save(secret);
     return secret;
   }
 

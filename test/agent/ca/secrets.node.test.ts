@@ -7,6 +7,7 @@ import { MemoryBlobs, MemoryLogStore } from "../../../src/host/memory-store.ts";
 import { loadPki } from "../../../src/pki/index.ts";
 import { decodeReply, encodeRequestHead } from "../../../src/rpc/envelope.ts";
 import type { CaRecord } from "../../../src/types/ca.ts";
+import { OperationalError } from "../../../src/types/error.ts";
 import { Cluster, type Node } from "../../server/cluster.ts";
 import type { TestReply } from "../../support/agent.ts";
 import { chainsTo, CONFIG, eventually, LEAF, leafOf, ok, ROOTS, rootsOf, start } from "./support.ts";
@@ -84,6 +85,40 @@ test("new servers get the secret, client agents do not, and signing survives the
   assert.ok(chainsTo(leaf.json().CertPEM, root));
   for (const server of cluster.servers) await server.crash();
   assert.equal((await cluster.run(client.fetch("GET", `${LEAF}web`))).text, leaf.text);
+});
+
+test("every server has the secret before the authority exists, so the first leader may die at once", async (t) => {
+  const cluster = await Cluster.start(3);
+  t.after(() => cluster.stop());
+  const leader = await cluster.untilLeader();
+  const carry = cluster.carry.bind(cluster);
+  cluster.carry = (sender, address, path, ...rest) =>
+    path === SECRET_PATH && leader.server.state.ca().value !== null
+      ? Promise.reject(new OperationalError("unreachable", "down"))
+      : carry(sender, address, path, ...rest);
+  const root = (await get(leader, `${ROOTS}?pem`)).text;
+  await leader.crash();
+  assert.ok(chainsTo((await get(await cluster.untilLeader(), `${LEAF}web`)).json().CertPEM, root));
+});
+
+test("a server that does not answer may have the secret, so nobody is told to force a new root", async (t) => {
+  const cluster = await Cluster.start(3);
+  t.after(() => cluster.stop());
+  const first = await cluster.untilLeader();
+  const carry = cluster.carry.bind(cluster);
+  let refusals = Infinity;
+  cluster.carry = (sender, address, path, ...rest) =>
+    path === SECRET_PATH && address === first.address && refusals-- > 0
+      ? Promise.reject(new OperationalError("timeout", "no answer in time"))
+      : carry(sender, address, path, ...rest);
+  const root = (await get(first, `${ROOTS}?pem`)).text;
+  await first.crash();
+  const second = await cluster.untilLeader();
+  const { text } = await cluster.run(second.fetch("PUT", `${CONFIG}?rotate`, { Provider: "consul" }));
+  assert.ok(text.includes(`no answer yet from ${first.address},`) && !/lacks|force/.test(text), text);
+  await cluster.run(first.restart());
+  refusals = 3;
+  assert.ok(chainsTo((await get(second, `${LEAF}web`)).json().CertPEM, root));
 });
 
 test("each datacenter has its own authority", async (t) => {
