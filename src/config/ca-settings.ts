@@ -8,12 +8,14 @@ import { nsPerMs } from "../util/duration.ts";
 import { stringifyJson } from "../util/json.ts";
 import { quote } from "../util/quote.ts";
 import { anyMap } from "../util/shape-check.ts";
-import { toUserMap } from "../util/user-map.ts";
+import { toUserMap, userMap } from "../util/user-map.ts";
 
 /** The settings of the built-in provider, with defaults applied. */
 export interface CaSettings {
-  /** What is stored and shown: the given keys in the API's spelling, without `PrivateKey`. */
+  /** What is stored and shown: the keys as they were written, without the private key. */
   readonly shown: UserMap<unknown>;
+  /** The keys in the API's spelling, on top of the default lifetimes. Consul shows a file's settings like this. */
+  readonly filled: UserMap<unknown>;
   readonly leafTtlMs: number;
   readonly rootTtlMs: number;
   readonly keyKind: { readonly type: "ec" | "rsa"; readonly bits: number };
@@ -52,30 +54,37 @@ export function caSettings(provider: string, config: Readonly<UserMap<unknown>>)
         'Use "consul", with PrivateKey and RootCert if you have your own root',
     );
   if (anyMap(config) !== null) throw invalid("Config must be an object");
-  const shown = toUserMap<unknown>(Object.entries(DEFAULTS));
+  const shown = userMap<unknown>();
+  const filled = toUserMap<unknown>(Object.entries(DEFAULTS));
   let privateKey: unknown = "";
   for (const [key, value] of Object.entries(config)) {
     const name = NAMES.find((each) => folded(each) === folded(key)) ?? key;
-    if (name === "PrivateKey") privateKey = value ?? "";
-    else if (value !== null && value !== "") shown[name] = value;
+    if (value === null || value === "") shown[key] = value;
+    else if (name === "PrivateKey") privateKey = value;
+    else shown[key] = filled[name] = value;
   }
   // Everything else is stored in the clear.
   if (typeof privateKey !== "string" || stringifyJson(shown).includes("PRIVATE KEY"))
     throw invalid("a private key can only be given as the text of PrivateKey");
-  const read = <T>(name: string, decoder: Decoder<T>): T => field(name, shown[name], decoder);
+  const read = <T>(name: string, decoder: Decoder<T>): T => field(name, filled[name], decoder);
   read("IntermediateCertTTL", duration);
   return checked({
     shown,
+    filled,
     leafTtlMs: read("LeafCertTTL", duration) / nsPerMs,
     rootTtlMs: read("RootCertTTL", duration) / nsPerMs,
     keyKind: keyKindOf(read("PrivateKeyType", string) || "ec", read("PrivateKeyBits", weak(int))),
     clusterId: read("cluster_id", string).toLowerCase(),
     privateKey,
     rootCert: read("RootCert", string),
-    signingsPerSecond: "CSRMaxPerSecond" in shown ? read("CSRMaxPerSecond", weak(float)) : 50,
+    signingsPerSecond: "CSRMaxPerSecond" in filled ? read("CSRMaxPerSecond", weak(float)) : 50,
     signingsAtOnce: read("CSRMaxConcurrent", weak(int)),
   });
 }
+
+/** The same settings without `RootCert`, so that the servers generate a root. */
+export const withGeneratedRoot = ({ shown }: CaSettings): CaSettings =>
+  caSettings("consul", toUserMap(Object.entries(shown).filter(([key, value]) => folded(key) !== "rootcert" || !value)));
 
 /** Consul also accepts numbers in quotes. */
 const weak =

@@ -2,18 +2,27 @@
 import { sha1 } from "@noble/hashes/legacy.js";
 import {
   AuthorityKeyIdentifier,
+  BasicConstraints,
   Certificate,
+  ExtendedKeyUsage,
   id_ce_authorityKeyIdentifier,
+  id_ce_basicConstraints,
+  id_ce_extKeyUsage,
+  id_ce_keyUsage,
   id_ce_nameConstraints,
   id_ce_subjectKeyIdentifier,
+  KeyUsage,
+  KeyUsageFlags,
   NameConstraints,
   SubjectKeyIdentifier,
 } from "@peculiar/asn1-x509";
-import { equal, hex } from "../util/bytes.ts";
-import { fromDer, fromPem, toDer, toPem } from "./encoding.ts";
-import { verify } from "./signature.ts";
+import { hex } from "../util/bytes.ts";
+import { fromDer, fromPem, toPem } from "./encoding.ts";
 import { commonNameOf, findExtension, readSubject } from "./subject.ts";
 import type { CertificateInfo } from "./types.ts";
+
+/** The extended key usages serverAuth, clientAuth and anyExtendedKeyUsage. */
+const TLS_PURPOSE = /^(?:1\.3\.6\.1\.5\.5\.7\.3\.[12]|2\.5\.29\.37\.0)$/;
 
 /** The ASN.1 structure of the first certificate in the text. */
 export function parseCertificate(text: string): Certificate {
@@ -30,19 +39,13 @@ export function readCertificates(text: string): CertificateInfo[] {
   return fromPem(text, "CERTIFICATE").map(({ der }) => describe(der));
 }
 
-/** See `Pki.isSignedBy`. */
-export async function isSignedBy(certificate: string, issuer: string): Promise<boolean> {
-  const { tbsCertificate, tbsCertificateRaw, signatureAlgorithm, signatureValue } = parseCertificate(certificate);
-  const { subject, subjectPublicKeyInfo } = parseCertificate(issuer).tbsCertificate;
-  if (!equal(toDer(tbsCertificate.issuer), toDer(subject))) return false;
-  return verify(subjectPublicKeyInfo, signatureAlgorithm, signatureValue, tbsCertificateRaw as ArrayBuffer);
-}
-
 function describe(der: Uint8Array): CertificateInfo {
   const { tbsCertificate } = fromDer(der, Certificate, "certificate");
   const { subject, subjectPublicKeyInfo, issuer, serialNumber, validity, extensions = [] } = tbsCertificate;
   const authority = findExtension(extensions, id_ce_authorityKeyIdentifier, AuthorityKeyIdentifier);
   const permitted = findExtension(extensions, id_ce_nameConstraints, NameConstraints)?.permittedSubtrees ?? [];
+  const usage = findExtension(extensions, id_ce_keyUsage, KeyUsage)?.toNumber() ?? KeyUsageFlags.keyCertSign;
+  const purposes = findExtension(extensions, id_ce_extKeyUsage, ExtendedKeyUsage);
   return {
     ...readSubject(subject, subjectPublicKeyInfo, extensions),
     pem: toPem("CERTIFICATE", der),
@@ -54,6 +57,8 @@ function describe(der: Uint8Array): CertificateInfo {
     authorityKeyId: colonHex(authority?.keyIdentifier?.buffer),
     fingerprint: colonHex(sha1(der)),
     permittedDomains: [...permitted].flatMap(({ base }) => base.dNSName ?? []),
+    maySign: (usage & KeyUsageFlags.keyCertSign) !== 0 && (purposes?.some((oid) => TLS_PURPOSE.test(oid)) ?? true),
+    pathLength: findExtension(extensions, id_ce_basicConstraints, BasicConstraints)?.pathLenConstraint ?? Infinity,
   };
 }
 

@@ -1,6 +1,6 @@
 // Collects the functions that `loadPki` returns, so that a bundler puts them in one chunk.
 import { createAuthority, openAuthority } from "./authority.ts";
-import { isSignedBy, readCertificate, readCertificates } from "./certificate.ts";
+import { readCertificate, readCertificates } from "./certificate.ts";
 import { generateKey, publicKeyOf } from "./key.ts";
 import { createRequest, readRequest } from "./request.ts";
 import type { Pki } from "./types.ts";
@@ -16,7 +16,6 @@ export const pki: Pki = {
   readRequest,
   readCertificate,
   readCertificates,
-  isSignedBy,
   wrap,
   unwrap,
   startExchange,

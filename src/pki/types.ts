@@ -18,8 +18,6 @@ export interface Pki {
   readCertificate(text: string): CertificateInfo;
   /** Parses all certificates in the text, without verifying them. There must be at least one. */
   readCertificates(text: string): CertificateInfo[];
-  /** Checks the issuer's name and signature only. It does not check validity periods or constraints. */
-  isSignedBy(certificate: string, issuer: string): Promise<boolean>;
   /** Encrypts with a random secret of 32 bytes. `unwrap` needs the same secret and context. */
   wrap(secret: Uint8Array, context: string, plain: Uint8Array): Promise<Uint8Array>;
   unwrap(secret: Uint8Array, context: string, wrapped: Uint8Array): Promise<Uint8Array>;
@@ -102,4 +100,8 @@ export interface CertificateInfo extends Subject, Terms {
   fingerprint: string;
   /** The DNS domains that a CA is limited to. Empty if there is no limit. */
   permittedDomains: readonly string[];
+  /** False if its key usages forbid signing certificates for TLS. */
+  maySign: boolean;
+  /** How many CAs may follow below it. Infinity if there is no limit. */
+  pathLength: number;
 }

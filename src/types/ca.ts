@@ -19,6 +19,7 @@ export interface CaRecord extends Indexed {
 /** A root certificate, with the fields that are read without parsing it. */
 export interface StoredRoot {
   ID: string;
+  /** An imported root may be followed by its issuers. */
   Cert: string;
   /** In decimal. */
   Serial: string;

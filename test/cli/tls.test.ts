@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { X509Certificate } from "node:crypto";
 import { test } from "node:test";
 import { loadPki } from "../../src/pki/index.ts";
 import { text } from "../../src/util/bytes.ts";
@@ -39,7 +40,8 @@ test("tls cert create names each role and numbers its files", async () => {
     const info = pki.readCertificate(file(ran, `${stem}.pem`));
     assert.equal([...info.dnsNames, ...info.ipAddresses].join(" "), names);
     assert.equal(info.publicKey, await pki.publicKeyOf(file(ran, `${stem}-key.pem`)));
-    assert.ok(await pki.isSignedBy(info.pem, file(ran, "consul-agent-ca.pem")));
+    const [leaf, root] = [new X509Certificate(info.pem), new X509Certificate(file(ran, "consul-agent-ca.pem"))];
+    assert.ok(leaf.issuer === root.subject && leaf.verify(root.publicKey));
   }
 });
 

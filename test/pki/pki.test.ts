@@ -2,6 +2,8 @@
 import assert from "node:assert/strict";
 import { createPrivateKey, generateKeyPairSync, X509Certificate } from "node:crypto";
 import { test } from "node:test";
+import { parseCertificate } from "../../src/pki/certificate.ts";
+import { verify } from "../../src/pki/signature.ts";
 import { fromPem, toInteger, toPem } from "../../src/pki/encoding.ts";
 import type { Authority, KeyKind } from "../../src/pki/index.ts";
 import { loadPki } from "../../src/pki/index.ts";
@@ -36,7 +38,10 @@ for (const kind of kinds)
     const leaf = await authority.issue(request.publicKey, { ...terms, ...names });
     const info = pki.readCertificate(leaf);
     assert.deepEqual(info, { ...info, ...names, ...terms, isAuthority: false, issuerCommonName: "root" });
-    assert.equal(await pki.isSignedBy(leaf, authority.certificate.pem), true);
+    // Deno's X509Certificate cannot verify P-521.
+    const { signatureAlgorithm, signatureValue, tbsCertificateRaw } = parseCertificate(leaf);
+    const { subjectPublicKeyInfo } = parseCertificate(authority.certificate.pem).tbsCertificate;
+    assert.ok(await verify(subjectPublicKeyInfo, signatureAlgorithm, signatureValue, tbsCertificateRaw as ArrayBuffer));
     const native = new X509Certificate(leaf);
     assert.equal(native.fingerprint.toLowerCase(), info.fingerprint);
     assert.equal(native.serialNumber.toLowerCase(), "80ff");
@@ -56,7 +61,7 @@ test("a cross-signed CA keeps its identity and links its leaves to the old CA", 
   assert.ok(new X509Certificate(leaf).verify(new X509Certificate(cross).publicKey));
   assert.ok(new X509Certificate(cross).verify(new X509Certificate(old.certificate.pem).publicKey));
   const namesake = await authorityOf(await pki.generateKey(), "next");
-  assert.equal(await pki.isSignedBy(leaf, namesake.certificate.pem), false);
+  assert.ok(!new X509Certificate(leaf).verify(new X509Certificate(namesake.certificate.pem).publicKey));
 });
 
 test("a signing request shows every name in it (CVE-2022-40716)", async () => {

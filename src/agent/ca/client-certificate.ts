@@ -19,6 +19,7 @@ import {
   introduce,
 } from "./enrolment-call.ts";
 import type { Enrolment } from "./enrolment-server.ts";
+import { withoutIssuers } from "./roots.ts";
 import { type HeldCertificate, loadCertificate, saveCertificate } from "./saved-certificate.ts";
 import { type Issued, leafRenewalTime, type SigningRequest } from "./signing-request.ts";
 
@@ -121,7 +122,7 @@ export class ClientCertificate {
     // Each TLS change makes the agent reconnect, so a cross-signed root is installed only with the next renewal.
     const isCrossSigned = Roots.some(({ Active, IntermediateCerts }) => Active && IntermediateCerts !== null);
     if (ActiveRootID === rootId || !isCrossSigned || this.#failures > 0)
-      this.#options.tls.setRoots(Roots.map(({ RootCert }) => RootCert));
+      this.#options.tls.setRoots(Roots.map(({ RootCert }) => withoutIssuers(RootCert)));
     if (ActiveRootID === rootId) return;
     const delayMs = RENEWAL_GAP_MS + random.float() * (SPREAD_MS + lan.pool.members.length * SPREAD_MS_PER_MEMBER);
     this.#renewAtMs = Math.min(this.#renewAtMs, platform.wall() + delayMs);

@@ -22,6 +22,9 @@ export function termsUntil(source: Source, notAfterMs: number): Terms {
 export const renewalTime = ({ NotBeforeMs, NotAfterMs }: StoredRoot): number =>
   NotBeforeMs + (NotAfterMs - NotBeforeMs) * RENEW_AFTER_FRACTION;
 
+/** A root's own certificate. Agents must not take what a company's other CAs have signed for this authority's work. */
+export const withoutIssuers = (pem: string): string => pem.split(/(?=-----BEGIN)/)[0] as string;
+
 /** Generates a root, or checks the one in the settings. @throws OperationalError if that one is unusable. */
 export async function newRoot(
   source: Source,
@@ -45,7 +48,11 @@ export async function newRoot(
   const { certificate } = await pki.openAuthority(pem, key);
   const root: StoredRoot = {
     ID: certificate.fingerprint,
-    Cert: certificate.pem,
+    // As in Consul, the issuers that follow it are kept, for verifiers that need a chain up to a self-signed root.
+    Cert: pki
+      .readCertificates(pem)
+      .map((each) => each.pem)
+      .join(""),
     Serial: String(certificate.serial),
     KeyID: certificate.subjectKeyId,
     KeyType: certificate.keyKind?.type ?? "",
@@ -55,7 +62,8 @@ export async function newRoot(
     CrossSigned: "",
   };
   if (root.KeyType === "rsa" && root.KeyBits < 2048) throw refused("an RSA PrivateKey needs at least 2048 bits");
-  if (!(await pki.isSignedBy(pem, pem))) throw refused("RootCert must be self-signed");
+  if (!certificate.maySign)
+    throw refused("RootCert may not sign certificates for TLS: it needs the usages keyCertSign and serverAuth");
   if (root.NotBeforeMs > source.wall()) throw refused("RootCert is not valid yet");
   if (renewalTime(root) <= source.wall()) throw refused("RootCert has expired or is in the last fifth of its lifetime");
   return { root, key };
@@ -69,7 +77,8 @@ export async function rotated(
   signer: Authority | null,
 ): Promise<Pick<CaRecord, "Active" | "Retired">> {
   const { Active, Retired, LongestLeafMs } = ca;
-  const canSign = signer !== null && Active.NotAfterMs > source.wall();
+  // A path length of 0 forbids a CA below this one.
+  const canSign = signer !== null && signer.certificate.pathLength !== 0 && Active.NotAfterMs > source.wall();
   const CrossSigned = canSign ? await signer.crossSign(root.Cert, termsUntil(source, Active.NotAfterMs)) : "";
   const PruneAtMs = Math.min(Active.NotAfterMs, source.wall() + 2 * LongestLeafMs);
   return {

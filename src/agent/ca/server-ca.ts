@@ -1,7 +1,7 @@
 // The certificate authority on a server. The leader creates it on first need, signs with it, and rotates and prunes its
 // roots. Followers only make sure that they could take over. See docs/operating/certificates.md.
 import { sha256 } from "@noble/hashes/sha2.js";
-import { caSettings, type CaSettings } from "../../config/ca-settings.ts";
+import { caSettings, type CaSettings, withGeneratedRoot } from "../../config/ca-settings.ts";
 import type { AgentConfig } from "../../config/config-types.ts";
 import { trustDomain, trustedRoots } from "../../endpoint/ca.ts";
 import type { Timer } from "../../host/timers.ts";
@@ -14,7 +14,7 @@ import type { UserMap } from "../../types/records.ts";
 import { utf8, uuid } from "../../util/bytes.ts";
 import { TokenBucket } from "../../util/token-bucket.ts";
 import type { Agent } from "../agent.ts";
-import { newRoot, pruned, renewalTime, rotated, termsUntil } from "./roots.ts";
+import { newRoot, pruned, renewalTime, rotated, termsUntil, withoutIssuers } from "./roots.ts";
 import type { CaSecrets } from "./secrets.ts";
 import { acceptedSubject, type Issued, type SigningRequest, spiffePath } from "./signing-request.ts";
 
@@ -124,7 +124,7 @@ export class ServerCa {
       const terms = termsUntil(platform, Math.min(platform.wall() + settings.leafTtlMs, ca.Active.NotAfterMs));
       // The leaf has no common name, which some clients would take for a host name.
       const leaf = await (await this.#signer(ca)).issue(publicKey, { ...terms, uris: [uri], dnsNames, ipAddresses });
-      const roots = trustedRoots(ca).map(({ Cert }) => Cert);
+      const roots = trustedRoots(ca).map(({ Cert }) => withoutIssuers(Cert));
       const serial = terms.serial.toString(16).padStart(32, "0");
       return { ...terms, serial, chain: leaf + ca.Active.CrossSigned, uri, rootId: ca.Active.ID, roots };
     } finally {
@@ -134,7 +134,8 @@ export class ServerCa {
 
   get #firstSettings(): CaSettings {
     const { caProvider, caConfig } = this.#agent.config.connect;
-    return caSettings(caProvider, caConfig);
+    const settings = caSettings(caProvider, caConfig);
+    return { ...settings, shown: settings.filled };
   }
 
   /** All servers derive the same id. A read can therefore name it without creating the authority. */
@@ -156,7 +157,7 @@ export class ServerCa {
     const ca = this.#record;
     if (!config.tls.allowsEnrolment) return;
     try {
-      platform.tls?.setRoots(ca === null ? [] : trustedRoots(ca).map(({ Cert }) => Cert));
+      platform.tls?.setRoots(ca === null ? [] : trustedRoots(ca).map(({ Cert }) => withoutIssuers(Cert)));
     } catch (error) {
       log.error("failed to trust the CA's roots", { error });
     }
@@ -206,11 +207,13 @@ export class ServerCa {
   }
 
   async #rotate(ca: CaRecord, settings: CaSettings, force: boolean): Promise<CaRecord> {
-    const { platform } = this.#agent;
+    const { platform, log } = this.#agent;
     const signer = force ? await this.#signer(ca).catch(() => null) : await this.#signer(ca);
     const { root, key } = await newRoot(platform, ca.ClusterID, settings);
     const Key = await this.#secrets.wrap(root.ID, key, ca.Key);
     const roots = await rotated(platform, ca, root, signer);
+    if (roots.Active.CrossSigned === "")
+      log.warn("the old root cannot sign the new one: peers must fetch the roots to accept new certificates");
     return { ...ca, ...roots, Key, Config: settings.shown, LongestLeafMs: settings.leafTtlMs };
   }
 
@@ -257,8 +260,6 @@ export class ServerCa {
 export function requireAuthority({ connect }: AgentConfig): void {
   if (!connect.enabled) throw new OperationalError("refused", "Connect must be enabled in order to use this endpoint");
 }
-
-const withGeneratedRoot = ({ shown }: CaSettings): CaSettings => caSettings("consul", { ...shown, RootCert: "" });
 
 /** The API never shows `PrivateKey`, so settings without it keep the current key. */
 async function describesNewRoot(ca: CaRecord, { rootCert, privateKey, keyKind }: CaSettings): Promise<boolean> {

@@ -110,6 +110,26 @@ test("an imported key appears in no reply, log or snapshot", async (t) => {
   assert.ok(!JSON.stringify(agent.platform.logs).includes(line(PrivateKey)));
 });
 
+test("the configuration is read back as it was written, and a file's has the defaults, as in Consul", async (t) => {
+  const agent = await start(t, { settings: { connect: { ca_config: { leaf_cert_ttl: "2h" } } } });
+  const read = async (): Promise<object> => ({ ...(await agent.fetch("GET", CONFIG)).json().Config });
+  await rootsOf(agent);
+  assert.deepEqual(await read(), { IntermediateCertTTL: "8760h", LeafCertTTL: "2h", RootCertTTL: "87600h" });
+  for (const [Config, hours] of [
+    [{ LeafCertTTL: "5h" }, 5],
+    [{}, 72],
+    [{ leaf_cert_ttl: "180m", PrivateKey: "", RootCert: "", RootCertTTL: null, RotationPeriod: "1h" }, 3],
+    [{ PrivateKeyBits: "256", CSRMaxPerSecond: 0 }, 72],
+  ] as const) {
+    for (const query of ["", "?rotate"]) {
+      await ok(agent.fetch("PUT", CONFIG + query, consul(Config)));
+      assert.deepEqual(await read(), Config);
+    }
+    const { ValidAfter, ValidBefore } = await leafOf(agent);
+    assert.equal(Math.floor((Date.parse(ValidBefore) - Date.parse(ValidAfter)) / HOUR_MS), hours);
+  }
+});
+
 test("an invalid configuration is refused and changes nothing", async (t) => {
   const agent = await start(t);
   const before = await rootsOf(agent);
