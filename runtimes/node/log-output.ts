@@ -8,6 +8,7 @@ import { atLeast, formatJson, formatText } from "../../src/agent/telemetry/logs.
 import { LogFile } from "./log-file.ts";
 import type { Syslog } from "./syslog.ts";
 
+/** Where the log goes, and in which form. */
 export interface LogSinkOptions {
   level: LogLevel;
   json: boolean;

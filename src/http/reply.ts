@@ -62,8 +62,8 @@ const BRIEF_MS = 50;
  * A reply for blocking queries. They rarely ask for one answer twice, so a large body is let go soon. If it is needed
  * after that, it is encoded again and kept.
  *
- * Dropping the whole reply would not do. The promises of a query that has waited are in the old generation, so they keep
- * their result until a full collection. With many watchers, those bodies would cause one every few seconds.
+ * Dropping the whole reply would not do. The promises of a query that has waited are in the old generation, so they
+ * keep their result until a full collection. With many watchers, those bodies would cause one every few seconds.
  */
 export function briefReply(encode: () => Reply, timers: Pick<Timers, "after">): Reply {
   const first = new SharedReply(prepared(encode()));

@@ -1,5 +1,5 @@
-// Parses JSON (RFC 8259) configuration files. Unlike JSON.parse, it reports error positions, refuses repeated blocks and
-// keeps integers above 2^53 exact. API requests use util/json.ts instead.
+// Parses JSON (RFC 8259) configuration files. Unlike JSON.parse, it reports error positions, refuses repeated blocks
+// and keeps integers above 2^53 exact. API requests use util/json.ts instead.
 import { wellFormed } from "../../util/bytes.ts";
 import { quote } from "../../util/quote.ts";
 import {
