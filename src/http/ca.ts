@@ -96,7 +96,9 @@ async function configure(c: Context): Promise<Reply> {
 }
 
 async function leaf(c: Context): Promise<Reply> {
-  const found = await c.act(caLeaf, c.requireTail("Missing service name"), c.queryOptions());
+  // consul-template expects Consul's status and first words.
+  if (c.tail === "") throw new OperationalError("refused", "URI must be either a service or an agent: name a service");
+  const found = await c.act(caLeaf, c.tail, c.queryOptions());
   return c.reply(found.leaf, 200, [
     "X-Cache",
     found.isCached ? "HIT" : "MISS",

@@ -287,6 +287,7 @@ const absent: readonly [string, string, number, string | RegExp][] = [
   ["POST", "/v1/internal/acl/authorize", 401, "ACL support disabled"],
   ["GET", "/v1/acl/policy", 405, "method GET not allowed"],
   ["PUT", "/v1/acl/create", 404, /not a recognized/],
+  ["GET", "/v1/agent/connect/ca/leaf/", 500, /^URI must be either/],
   ["GET", "/v1/peerings", 200, /^\[\]$/],
   ["GET", "/v1/imported-services", 200, /^\[\]$/],
   ["GET", "/v1/peering/x", 404, 'Peering not found for "x"'],
