@@ -41,7 +41,7 @@ function serviceIdentities(
     for (const datacenter of Datacenters ?? []) joined.add(datacenter);
     byName.set(ServiceName, joined);
   }
-  return Array.from(byName, ([ServiceName, datacenters]) => ({ ServiceName, ...limitedTo(datacenters) }));
+  return Array.from(byName, ([ServiceName, datacenters]) => ({ ServiceName, ...limitedTo([...datacenters].sort()) }));
 }
 
 function nodeIdentity({ NodeName, Datacenter }: AclNodeIdentity, owner: string): AclNodeIdentity {
@@ -62,12 +62,12 @@ function templatedPolicy(given: AclTemplatedPolicy, owner: string): AclTemplated
     TemplateID: template.TemplateID,
     TemplateName,
     ...(TemplateVariables?.name ? { TemplateVariables: { name: TemplateVariables.name } } : {}),
-    ...limitedTo(new Set(given.Datacenters)),
+    ...limitedTo(given.Datacenters ?? []),
   };
 }
 
-function limitedTo(datacenters: ReadonlySet<string>): { Datacenters?: string[] } {
-  return datacenters.size === 0 ? {} : { Datacenters: [...datacenters].sort() };
+function limitedTo(datacenters: string[]): { Datacenters?: string[] } {
+  return datacenters.length === 0 ? {} : { Datacenters: datacenters };
 }
 
 function distinct<T>(items: readonly T[]): T[] {

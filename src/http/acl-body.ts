@@ -53,8 +53,11 @@ export const tokenBody: BodyOf<typeof aclTokenCreate> = record(
   { ...stored, CreateTime: raw },
 );
 
-/** A policy. */
-export const policyBody: BodyOf<typeof aclPolicySet> = record({ ...named, Rules: string, Datacenters }, stored);
+/** A policy. An empty list of datacenters is kept apart from none, because tools compare what they read. */
+export const policyBody: BodyOf<typeof aclPolicySet> = record(
+  { ...named, Rules: string, Datacenters: mapped(nullable(Datacenters), (given) => given ?? undefined) },
+  stored,
+);
 
 /** A role. */
 export const roleBody: BodyOf<typeof aclRoleSet> = record({ ...named, ...grants }, stored);

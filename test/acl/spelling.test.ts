@@ -95,3 +95,19 @@ test("a policy from a restored snapshot keeps its text, and grants no more than 
   assert.equal((await get(`/v1/acl/policy/${ID}`)).json().Rules, Rules);
   assert.equal((await get("/v1/operator/raft/configuration")).status, 403);
 });
+
+test("lists of datacenters are read back as they were written", async (t) => {
+  const root = "aaaaaaaa-0000-4000-8000-000000000001";
+  const agent = await startTestAgent({ settings: { acl: { enabled: true, tokens: { initial_management: root } } } });
+  t.after(() => agent.stop());
+  const call = async (method: string, path: string, body?: object) =>
+    (await agent.fetch(method, `/v1/acl/${path}?token=${root}`, body)).json();
+  for (const [at, Datacenters] of [[], null, ["dc2", "dc1"]].entries()) {
+    const { ID } = await call("PUT", "policy", { Name: `p${at}`, Datacenters });
+    const listed = (await call("GET", "policies")).find((each: { ID: string }) => each.ID === ID);
+    assert.deepEqual(listed.Datacenters, Datacenters);
+  }
+  const TemplatedPolicies = [{ TemplateName: "builtin/dns", Datacenters: ["dc2", "dc1"] }];
+  const role = await call("PUT", "role", { Name: "r", TemplatedPolicies });
+  assert.deepEqual(role.TemplatedPolicies[0].Datacenters, ["dc2", "dc1"]);
+});

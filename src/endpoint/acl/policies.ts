@@ -40,16 +40,16 @@ export const aclPolicySet: CommandEndpoint<Draft<AclPolicy>, AclPolicy> = aclCom
   name: "acl.policy-set",
   type: "acl.policy-set",
   isForPrimary: true,
-  build({ state, newId }, { ID, Name, Description, Rules, Datacenters = [] }) {
+  build({ state, newId }, { ID, Name, Description, Rules, Datacenters }) {
     const id = ID === "" ? newId() : requireAclId(ID, "Policy").toLowerCase();
     const builtin = builtinName(id);
     if (Name !== builtin) validatePolicyName(Name);
-    if (builtin !== undefined && Datacenters.length > 0)
+    if (builtin !== undefined && Datacenters?.length)
       throw invalidAcl(`Changing the Datacenters of the ${builtin} policy is not permitted`);
     if (builtin !== undefined && Rules !== state.aclPolicy(id).value?.Rules)
       throw invalidAcl(`Changing the Rules for the builtin ${builtin} policy is not permitted`);
     parsePolicy(Rules, { isNew: true });
-    const fields = { ID: id, Name, Description, Rules, ...(Datacenters.length > 0 && { Datacenters }) };
+    const fields = { ID: id, Name, Description, Rules, ...(Datacenters && { Datacenters }) };
     return { type: "acl.policy-set", policy: { ...fields, Hash: policyHash(fields) }, isNew: ID === "" };
   },
   result: (state, id) => state.aclPolicy(id).value,
