@@ -202,6 +202,7 @@ const autopilotBody = record(
     MaxTrailingLogs: withDefault(int, 250),
     MinQuorum: int,
     ServerStabilizationTime: withDefault(duration, 10_000 * nsPerMs),
+    // These three have no effect and are dropped: older servers would not store them, so state hashes would differ.
     RedundancyZoneTag: string,
     DisableUpgradeMigration: bool,
     UpgradeVersionTag: string,
@@ -211,13 +212,6 @@ const autopilotBody = record(
 
 async function setAutopilot(c: Context): Promise<Reply> {
   const body = await c.json(autopilotBody, "Error parsing autopilot config");
-  const { RedundancyZoneTag, DisableUpgradeMigration, UpgradeVersionTag } = body;
-  for (const [name, value] of Object.entries({ RedundancyZoneTag, DisableUpgradeMigration, UpgradeVersionTag }))
-    if (value !== "" && value !== false)
-      throw new OperationalError(
-        "invalid-request",
-        `Error parsing autopilot config: ${name} is a Consul Enterprise feature`,
-      );
   for (const name of ["LastContactThreshold", "MaxTrailingLogs", "MinQuorum", "ServerStabilizationTime"] as const)
     if (body[name] < 0)
       throw new OperationalError("invalid-request", `Error parsing autopilot config: ${name} must not be negative`);

@@ -116,12 +116,21 @@ test("the autopilot configuration of the files: is that of a new cluster only", 
   assert.equal((await agent.fetch("GET", AUTOPILOT)).json().MaxTrailingLogs, 7);
 });
 
+test("autopilot's Enterprise settings are accepted and dropped, and the others are stored", async () => {
+  const body = { MaxTrailingLogs: 9, RedundancyZoneTag: "z", UpgradeVersionTag: "v", DisableUpgradeMigration: true };
+  assert.equal((await agent.fetch("PUT", AUTOPILOT, body)).status, 200);
+  const read = (await agent.fetch("GET", AUTOPILOT)).json();
+  assert.deepEqual(
+    Object.keys(body).map((key) => read[key]),
+    [9, "", "", false],
+  );
+});
+
 const faults: readonly [string, unknown, RegExp][] = [
   ["", "{", /^Error parsing autopilot config: unexpected EOF$/],
   ["", { LastContactThreshold: "x" }, /^Error parsing autopilot config: time: invalid duration/],
   ["", { MaxTrailingLogs: -1 }, /must not be negative/],
   ["", { MaxTrailingLog: 5 }, /^Error parsing autopilot config: json: unknown field "MaxTrailingLog"$/],
-  ["", { RedundancyZoneTag: "zone" }, /RedundancyZoneTag is a Consul Enterprise feature/],
   ["?cas=x", {}, /^Error parsing cas value: strconv\.ParseUint/],
   ["?cas", {}, /^Error parsing cas value: /],
 ];
