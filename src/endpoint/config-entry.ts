@@ -8,7 +8,6 @@ import type { ConfigEntry, Uint64 } from "../types/records.ts";
 import { utf8 } from "../util/bytes.ts";
 import { fnv1a64 } from "../util/fnv.ts";
 import { stringifyJson } from "../util/json.ts";
-import { checkChains } from "./config-entry/chain.ts";
 import { fieldReader, listed, unknownKey } from "./config-entry/field-types.ts";
 import {
   CONFIG_ENTRY_KINDS,
@@ -17,6 +16,7 @@ import {
   isConfigEntryKind,
 } from "./config-entry/kinds.ts";
 import { entryNeeds, entryWriteNeeds, storedEntryNeeds } from "./config-entry/needs.ts";
+import { checkChange } from "./config-entry/relations.ts";
 import type { EntryFields } from "./config-entry/rule.ts";
 import { checkEntry, completeEntry } from "./config-entry/rules.ts";
 import { anyToken, type CommandEndpoint, everything, keyOf, type Prepared, type QueryEndpoint } from "./endpoint.ts";
@@ -81,8 +81,7 @@ function applied(result: CommandResult): boolean {
 function completed(state: StateStore, given: ConfigEntryInput): ConfigEntryInput {
   const entry = judgedConfigEntry(given);
   try {
-    checkMutualTls(state, entry);
-    checkChains(state, entry.Kind, entry.Name, entry);
+    checkChange(state, entry.Kind, entry.Name, entry);
   } catch (error) {
     throw refused((error as Error).message);
   }
@@ -104,13 +103,6 @@ export function judgedConfigEntry(given: ConfigEntryInput): ConfigEntryInput {
     throw refused((error as Error).message);
   }
   return entry;
-}
-
-/** A service may accept plaintext only if the mesh entry allows it. @throws Error */
-function checkMutualTls(state: StateStore, entry: ConfigEntryInput): void {
-  if (entry["MutualTLSMode"] !== "permissive") return;
-  if (state.configEntry("mesh", "mesh").value?.["AllowEnablingPermissiveMutualTLS"] === true) return;
-  throw new Error("MutualTLSMode can only be permissive while the mesh entry has AllowEnablingPermissiveMutualTLS");
 }
 
 /** Deep-copies plain data. */
@@ -136,7 +128,7 @@ export const configEntryDelete: CommandEndpoint<ConfigEntryName & { cas: Uint64 
   prepare({ state }, { kind, name, cas }): Prepared<boolean> {
     requireKind(kind);
     try {
-      if (state.configEntry(kind, name).value !== null) checkChains(state, kind, name, null);
+      if (state.configEntry(kind, name).value !== null) checkChange(state, kind, name, null);
     } catch (error) {
       throw refused((error as Error).message);
     }

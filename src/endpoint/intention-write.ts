@@ -94,7 +94,7 @@ export const intentionDelete: CommandEndpoint<{ name: string | ServicePair } & F
   },
 };
 
-/** Replaces one source of an entry. An entry without sources is deleted. */
+/** Replaces one source of an entry, in its place. An entry without sources is deleted. */
 function rewrite(
   context: PrepareContext,
   destination: string,
@@ -103,10 +103,10 @@ function rewrite(
 ): Prepared<boolean> {
   const stored = context.state.configEntry(INTENTIONS, destination).value;
   const cas = stored?.ModifyIndex ?? 0;
-  const others = items<IntentionSource>(stored ?? {}, "Sources").filter(
-    ({ Name, Peer }) => Name !== removed?.SourceName || Peer !== removed.SourcePeer,
+  const Sources = items<IntentionSource>(stored ?? {}, "Sources").flatMap((source): readonly object[] =>
+    source.Name === removed?.SourceName && source.Peer === removed.SourcePeer ? added : [source],
   );
-  const Sources = [...others, ...added];
+  if (removed === null) Sources.push(...added);
   if (Sources.length === 0) return configEntryDelete.prepare(context, { kind: INTENTIONS, name: destination, cas });
   let entry: ConfigEntryInput;
   try {

@@ -65,10 +65,7 @@ export function allIntentions(state: StateStore): Read<Intention[]> {
 /** The intentions that apply to a destination, highest precedence first. */
 function intentionsTo(state: StateStore, destination: string): Read<Intention[]> {
   const reads = [...new Set([destination, WILDCARD])].map((name) => state.configEntry(INTENTIONS, name));
-  return joined(
-    reads.flatMap(({ value }) => (value === null ? [] : intentionsOf(value))),
-    ...reads,
-  );
+  return joined(reads.flatMap(({ value }) => (value === null ? [] : intentionsOf(value))).sort(byPrecedence), ...reads);
 }
 
 const isFrom = ({ SourceName, SourcePeer }: Intention, source: string): boolean =>

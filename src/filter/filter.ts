@@ -25,14 +25,19 @@ type Test = (value: unknown) => boolean;
  */
 export function compileFilter(text: string, fields: FieldSet): Filter {
   if (text === "") return () => true;
-  checkSize(text.length, CHARS_MAX, "characters");
-  const expression = refusing(() => parseExpression(text));
+  const expression = parseFilter(text);
   const comparisons = comparisonsOf(expression);
   checkSize(comparisons.length, COMPARISONS_MAX, "comparisons");
   return refusing(() => {
     checkPatterns(comparisons.filter(({ operator }) => operator.endsWith("Matches")).map(({ value = "" }) => value));
     return compile(expression, { kind: "object", fields });
   });
+}
+
+/** Parses an expression without looking up its selectors. @throws OperationalError as `compileFilter` does. */
+export function parseFilter(text: string): Expression {
+  checkSize(text.length, CHARS_MAX, "characters");
+  return refusing(() => parseExpression(text));
 }
 
 function checkSize(count: number, max: number, unit: string): void {

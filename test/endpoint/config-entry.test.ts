@@ -256,9 +256,9 @@ const rules: readonly [string, unknown, RegExp | true][] = [
     /more than once/,
   ],
   [
-    "a redirect stands alone",
-    { Kind: "service-resolver", Name: "w", Redirect: { Service: "x" }, DefaultSubset: "v1", Subsets: { v1: {} } },
-    /mutually exclusive/,
+    "a redirect has no failover",
+    { Kind: "service-resolver", Name: "w", Redirect: { Service: "x" }, Failover: { "*": { Service: "y" } } },
+    /Redirect and Failover cannot both be set/,
   ],
   ["the default subset exists", { Kind: "service-resolver", Name: "w", DefaultSubset: "v1" }, /not a valid subset/],
   ["a failover says where", { Kind: "service-resolver", Name: "w", Failover: { "*": {} } }, /one of Service/],
@@ -385,8 +385,9 @@ const remoteKeys = (more: object): object => ({
 /** For each field, a value that has the right type but is invalid, and the expected error. */
 const badValues: readonly (readonly [given: object, said: RegExp])[] = [
   [defaults({ Protocol: "udp" }), /\* Protocol must be one of tcp, http, http2, grpc, not "udp"/],
-  [proxies({ Config: { protocol: "udp" } }), /Config\.protocol must be one of .* not "udp"/],
-  [proxies({ Config: { protocol: 5 } }), /Config\.protocol must be one of .* not 5/],
+  [proxies({ Config: { protocol: { a: 1 } } }), /Config\.protocol must be a string/],
+  [resolver({ Redirect: { Service: "x", Namespace: "x" } }), /invalid config key "Redirect\.Namespace"/],
+  [resolver({ Redirect: { Service: "w", ServiceSubset: "v1" } }), /does not have a subset named "v1"/],
   [defaults({ MutualTLSMode: "odd" }), /MutualTLSMode must be one of strict, permissive/],
   [proxies({ MutualTLSMode: "odd" }), /MutualTLSMode must be one of strict, permissive/],
   [defaults({ EnvoyExtensions: [{}] }), /EnvoyExtensions\[0\]\.Name is required/],
@@ -400,10 +401,6 @@ const badValues: readonly (readonly [given: object, said: RegExp])[] = [
   [upstream({ PassiveHealthCheck: { EnforcingConsecutive5xx: 101 } }), /EnforcingConsecutive5xx must be between 0 and/],
   [query({ Name: "a" }), /Route\[0\] QueryParam\[0\] should only contain one of Present, Exact, or Regex/],
   [query({ Name: "a", Exact: "b", Regex: "c" }), /QueryParam\[0\] should only contain one of/],
-  [
-    { Kind: "service-splitter", Name: "w", Splits: [{ Weight: -5 }, { Weight: 105, Service: "a" }] },
-    /Splits\[0\]\.Weight must be between 0 and 100, not -5\n\t\* Splits\[1\]\.Weight must be between/,
-  ],
   [subset("a b"), /Subset "a b" is invalid/],
   [subset("a_b"), /Subset "a_b" is invalid/],
   [subset("a.b"), /Subset "a\.b" is invalid/],
@@ -414,7 +411,6 @@ const badValues: readonly (readonly [given: object, said: RegExp])[] = [
   [subset("a".repeat(64)), /Subset "a+" is invalid/],
   [subset(""), /Subset defined with empty name/],
   [resolver({ Subsets: { v1: { Filter: "a ==" } } }), /Filter for subset "v1" is not a valid expression: /],
-  [resolver({ Subsets: { v1: { Filter: "Nope == 1" } } }), /Filter for subset "v1" is not a valid expression: /],
   [resolver({ ConnectTimeout: "-5s" }), /\* Bad ConnectTimeout '-5s', must be >= 0/],
   [resolver({ RequestTimeout: "-5s" }), /\* Bad RequestTimeout '-5s', must be >= 0/],
   [resolver({ PrioritizeByLocality: { Mode: "odd" } }), /PrioritizeByLocality\.Mode must be one of none, failover/],
@@ -426,10 +422,6 @@ const badValues: readonly (readonly [given: object, said: RegExp])[] = [
   [balancer({ LeastRequestConfig: {} }), /LeastRequestConfig needs Policy least_request, not ""/],
   [balancer({ HashPolicies: [{ SourceIP: true }] }), /HashPolicies needs Policy ring_hash or maglev, not ""/],
   [
-    balancer({ Policy: "ring_hash", RingHashConfig: { MinimumRingSize: 9, MaximumRingSize: 8 } }),
-    /MinimumRingSize is above MaximumRingSize/,
-  ],
-  [
     hashing({ Field: "odd", FieldValue: "a" }),
     /HashPolicies\[0\]\.Field must be one of header, cookie, query_parameter/,
   ],
@@ -440,7 +432,6 @@ const badValues: readonly (readonly [given: object, said: RegExp])[] = [
     hashing({ Field: "cookie", FieldValue: "a", CookieConfig: { Session: true, TTL: "1s" } }),
     /a session cookie cannot have a TTL/,
   ],
-  [hashing({ Field: "cookie", FieldValue: "a", CookieConfig: { TTL: "-1s" } }), /Bad .*CookieConfig\.TTL '-1s'/],
   [ingress({ TLS: { TLSMinVersion: "1.2" } }), /TLS\.TLSMinVersion must be one of TLS_AUTO, TLSv1_0/],
   [
     ingress({ TLS: { TLSMinVersion: "TLSv1_3", TLSMaxVersion: "TLSv1_2" } }),
@@ -464,8 +455,7 @@ const badValues: readonly (readonly [given: object, said: RegExp])[] = [
   ],
   [route({ Matches: [{ Headers: [{ Match: "odd", Name: "a" }] }] }), /Headers\[0\]\.Match must be one of exact/],
   [route({ Matches: [{ Query: [{ Match: "prefix", Name: "a" }] }] }), /Query\[0\]\.Match must be one of exact/],
-  [remoteKeys({ RequestTimeoutMs: -1 }), /RequestTimeoutMs cannot be negative/],
-  [remoteKeys({ CacheDuration: "-1s" }), /Bad .*CacheDuration '-1s', must be >= 0/],
+  [remoteKeys({ URI: "keys" }), /must be a valid URL/],
   [remoteKeys({ JWKSCluster: { DiscoveryType: "odd" } }), /DiscoveryType must be one of STRICT_DNS/],
 ];
 
@@ -478,7 +468,7 @@ test("values that no field may have, of every kind: are refused, and the answer 
     );
 });
 
-test("odd values that Consul and the first release store are stored", () => {
+test("odd values that Consul stores are stored", () => {
   const odd = [
     upstream({ Protocol: "udp" }),
     override({ Protocol: "udp" }),
@@ -501,6 +491,19 @@ test("odd values that Consul and the first release store are stored", () => {
     destination({ IdleTimeout: -5e9 }),
     ingress({ Listeners: [{ Port: 70_000, Services: [{ Name: "a" }] }] }),
     route({ Filters: { TimeoutFilter: { IdleTimeout: "-1s" } } }),
+    route({ Matches: [{ Method: "get" }], Services: [{}] }),
+    proxies({ Config: { protocol: "udp" } }),
+    proxies({ Config: { protocol: 5 } }),
+    resolver({ ConnectTimeout: true, Subsets: { v1: { Filter: "Nope == 1" } } }),
+    resolver({ Redirect: { Service: "x", Namespace: "", Partition: "", SamenessGroup: "" } }),
+    balancer({ Policy: "ring_hash", RingHashConfig: { MinimumRingSize: 9, MaximumRingSize: 8 } }),
+    hashing({ Terminal: true }),
+    hashing({ Field: "cookie", FieldValue: "a", CookieConfig: { TTL: "-1s" } }),
+    remoteKeys({ URI: "/keys", RequestTimeoutMs: -1, CacheDuration: "-1s" }),
+    { Kind: "service-splitter", Name: "w", Splits: [{ Weight: -5 }, { Weight: 105, Service: "a" }] },
+    { Kind: "terminating-gateway", Name: "g", Services: [{ Name: "a", SNI: "a.example" }] },
+    { Kind: "exported-services", Name: "default", Services: [{ Name: "consul", Consumers: [{}] }] },
+    { Kind: "api-gateway", Name: "g", Listeners: ["a", "b"].map((Name) => ({ Name, Port: 1, Protocol: "http" })) },
   ];
   for (const given of odd) {
     const entries = new Entries();
@@ -550,8 +553,8 @@ test("values of all those fields that are right: are taken", () => {
     );
 });
 
-test("durations: neither true nor a number past 64 bits is one, however the field shows it", () => {
-  for (const value of [true, false, "5", "soon", {}, 1e300])
+test("durations: neither a word nor a number past 64 bits is one, however the field shows it", () => {
+  for (const value of ["5", "soon", {}, 1e300])
     for (const given of [
       resolver({ ConnectTimeout: value }),
       resolver({ RequestTimeout: value }),
@@ -607,6 +610,7 @@ test("an entry that was stored and would be refused now: is listed, read, replac
 
 test("what is filled in: precedence and order of intentions, kinds of references, weights, methods", () => {
   const entries = new Entries();
+  entries.set(defaults({ Name: "web", Protocol: "http" }));
   entries.set({
     Kind: "service-intentions",
     Name: "web",
@@ -624,8 +628,8 @@ test("what is filled in: precedence and order of intentions, kinds of references
   assert.deepEqual(
     sources.map(({ Name, Precedence, Type }) => [Name, Precedence, Type]),
     [
-      ["a", 9, "consul"],
       ["b", 9, "consul"],
+      ["a", 9, "consul"],
       ["*", 8, "consul"],
     ],
   );
@@ -750,6 +754,93 @@ test("chains: splitters that meet again and again are walked once each, not by a
     message(() => entries.set({ Kind: "service-splitter", Name: "a40", Splits: [{ Weight: 100, Service: "b0" }] })),
     /circular reference/,
   );
+});
+
+test("routes, splits and resolvers are read back as they were written", () => {
+  const entries = new Entries();
+  entries.set(proxies({ Config: { protocol: "HTTP" } }));
+  const tenancy = { Namespace: "default", Partition: "default" };
+  const Splits = ["a", "b"].map((side) => ({ Weight: 50, ...tenancy, RequestHeaders: { Set: { side } } }));
+  for (const given of [
+    destination({ Service: "x", ...tenancy }),
+    { Kind: "service-splitter", Name: "w", Splits },
+    resolver({ DefaultSubset: "v1", Subsets: { v1: {} }, Redirect: { Service: "x" } }),
+    resolver({ Subsets: { v1: {} }, Redirect: { Service: "w", ServiceSubset: "v1" } }),
+  ] as ConfigEntryInput[]) {
+    entries.set(given);
+    const { CreateIndex: _created, ModifyIndex: _modified, ...stored } = entries.get(given.Kind, given.Name);
+    assert.deepEqual(plain(stored), given);
+  }
+});
+
+// --------------------------------------------------------------------------------------------- relations
+
+const offering = (Protocol: string, Name = "w"): object =>
+  ingress({ Listeners: [{ Port: 1, Protocol, Services: [{ Name }] }] });
+const intentions = (more: object): object => ({
+  Kind: "service-intentions",
+  Name: "w",
+  Sources: [{ Name: "a", Action: "allow" }],
+  ...more,
+});
+const byPath = (more: object = {}): object =>
+  intentions({ Sources: [{ Name: "a", Permissions: [{ Action: "allow", HTTP: { PathExact: "/" }, ...more }] }] });
+const JWT = { Providers: [{ Name: "j" }] };
+
+test("an entry that needs another is refused without it, and keeps it from being deleted", () => {
+  const [own, common] = [defaults({ Protocol: "http" }), proxies({ Name: "global", Config: { protocol: "http" } })];
+  const listenerFault = /^service "w" has protocol "tcp", which does not match defined listener protocol "http"$/;
+  for (const [needing, needed, said] of [
+    [offering("http"), own, listenerFault],
+    [offering("http"), common, listenerFault],
+    [byPath(), own, /incompatible with L7 intentions permissions/],
+    [byPath(), common, /incompatible with L7 intentions permissions/],
+  ] as [ConfigEntryInput, ConfigEntryInput, RegExp][]) {
+    const entries = new Entries();
+    assert.throws(() => entries.set(needing), { message: said });
+    entries.set(needed);
+    entries.set(needing);
+    assert.throws(() => entries.remove(needed.Kind, needed.Name), { message: said });
+    entries.remove(needing.Kind, needing.Name);
+    entries.remove(needed.Kind, needed.Name);
+  }
+});
+
+test("a protocol cannot change under a listener, in any spelling", () => {
+  const entries = new Entries();
+  entries.set(offering("http", "*"));
+  entries.set(defaults({ Protocol: "http" }));
+  entries.set(offering("http"));
+  for (const Name of ["w", "W"]) assert.throws(() => entries.set(defaults({ Name, Protocol: "grpc" })), /listener/);
+});
+
+test("the service of a TCP listener may move to HTTP, but may not be routed then", () => {
+  const entries = new Entries();
+  entries.set(offering("tcp"));
+  entries.set(defaults({ Protocol: "http" }));
+  assert.throws(() => entries.set(destination({})), /listener protocol "tcp"/);
+});
+
+test("a provider cannot be deleted while intentions name it", () => {
+  const entries = new Entries();
+  entries.set(defaults({ Protocol: "http" }));
+  entries.set(remoteKeys({}));
+  for (const given of [intentions({ JWT }), byPath({ JWT })]) {
+    entries.set(given);
+    assert.throws(() => entries.remove("jwt-provider", "j"), /need the jwt-provider "j"/);
+  }
+  entries.set(byPath());
+  assert.equal(entries.remove("jwt-provider", "j"), true);
+});
+
+test("conflicts that are already stored block no write and no deletion", () => {
+  const entries = new Entries();
+  const lax = defaults({ MutualTLSMode: "permissive" });
+  const all = [lax, offering("http"), byPath({ JWT }), { Kind: "terminating-gateway", Name: "g" }].map(readConfigEntry);
+  for (const [at, entry] of all.entries()) entries.state.apply(at + 1, { type: "config.set", entry, cas: null });
+  assert.equal(entriesBatch(entries.state.configEntries(null).value, [])!.commands.length, all.length);
+  for (const entry of [proxies({}), ...all]) assert.equal(entries.set({ ...entry, Meta: { a: "b" } }), true);
+  for (const { Kind, Name } of all) assert.equal(entries.remove(Kind, Name), true);
 });
 
 // ------------------------------------------------------------------------------------------ write and read

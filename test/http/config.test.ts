@@ -116,6 +116,17 @@ test("config_entries.bootstrap: a leader writes what is not there yet, and leave
   assert.equal((await agent.fetch("GET", "/v1/config/mesh/mesh")).status, 200);
 });
 
+test("config_entries.bootstrap: a gateway may come before the protocol that it needs", async () => {
+  const listeners = [{ port: 1, protocol: "http", services: [{ name: "web" }] }];
+  const bootstrap = [
+    { kind: "ingress-gateway", name: "g", listeners },
+    { kind: "service-defaults", name: "web", protocol: "http" },
+  ];
+  await agent.stop();
+  agent = await startTestAgent({ settings: { config_entries: { bootstrap } } });
+  assert.equal((await agent.fetch("GET", "/v1/config/ingress-gateway/g")).status, 200);
+});
+
 test("config_entries.bootstrap: one that is wrong stops the agent from starting, by its number", async () => {
   await assert.rejects(
     startTestAgent({ settings: { config_entries: { bootstrap: [{ kind: "mesh" }, { kind: "odd" }] } } }),

@@ -69,8 +69,22 @@ agentTest(
   { settings: { default_intention_policy: "deny" } },
 );
 
+agentTest("sources keep their written order, also when one changes, and matches are sorted", async (agent) => {
+  const Sources = ["web", "api", "cron"].map((Name) => ({ Name, Action: "allow" }));
+  await store(agent, { Kind: "service-intentions", Name: "db", Sources });
+  for (const source of ["web", "batch"]) await agent.fetch("PUT", exact(source, "db"), { Action: "deny" });
+  const entry = (await agent.fetch("GET", "/v1/config/service-intentions/db")).json();
+  assert.deepEqual(
+    entry.Sources.map(({ Name, Action }: Record<string, string>) => `${Name} ${Action}`),
+    ["web deny", "api allow", "cron allow", "batch deny"],
+  );
+  const { db } = (await agent.fetch("GET", `${PATH}/match?by=destination&name=db`)).json();
+  assert.equal(pairs(db), "api>db batch>db cron>db web>db");
+});
+
 agentTest("CVE-2021-36213: an intention with HTTP permissions never allows a whole connection", async (agent) => {
   assert.equal(await allows(agent, "web", "db"), true);
+  await store(agent, { Kind: "service-defaults", Name: "db", Protocol: "http" });
   for (const Action of ["deny", "allow"]) {
     await agent.fetch("PUT", exact("web", "db"), { Permissions: [{ Action, HTTP: { PathPrefix: "/admin" } }] });
     assert.equal(await allows(agent, "web", "db"), false);

@@ -147,6 +147,7 @@ test("the overview: tallies nodes, instances and checks by the worst of them", a
 
 test("gateways: the services that their entries name, with addresses, counts and intentions", async () => {
   await fill();
+  await put({ Kind: "proxy-defaults", Config: { protocol: "http" } });
   await put({
     Kind: "ingress-gateway",
     Name: "edge",
@@ -189,6 +190,7 @@ test("gateways: /v1/catalog/gateway-services and /v1/health/ingress say what the
   await fill();
   const get = async (path: string): Promise<unknown> => (await agent.fetch("GET", path)).json();
   assert.deepEqual(await get("/v1/health/ingress/web"), []);
+  await put({ Kind: "proxy-defaults", Config: { protocol: "http" } });
   await put({
     Kind: "ingress-gateway",
     Name: "edge",
@@ -231,7 +233,11 @@ test("gateways: /v1/catalog/gateway-services and /v1/health/ingress say what the
   assert.deepEqual(await get("/v1/health/ingress/nobody"), []);
 
   // Two gateways offer it. The nearest instance comes first, whichever gateway it belongs to.
-  await put({ Kind: "ingress-gateway", Name: "other", Listeners: [{ Port: 1, Services: [{ Name: "web" }] }] });
+  await put({
+    Kind: "ingress-gateway",
+    Name: "other",
+    Listeners: [{ Port: 1, Protocol: "http", Services: [{ Name: "web" }] }],
+  });
   for (const [name, service, ms] of [
     ["a", "edge", 9],
     ["b", "other", 1],

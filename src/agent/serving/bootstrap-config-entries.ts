@@ -37,7 +37,10 @@ export async function writeBootstrapEntries(
       log.info("config_entries.bootstrap is left to the primary datacenter", { primary: primary.Datacenter });
     return;
   }
-  for (const entry of entries) {
+  // These kinds are checked against the protocols and providers that other entries define, so they go last.
+  const rank = ({ Kind }: ConfigEntryInput): number =>
+    Number(Kind === "ingress-gateway" || Kind === "service-intentions");
+  for (const entry of entries.toSorted((a, b) => rank(a) - rank(b))) {
     try {
       await server.writes.run({ endpoint: configEntrySet, args: { entry, cas: 0 }, asker: "", write: null });
     } catch (error) {

@@ -20,14 +20,12 @@ const ROUTING_KINDS = ["service-router", "service-splitter", "service-resolver"]
 export const LAYER_7: ReadonlySet<string> = new Set(["http", "http2", "grpc"]);
 
 /**
- * Validates the chains that a change affects.
- * @param after the new entry, or null for a deletion.
+ * Validates the chains that a change to one entry affects.
+ * @param view the entries after the change.
  * @throws Error with Consul's message.
  */
-export function checkChains(state: StateStore, kind: string, name: string, after: ConfigEntryInput | null): void {
+export function checkChains(state: StateStore, kind: string, name: string, view: EntryView): void {
   if (!CHAIN_KINDS.has(kind)) return;
-  const view: EntryView = (wantedKind, wantedName) =>
-    wantedKind === kind && wantedName === name ? after : state.configEntry(wantedKind, wantedName).value;
   const roots = new Set<string>(
     ROUTING_KINDS.flatMap((each) => state.configEntries(each).value.map((entry) => entry.Name)),
   );
@@ -120,15 +118,19 @@ class Chain {
   #resolve(service: string, wanted: string): void {
     this.#visit(service);
     const resolver = this.#view("service-resolver", service);
-    const redirect = resolver?.["Redirect"] as ChainReference | undefined;
-    if (redirect !== undefined) {
-      // Another datacenter or a peer has entries of its own.
-      if (redirect.Datacenter !== undefined || redirect.Peer !== undefined) return;
-      const { Service = service, ServiceSubset = "" } = redirect;
+    const {
+      Service = service,
+      ServiceSubset = "",
+      Datacenter,
+      Peer,
+    } = (resolver?.["Redirect"] ?? {}) as ChainReference;
+    // Another datacenter or a peer has entries of its own.
+    if (Datacenter ?? Peer) return;
+    if (Service !== service) {
       this.#step(`resolver ${service}`, () => this.#resolve(Service, ServiceSubset));
       return;
     }
-    const subset = wanted === "" ? ((resolver?.["DefaultSubset"] ?? "") as string) : wanted;
+    const subset = ServiceSubset || wanted || ((resolver?.["DefaultSubset"] ?? "") as string);
     this.#requireSubset(service, subset);
     const failover = (resolver?.["Failover"] ?? {}) as UserMap<ChainReference>;
     for (const each of [failover[subset], failover["*"]]) if (each !== undefined) this.#fail(service, each);
@@ -180,5 +182,5 @@ export function protocolOf(view: EntryView, service: string): string {
   if (own !== "") return own;
   const config = view("proxy-defaults", "global")?.["Config"] as UserMap<unknown> | null | undefined;
   const common = config?.["protocol"];
-  return typeof common === "string" && common !== "" ? common : "tcp";
+  return typeof common === "string" && common !== "" ? common.toLowerCase() : "tcp";
 }

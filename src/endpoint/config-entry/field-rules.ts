@@ -2,7 +2,7 @@
 // values come from https://developer.hashicorp.com/consul/docs/reference/config-entry and, for settings that Consul
 // passes to Envoy, from Envoy's documentation.
 import { quote } from "../../util/quote.ts";
-import { count, decimal, type Field, lowerText, text, whole } from "./field-types.ts";
+import { count, type Field, lowerText, text, whole } from "./field-types.ts";
 
 /** Adds a rule to a field. `fault` returns the problem, or null. An absent value is checked as its zero value. */
 const ruled = <T>(field: Field, fault: (value: T) => string | null): Field => ({
@@ -23,11 +23,6 @@ export const oneOf = (field: Field, ...words: readonly string[]): Field =>
     value === "" || words.includes(value) ? null : `must be one of ${words.join(", ")}, not ${quote(value)}`,
   );
 
-const between = (field: Field, min: number, max: number): Field =>
-  ruled<number>(field, (value) =>
-    value >= min && value <= max ? null : `must be between ${min} and ${max}, not ${value}`,
-  );
-
 /** A non-empty string. */
 export const required: Field = ruled<string>(text, (value) => (value === "" ? "is required" : null));
 
@@ -35,10 +30,9 @@ export const required: Field = ruled<string>(text, (value) => (value === "" ? "i
 export const natural: Field = ruled<number>(whole, (value) => (value < 0 ? `cannot be negative: ${value}` : null));
 
 /** An integer percentage. */
-export const percentage: Field = between(count, 0, 100);
-
-/** A percentage that may have a fraction. */
-export const share: Field = between(decimal, 0, 100);
+export const percentage: Field = ruled<number>(count, (value) =>
+  value > 100 ? `must be between 0 and 100, not ${value}` : null,
+);
 
 /** The protocols that a service can use. */
 export const PROTOCOLS: readonly string[] = ["tcp", "http", "http2", "grpc"];

@@ -110,7 +110,6 @@ export const decimal: Field = scalar(0, "float32", (value) => {
 const NANOSECONDS_MAX = 2 ** 63;
 
 function nanoseconds(value: string | number | bigint | boolean): number | null {
-  if (typeof value === "boolean") return null;
   if (typeof value !== "string") return Math.abs(Number(value)) < NANOSECONDS_MAX ? Math.trunc(Number(value)) : null;
   if (value === "") return 0;
   try {
@@ -276,6 +275,9 @@ export function fieldReader(fields: Fields): (object: Record<string, unknown>, u
   return (object, unknown) => readFields(fields, names, object, "", unknown);
 }
 
+/** Fields of Consul Enterprise, which clients may send empty. */
+const ENTERPRISE = /^(?:namespace|partition|samenessgroup)$/;
+
 function readFields(
   fields: Fields,
   names: ReadonlyMap<string, string>,
@@ -286,8 +288,9 @@ function readFields(
   const given = new Map<string, unknown>();
   for (const key of Object.keys(object)) {
     const name = names.get(fold(key));
-    if (name === undefined) unknown.push(within(path, key));
-    else if (!isAbsent(object[key])) given.set(name, object[key]);
+    if (name === undefined) {
+      if (object[key] || !ENTERPRISE.test(fold(key))) unknown.push(within(path, key));
+    } else if (!isAbsent(object[key])) given.set(name, object[key]);
   }
   const read = userMap<unknown>();
   for (const [name, field] of entriesOf(fields)) {

@@ -22,7 +22,8 @@ export function checkMesh(entry: EntryFields, faults: string[]): void {
     checkTlsVersions(TLSMinVersion, TLSMaxVersion, `TLS.${direction}`, faults);
 }
 
-interface IngressListener {
+/** A listener of an `ingress-gateway`. */
+export interface IngressListener {
   TLS?: TlsVersions;
   Port: number;
   Protocol: string;
@@ -74,14 +75,11 @@ export function checkIngress(entry: EntryFields, faults: string[]): void {
 /** Validates a `terminating-gateway` entry. */
 export function checkTerminating(entry: EntryFields, faults: string[]): void {
   const seen = new Set<string>();
-  for (const { Name = "", CAFile, CertFile, KeyFile, SNI } of items<UserMap>(entry, "Services")) {
+  for (const { Name = "", CAFile, CertFile, KeyFile } of items<UserMap>(entry, "Services")) {
     if (Name === "") faults.push("Service name cannot be blank.");
     if (seen.has(Name)) faults.push(`Service ${quote(Name)} was specified more than once within a namespace`);
     seen.add(Name);
-    if (
-      (CertFile === undefined) !== (KeyFile === undefined) ||
-      ((CertFile ?? SNI) !== undefined && CAFile === undefined)
-    )
+    if ((CertFile === undefined) !== (KeyFile === undefined) || (CertFile !== undefined && CAFile === undefined))
       faults.push(`Service ${quote(Name)} must have a CertFile, CAFile, and KeyFile specified for TLS origination`);
   }
 }
@@ -94,10 +92,8 @@ export function checkExported(entry: EntryFields, faults: string[]): void {
     "Services",
   ).entries()) {
     if (Name === "") faults.push(`Services[${at}]: service name cannot be empty`);
-    if (Name === "consul") faults.push(`Services[${at}]: exporting "consul" service is not supported`);
     if (Consumers.length === 0) faults.push(`Services[${at}]: must have at least one consumer`);
     for (const [index, { Peer = "" }] of Consumers.entries()) {
-      if (Peer === "") faults.push(`Services[${at}].Consumers[${index}]: must define a Peer`);
       if (Peer === WILDCARD)
         faults.push(`Services[${at}].Consumers[${index}]: exporting to all peers (wildcard) is not supported`);
     }
@@ -115,6 +111,7 @@ function completeReferences(references: Reference[] | null, kind: string): void 
 
 interface ApiListener {
   Name: string;
+  Hostname: string;
   Port: number;
   Protocol: string;
   TLS: { Certificates: Reference[] | null; MinVersion?: string; MaxVersion?: string };
@@ -131,12 +128,13 @@ export function checkApiGateway(entry: EntryFields, faults: string[]): void {
   checkGatewayTls(entry, faults);
   const listeners = items<ApiListener>(entry, "Listeners");
   if (listeners.length === 0) faults.push("api gateway must have at least one listener");
-  const [names, ports] = [new Set<string>(), new Set<number>()];
-  for (const { Name, Port, Protocol, TLS } of listeners) {
+  const [names, ports] = [new Set<string>(), new Map<number, string>()];
+  for (const { Name, Hostname, Port, Protocol, TLS } of listeners) {
     if (names.has(Name)) faults.push(`found multiple listeners with the name ${quote(Name)}`);
     names.add(Name);
-    if (ports.has(Port)) faults.push(`found multiple listeners on port ${Port}`);
-    ports.add(Port);
+    const serves = `${Protocol} ${Hostname}`;
+    if ((ports.get(Port) ?? serves) !== serves) faults.push(`listeners on port ${Port} differ in Protocol or Hostname`);
+    ports.set(Port, serves);
     if (Port <= 0 || Port > 65_535) faults.push(`listener port ${Port} not in the range 1-65535`);
     if (!PROTOCOLS.includes(Protocol))
       faults.push(`unsupported listener protocol ${quote(Protocol)}, must be one of 'tcp', 'http', 'http2', or 'grpc'`);
@@ -178,17 +176,15 @@ export function completeTcpRoute(entry: EntryFields): void {
 /** Validates an `http-route` entry. */
 export function checkHttpRoute(entry: EntryFields, faults: string[]): void {
   checkParents(entry, faults);
-  for (const [at, { Matches, Services }] of items<HttpRule>(entry, "Rules").entries()) {
+  for (const [at, { Matches }] of items<HttpRule>(entry, "Rules").entries()) {
     for (const [index, { Path, Method }] of (Matches ?? []).entries()) {
       const where = `Rule[${at}], Match[${index}]`;
       if (!["exact", "prefix", "regex"].includes(Path.Match))
         faults.push(`${where}, path type should be one of exact, prefix, or regex`);
       else if (Path.Match !== "regex" && !Path.Value.startsWith("/"))
         faults.push(`${where}, ${Path.Match} path match doesn't start with '/': ${quote(Path.Value)}`);
-      if (!HTTP_METHODS.includes(Method)) faults.push(`${where}, method ${quote(Method)} is not valid`);
+      if (!HTTP_METHODS.includes(Method.toUpperCase())) faults.push(`${where}, method ${quote(Method)} is not valid`);
     }
-    for (const [index, { Name }] of (Services ?? []).entries())
-      if (Name === "") faults.push(`Rule[${at}], Service[${index}], a service must have a name`);
   }
 }
 
@@ -241,7 +237,7 @@ export function checkJwtProvider(entry: EntryFields, faults: string[]): void {
     faults.push("must specify exactly one of Local or Remote JSON Web key set");
   if (Local !== undefined && (Local.JWKS === undefined) === (Local.Filename === undefined))
     faults.push("must specify exactly one of String or filename for local keyset");
-  if (Remote !== undefined && !/^https?:\/\/[^\s/?#]+/.test(Remote.URI ?? ""))
+  if (Remote !== undefined && !/^(?:[a-z][a-z\d+.-]*:|\/)/i.test(Remote.URI ?? ""))
     faults.push("Remote JWKS URI must be a valid URL");
   for (const location of items<UserMap<unknown>>(entry, "Locations"))
     if (Object.keys(location).length !== 1)

@@ -2,11 +2,16 @@
 import { quote } from "../../util/quote.ts";
 import { checkHttpMatch, type EntryFields, type HttpMatch, items, WILDCARD } from "./rule.ts";
 
+/** The providers whose tokens an intention requires. */
+export interface JwtRequirement {
+  Providers?: { Name?: string }[];
+}
+
 /** One source of a `service-intentions` entry. */
 export interface IntentionSource {
   Name: string;
   Action?: string;
-  Permissions?: { Action: string; HTTP?: HttpMatch; JWT?: unknown }[];
+  Permissions?: { Action: string; HTTP?: HttpMatch; JWT?: JwtRequirement }[];
   Precedence: number;
   Type: string;
   Peer?: string;
@@ -21,14 +26,14 @@ export interface IntentionSource {
 const precedence = (destination: string, source: string): number =>
   destination === WILDCARD ? (source === WILDCARD ? 5 : 6) : source === WILDCARD ? 8 : 9;
 
-/** Fills in type and precedence, and sorts the sources by precedence, as Consul does. */
+/** Fills in type and precedence, and puts wildcards last, as Consul does. Otherwise the sources keep their order. */
 export function completeIntentions(entry: EntryFields): void {
   const sources = items<IntentionSource>(entry, "Sources");
   for (const source of sources) {
     if (source.Type === "") source.Type = "consul";
     source.Precedence = precedence(entry.Name, source.Name);
   }
-  sources.sort((a, b) => b.Precedence - a.Precedence || (a.Name < b.Name ? -1 : a.Name > b.Name ? 1 : 0));
+  sources.sort((a, b) => b.Precedence - a.Precedence);
 }
 
 const partlyWild = (name: string): boolean => name !== WILDCARD && name.includes(WILDCARD);

@@ -1,5 +1,5 @@
 // Defaults and validation for each kind of entry, with Consul's error messages where they are known:
-// https://developer.hashicorp.com/consul/docs/reference/config-entry. Checks across entries are in chain.ts.
+// https://developer.hashicorp.com/consul/docs/reference/config-entry. Checks across entries are in relations.ts.
 import type { UserMap } from "../../types/records.ts";
 import { quote } from "../../util/quote.ts";
 import { checkFields, listed } from "./field-types.ts";

@@ -2,6 +2,7 @@
 import {
   alias,
   count,
+  decimal,
   duration,
   durationText,
   type Fields,
@@ -18,7 +19,7 @@ import {
   texts,
   whole,
 } from "./field-types.ts";
-import { natural, oneOf, protocol, required, share, tlsVersion, unchecked } from "./field-rules.ts";
+import { natural, oneOf, protocol, required, tlsVersion, unchecked } from "./field-rules.ts";
 import { headerModifiers, passiveHealthCheck, upstreamLimits, jwt, meta, named } from "./shared-fields.ts";
 
 const transparentProxy = struct({ OutboundListenerPort: whole, DialedDirectly: flag });
@@ -126,6 +127,9 @@ export const proxyDefaults: Fields = {
   ...meta,
 };
 
+/** Stored without effect, as in Consul's community edition. */
+const tenancy: Fields = { Namespace: text, Partition: text };
+
 const headerMatch: Fields = {
   Name: shown(text),
   Present: flag,
@@ -155,6 +159,7 @@ export const serviceRouter: Fields = {
       Destination: optional({
         Service: text,
         ServiceSubset: text,
+        ...tenancy,
         PrefixRewrite: text,
         RequestTimeout: unchecked(durationText),
         IdleTimeout: unchecked(durationText),
@@ -176,9 +181,10 @@ export const serviceSplitter: Fields = {
   Splits: shown(
     list(
       struct({
-        Weight: shown(share),
+        Weight: shown(decimal),
         Service: text,
         ServiceSubset: text,
+        ...tenancy,
         RequestHeaders: headerModifiers,
         ResponseHeaders: headerModifiers,
       }),
@@ -213,7 +219,7 @@ export const serviceResolver: Fields = {
       struct({
         Field: oneOf(text, "header", "cookie", "query_parameter"),
         FieldValue: text,
-        CookieConfig: optional({ Session: flag, TTL: duration, Path: text }),
+        CookieConfig: optional({ Session: flag, TTL: unchecked(duration), Path: text }),
         SourceIP: flag,
         Terminal: flag,
       }),
@@ -292,7 +298,9 @@ export const mesh: Fields = {
 /** `exported-services`: the services that peers may use. The only entry is named `default`. */
 export const exportedServices: Fields = {
   ...named,
-  Services: list(struct({ Name: shown(text), Consumers: list(struct({ Peer: alias(text, "PeerName") })) })),
+  Services: list(
+    struct({ Name: shown(text), Namespace: text, Consumers: list(struct({ Peer: alias(text, "PeerName") })) }),
+  ),
   ...meta,
 };
 
@@ -303,17 +311,17 @@ export const jwtProvider: Fields = {
     Local: optional({ JWKS: text, Filename: text }),
     Remote: optional({
       URI: text,
-      RequestTimeoutMs: natural,
-      CacheDuration: duration,
+      RequestTimeoutMs: whole,
+      CacheDuration: unchecked(duration),
       FetchAsynchronously: flag,
       UseSNI: flag,
       RetryPolicy: optional({
-        NumRetries: natural,
-        RetryPolicyBackOff: optional({ BaseInterval: duration, MaxInterval: duration }),
+        NumRetries: whole,
+        RetryPolicyBackOff: unchecked(optional({ BaseInterval: duration, MaxInterval: duration })),
       }),
       JWKSCluster: optional({
         DiscoveryType: oneOf(text, "STRICT_DNS", "STATIC", "LOGICAL_DNS", "EDS", "ORIGINAL_DST"),
-        ConnectTimeout: duration,
+        ConnectTimeout: unchecked(duration),
         TLSCertificates: optional({
           CaCertificateProviderInstance: optional({ InstanceName: text, CertificateName: text }),
           TrustedCA: optional({
@@ -336,7 +344,7 @@ export const jwtProvider: Fields = {
     }),
   ),
   Forwarding: optional({ HeaderName: text, PadForwardPayloadHeader: flag }),
-  ClockSkewSeconds: natural,
-  CacheConfig: optional({ Size: natural }),
+  ClockSkewSeconds: whole,
+  CacheConfig: optional({ Size: whole }),
   ...meta,
 };

@@ -1,10 +1,8 @@
 // Validation for service and proxy defaults, routers, splitters and resolvers.
-import { checkServiceNodeFields } from "../../filter/fields.ts";
-import { compileFilter } from "../../filter/filter.ts";
+import { parseFilter } from "../../filter/filter.ts";
 import type { UserMap } from "../../types/records.ts";
 import { isJson } from "../../util/json.ts";
 import { quote } from "../../util/quote.ts";
-import { PROTOCOLS } from "./field-rules.ts";
 import { listed } from "./field-types.ts";
 import { checkHttpMatch, type EntryFields, type HttpMatch, items, WILDCARD } from "./rule.ts";
 
@@ -75,8 +73,7 @@ export function checkProxyDefaults(entry: EntryFields, faults: string[]): void {
   if (JSONFormat !== "" && TextFormat !== "") faults.push("cannot specify both access log JSONFormat and TextFormat");
   if (JSONFormat !== "" && !isJson(JSONFormat)) faults.push("invalid access log json for JSON format");
   const spoken = (entry["Config"] as UserMap<unknown> | null)?.["protocol"];
-  if (spoken !== undefined && (typeof spoken !== "string" || !["", ...PROTOCOLS].includes(spoken.toLowerCase())))
-    faults.push(`Config.protocol must be one of ${PROTOCOLS.join(", ")}, not ${JSON.stringify(spoken)}`);
+  if (spoken && typeof spoken === "object") faults.push("Config.protocol must be a string");
 }
 
 interface QueryParam {
@@ -118,6 +115,10 @@ interface Split {
   Weight: number;
   Service?: string;
   ServiceSubset?: string;
+  Namespace?: string;
+  Partition?: string;
+  RequestHeaders?: object;
+  ResponseHeaders?: object;
 }
 /** Weights have a resolution of 0.01 percent. */
 const WEIGHT_STEPS = 100;
@@ -137,9 +138,10 @@ export function checkSplitter(entry: EntryFields, faults: string[]): void {
   }
   let steps = 0;
   const seen = new Set<string>();
-  for (const { Weight, Service = entry.Name, ServiceSubset = "" } of splits) {
+  for (const { Weight, Service = entry.Name, ServiceSubset = "", ...more } of splits) {
     steps += Math.round(Weight * WEIGHT_STEPS);
-    const id = JSON.stringify([Service, ServiceSubset]);
+    if (more.RequestHeaders ?? more.ResponseHeaders) continue;
+    const id = JSON.stringify([Service, ServiceSubset, more]);
     if (seen.has(id))
       faults.push(`split destination occurs more than once: service=${quote(Service)}, subset=${quote(ServiceSubset)}`);
     seen.add(id);
@@ -178,8 +180,7 @@ export function checkResolver(entry: EntryFields, faults: string[]): void {
   const failover = entry["Failover"] as UserMap<Failover> | undefined;
   if (redirect !== undefined) {
     if (Object.keys(redirect).length === 0) faults.push("Redirect is empty");
-    if (Object.keys(subsets).length > 0 || defaultSubset !== "" || failover !== undefined)
-      faults.push("Redirect is mutually exclusive with Subsets, DefaultSubset and Failover");
+    if (failover !== undefined) faults.push("Redirect and Failover cannot both be set");
     if (redirect.ServiceSubset !== undefined && redirect.Service === undefined)
       faults.push("Redirect.ServiceSubset defined without Redirect.Service");
   }
@@ -195,11 +196,11 @@ export function checkResolver(entry: EntryFields, faults: string[]): void {
   }
 }
 
-/** A subset filter uses the same selectors as `?filter` on /v1/health/service. */
+/** As in Consul, only the syntax is checked. */
 function checkFilter(filter: string, subset: string, faults: string[]): void {
   if (filter === "") return;
   try {
-    compileFilter(filter, checkServiceNodeFields);
+    parseFilter(filter);
   } catch (error) {
     faults.push(`Filter for subset ${quote(subset)} is not a valid expression: ${(error as Error).message}`);
   }
@@ -207,7 +208,7 @@ function checkFilter(filter: string, subset: string, faults: string[]): void {
 
 interface LoadBalancer {
   Policy?: string;
-  RingHashConfig?: { MinimumRingSize?: number; MaximumRingSize?: number };
+  RingHashConfig?: object;
   LeastRequestConfig?: object;
   HashPolicies?: HashPolicy[];
 }
@@ -229,18 +230,14 @@ function checkLoadBalancer(
     if (!policies.includes(Policy))
       faults.push(`LoadBalancer.${setting} needs Policy ${policies.join(" or ")}, not ${quote(Policy)}`);
   };
-  if (RingHashConfig !== undefined) {
-    only("RingHashConfig", ["ring_hash"]);
-    const { MinimumRingSize: min = 0, MaximumRingSize: max = 0 } = RingHashConfig;
-    if (max !== 0 && min > max) faults.push("LoadBalancer.RingHashConfig: MinimumRingSize is above MaximumRingSize");
-  }
+  if (RingHashConfig !== undefined) only("RingHashConfig", ["ring_hash"]);
   if (LeastRequestConfig !== undefined) only("LeastRequestConfig", ["least_request"]);
   if (HashPolicies.length > 0) only("HashPolicies", BY_HASH);
   for (const [at, { Field, FieldValue, CookieConfig, SourceIP }] of HashPolicies.entries()) {
     const where = `LoadBalancer.HashPolicies[${at}]`;
     if (SourceIP === true && (Field ?? FieldValue) !== undefined)
       faults.push(`${where}: set either SourceIP, or Field and FieldValue, but not both`);
-    if (SourceIP !== true && (Field === undefined || FieldValue === undefined))
+    if (SourceIP !== true && (Field === undefined) !== (FieldValue === undefined))
       faults.push(`${where}: a policy needs SourceIP, or Field and FieldValue`);
     if (CookieConfig === undefined) continue;
     if (Field !== "cookie") faults.push(`${where}: CookieConfig needs Field cookie`);
