@@ -209,11 +209,7 @@ export const SERVER_BUGS: readonly Bug[] = [
     name: "answers-kept-too-long",
     what: "a kept answer is given again after a change",
     edits: [
-      edit(
-        "server/reads/read-cache.ts",
-        "kept.handle = this.#watches.onTouch(kept.read.topics, () => kept.drop());",
-        "kept.handle = this.#watches.onTouch(kept.read.topics.slice(1), () => kept.drop());",
-      ),
+      edit("server/reads/read-cache.ts", "beside === undefined ? topics :", "beside === undefined ? topics.slice(1) :"),
     ],
   },
   {
