@@ -8,7 +8,7 @@ import { asciiFileText } from "../../src/config/file-text.ts";
 import { checkTlsOptions } from "../node/checks/check-tls.ts";
 import { requestByProxy, requestByTunnel } from "../node/checks/http-proxy.ts";
 import { proxyFor } from "../node/checks/proxy-environment.ts";
-import { withChainCheck } from "../node/tls/deno-chain.ts";
+import { trustedPool } from "../node/tls/connections.ts";
 import { type CloudHost, type CloudRequest, fail } from "./host.ts";
 
 const TIMEOUT_MS = 30_000;
@@ -82,12 +82,14 @@ async function open(request: CloudRequest, env: CloudHost["env"], signal: AbortS
   if (url.protocol !== "https:")
     return proxy === null ? httpRequest(url, options) : requestByProxy(proxy, url, options);
   const { ca, cert, key, serverName = "", insecure = false } = request.tls ?? {};
-  const tls = withChainCheck({
+  const tls = {
     ...checkTlsOptions({ tlsServerName: serverName, tlsSkipVerify: insecure }, url.hostname),
     ...(ca === undefined ? {} : { ca }),
     ...(cert === undefined ? {} : { cert, key }),
-  });
-  return proxy === null ? httpsRequest(url, { ...options, ...tls }) : requestByTunnel(proxy, url, tls, options);
+  };
+  return proxy === null
+    ? httpsRequest(url, { ...options, ...tls, agent: trustedPool(tls, {}, signal) })
+    : requestByTunnel(proxy, url, tls, options);
 }
 
 async function readReply(sent: ClientRequest, body: string | undefined): ReturnType<CloudHost["fetch"]> {

@@ -136,6 +136,8 @@ export class AgentInstance {
     if (tlsSettingInUse(this.#config) !== null) {
       const { NodeTls } = await import("./tls/agent-tls.ts");
       this.#tls = new NodeTls(this.#config, sink.report);
+      const { certificateWarnings } = await import("./tls/trial.ts");
+      for (const warning of await certificateWarnings(this.#tls.state)) warn(warning);
     }
     const consulDir = await this.#consulDataDir();
     const { raftFiles, ...stores } = await this.#storage((message) =>

@@ -5,7 +5,6 @@ import { request as httpsRequest } from "node:https";
 import { Readable } from "node:stream";
 import type { Fetch, TransportOptions } from "../../src/cli/io.ts";
 import { tlsOptions } from "./cli-tls.ts";
-import { withChainCheck } from "./tls/deno-chain.ts";
 
 /** The same limit as in the built-in `fetch`. */
 const REDIRECTS_MAX = 20;
@@ -33,7 +32,7 @@ export function cliFetch(options: TransportOptions): Fetch {
 }
 
 function sender(options: TransportOptions): Fetch {
-  const tls = withChainCheck(tlsOptions(options));
+  const tls = tlsOptions(options);
   return (address, init = {}) =>
     new Promise((resolve, reject) => {
       const url = new URL(address);

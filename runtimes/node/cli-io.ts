@@ -72,7 +72,8 @@ export function nodeCliIo(args: readonly string[], version: VersionInfo, runAgen
     },
     async checkCertificates(config) {
       const { Certificates } = await import("./tls/certificates.ts");
-      void new Certificates(config);
+      const { certificateWarnings } = await import("./tls/trial.ts");
+      return certificateWarnings(new Certificates(config).state);
     },
     runAgent,
   };

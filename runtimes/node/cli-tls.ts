@@ -2,31 +2,29 @@
 // and obscurely, and fall back to their own trust store if the list of CAs is empty.
 import { createPrivateKey, createPublicKey, X509Certificate } from "node:crypto";
 import type { RequestOptions } from "node:https";
-import { Agent } from "node:https";
-import { isIP } from "node:net";
-import { checkServerIdentity } from "node:tls";
+import type { ConnectionOptions } from "node:tls";
 import type { TransportOptions } from "../../src/cli/io.ts";
+import { checkTlsOptions } from "./checks/check-tls.ts";
+import { trustedPool } from "./tls/connections.ts";
 
 /** Matches the idle timeout of the shared connection pool. */
 const IDLE_MS = 5000;
 
 /** Translates the options for `https.request`. @throws Error if a certificate or key is unusable. */
-export function tlsOptions({ ca, cert, key, serverName, insecure }: TransportOptions): RequestOptions {
-  // Avoid the shared pool, whose connections may have been verified with other TLS settings.
-  const options: RequestOptions = {
-    agent: new Agent({ keepAlive: true, timeout: IDLE_MS }),
-    rejectUnauthorized: insecure !== true,
-  };
+export function tlsOptions(
+  { ca, cert, key, serverName, insecure }: TransportOptions,
+  keepAlive: boolean = true,
+): RequestOptions {
+  const options: ConnectionOptions = serverName
+    ? checkTlsOptions({ tlsServerName: serverName, tlsSkipVerify: insecure === true }, "")
+    : { rejectUnauthorized: insecure !== true };
   if (ca !== undefined) options.ca = authoritiesIn(ca);
   if (cert !== undefined && key !== undefined) {
     checkPair(cert, key);
     options.cert = cert;
     options.key = key;
   }
-  if (serverName === undefined) return options;
-  if (isIP(serverName) === 0) return { ...options, servername: serverName };
-  // Server name indication cannot carry an IP address, so only check the certificate against it.
-  return { ...options, checkServerIdentity: (_, peer) => checkServerIdentity(serverName, peer) };
+  return { ...options, agent: trustedPool(options, { keepAlive, timeout: IDLE_MS }) };
 }
 
 function authoritiesIn(text: string): string[] {

@@ -11,7 +11,7 @@ import { startMigration } from "../../src/migration/index.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import { concat } from "../../src/util/bytes.ts";
 import { tlsOptions } from "./cli-tls.ts";
-import { IS_DENO, withChainCheck } from "./tls/deno-chain.ts";
+import { IS_DENO } from "./tls/deno-chain.ts";
 
 /** The others describe the connection, or are set by the agent that the client asked. */
 const KEPT_HEADERS =
@@ -29,20 +29,21 @@ export function loadMigration(agent: Agent): MigrationCode {
 /** Sends requests to one Consul agent. */
 export function consulTransport({ address, caFile }: Pick<MigrationConfig, "address" | "caFile">): ConsulTransport {
   const isTls = /^https/i.test(address);
-  const connect = (): RequestOptions =>
+  const connect = (keepAlive: boolean): RequestOptions =>
     isTls
-      ? withChainCheck(tlsOptions(caFile === "" ? {} : { ca: asciiFileText(readFileSync(caFile)) }))
-      : { agent: new HttpAgent({ keepAlive: true, maxFreeSockets: IDLE_MAX }) };
-  let connection: RequestOptions | undefined;
+      ? tlsOptions(caFile === "" ? {} : { ca: asciiFileText(readFileSync(caFile)) }, keepAlive)
+      : { agent: new HttpAgent({ keepAlive, maxFreeSockets: IDLE_MAX }) };
+  let reused: RequestOptions | undefined;
+  let single: RequestOptions | undefined;
   return ({ method, target, body }, token, signal) =>
     new Promise((resolve, reject) => {
       const headers = {
         ...(token !== "" && { "x-consul-token": token }),
         ...(body && { "content-length": body.length }),
       };
-      const options = { ...(connection ??= connect()), method, path: target, headers, signal };
       // Deno sends a request again if a reused connection breaks.
-      if (IS_DENO && method !== "GET") options.agent = false;
+      const connection = IS_DENO && method !== "GET" ? (single ??= connect(false)) : (reused ??= connect(true));
+      const options = { ...connection, method, path: target, headers, signal };
       const request = (isTls ? httpsRequest : httpRequest)(address, options, (reply) => {
         const chunks: Uint8Array[] = [];
         reply.on("data", (chunk: Uint8Array) => chunks.push(chunk)).on("error", reject);

@@ -1,7 +1,7 @@
 // The platform of Node, Bun and Deno: clocks, the timer, sockets and subprocesses, all built on `node:*` modules.
 import { lookup } from "node:dns/promises";
 import { readFile } from "node:fs/promises";
-import { connect } from "node:net";
+import { connect, type Socket as NetSocket } from "node:net";
 import { connect as connectTls, type ConnectionOptions } from "node:tls";
 import { hostname } from "node:os";
 import { TIMER_MS_MAX } from "../../src/util/duration.ts";
@@ -42,8 +42,8 @@ import { acceptedCount } from "./listener.ts";
 import { LogFile } from "./log-file.ts";
 import { httpPeers } from "./peers.ts";
 import type { NodeTls } from "./tls/agent-tls.ts";
-import { withChainCheck } from "./tls/deno-chain.ts";
 import { verifiedFetch } from "./tls/deno-fetch.ts";
+import { openTrusted } from "./tls/trust.ts";
 import { openWebSocket } from "./web-socket.ts";
 import { OperationalError } from "../../src/types/error.ts";
 
@@ -185,24 +185,26 @@ export class NodePlatform implements Platform {
   }
 }
 
-function connectTcp(host: string, port: number, timeoutMs: number, tls?: ConnectionOptions): Promise<void> {
+async function connectTcp(host: string, port: number, timeoutMs: number, tls?: ConnectionOptions): Promise<void> {
   const address = host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
-  return new Promise((resolve, reject) => {
-    const to = { host, port, autoSelectFamily: true, lookup: checkLookup };
-    const socket = tls === undefined ? connect(to) : connectTls({ ...to, ...withChainCheck(tls) });
-    const timer = setTimeout(() => {
-      socket.destroy();
-      reject(dialTimeout(address));
-    }, timeoutMs);
-    socket.once(tls === undefined ? "connect" : "secureConnect", () => {
-      clearTimeout(timer);
-      socket.destroy();
-      resolve();
+  const to = { host, port, autoSelectFamily: true, lookup: checkLookup };
+  const sockets: NetSocket[] = [];
+  const open = (options?: ConnectionOptions): Promise<NetSocket> =>
+    new Promise((resolve, reject) => {
+      const socket = options === undefined ? connect(to) : connectTls({ ...to, ...options });
+      sockets.push(socket);
+      // There may be several errors, since the connection can be reset while it closes.
+      socket.on("error", reject).once(options === undefined ? "connect" : "secureConnect", () => resolve(socket));
     });
-    // There may be several errors, since the connection can be reset while it closes.
-    socket.on("error", (error: NodeJS.ErrnoException) => {
-      clearTimeout(timer);
-      reject(dialError(address, error));
+  let timer: ReturnType<typeof setTimeout> | undefined;
+  try {
+    await new Promise((resolve, reject) => {
+      timer = setTimeout(() => reject(dialTimeout(address)), timeoutMs);
+      const opening = tls === undefined ? open() : openTrusted(tls, host, open);
+      opening.then(resolve, (error: NodeJS.ErrnoException) => reject(dialError(address, error)));
     });
-  });
+  } finally {
+    clearTimeout(timer);
+    for (const socket of sockets) socket.destroy();
+  }
 }

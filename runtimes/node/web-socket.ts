@@ -1,15 +1,22 @@
 // WebSockets with custom request headers. Node, Bun and Deno all accept them in the constructor's second argument,
 // although that is not standard.
 import type { Socket, SocketListener } from "../../src/platform.ts";
+import { proxyFor } from "./checks/proxy-environment.ts";
+import { connectToUrl, inTime } from "./tls/connections.ts";
 import { IS_DENO } from "./tls/deno-chain.ts";
-import { denoAuthorities } from "./tls/deno-fetch.ts";
 import { relayedClient, type Trust } from "./tls/deno-relay.ts";
+import { machineRoots } from "./tls/machine-authorities.ts";
 
 type RequestHeaders = Readonly<Record<string, string>>;
 interface NativeOptions {
   headers: RequestHeaders;
   /** Deno's HTTP client. */
   client?: unknown;
+  /** Node's. */
+  dispatcher?: unknown;
+  /** Bun's. */
+  tls?: object;
+  proxy?: string;
 }
 type WebSocketWithOptions = new (url: string, options: NativeOptions) => WebSocket;
 
@@ -19,8 +26,31 @@ const CLOSING_MS = 1000;
 
 /** Opens a WebSocket and reports its events to `listener`. */
 export function openWebSocket(url: string, headers: RequestHeaders, listener: SocketListener): Socket {
-  if (!IS_DENO || !/^(?:wss|https):/i.test(url)) return openNative(url, { headers }, listener);
-  return openRelayed(url, headers, listener, { authorities: denoAuthorities(), environment: process.env });
+  if (!/^(?:wss|https):/i.test(url)) return openNative(url, { headers }, listener);
+  if (IS_DENO) return openRelayed(url, headers, listener, { environment: process.env });
+  const server = new URL(url.replace(/^\w+/, "https"));
+  return openNative(url, { headers, ...("Bun" in globalThis ? trustOnBun : trustOnNode)(server) }, listener);
+}
+
+function trustOnBun(server: URL): Partial<NativeOptions> {
+  const tls = { ca: machineRoots().map(String), allowPartialTrustChain: true };
+  const proxy = proxyFor(server, process.env);
+  return proxy === null ? { tls } : { tls, proxy: proxy.href };
+}
+
+/**
+ * Node's WebSocket takes a connection only from an Agent of undici, a class that Node does not export. The default
+ * dispatcher is one, unless the program has set another, which then stays in charge.
+ */
+function trustOnNode(server: URL): Partial<NativeOptions> {
+  // The first use of this global creates the default dispatcher.
+  void WebSocket;
+  const globals = globalThis as unknown as Record<symbol, object | undefined>;
+  const usual = globals[Symbol.for("undici.globalDispatcher.2")] ?? globals[Symbol.for("undici.globalDispatcher.1")];
+  if (usual?.constructor.name !== "Agent") return {};
+  const connect = (_to: unknown, done: (error: Error | null, socket?: unknown) => void): void =>
+    void inTime((late) => connectToUrl(server, {}, process.env, late)).then((socket) => done(null, socket), done);
+  return { dispatcher: new (usual.constructor as new (options: object) => unknown)({ connect }) };
 }
 
 /** Opens a secure WebSocket on Deno. Nothing is sent before the server's chain is verified. */

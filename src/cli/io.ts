@@ -83,8 +83,11 @@ export interface CliIo {
   /** Where this program's package can be installed from; null if there is no such package. Absent if unsupported. */
   ownPackage?(): Promise<PackageSource | null>;
 
-  /** Loads the certificates of a configuration as an agent would. @throws OperationalError if they are unusable. */
-  checkCertificates?(config: AgentConfig): Promise<void>;
+  /**
+   * Loads the certificates of a configuration as an agent would, and returns warnings.
+   * @throws OperationalError if they are unusable.
+   */
+  checkCertificates?(config: AgentConfig): Promise<string[]>;
 
   /** Runs an agent until it stops, and returns the exit code. See `AgentOptions.backupStore`. */
   runAgent(args: readonly string[], backupStore?: StateStore): Promise<number>;

@@ -21,7 +21,7 @@ export interface GatewayPeersOptions {
 
 /** Matches errors from a connection that was never established, so the request cannot have arrived. */
 const UNSENT =
-  /ECONNREFUSED|ConnectionRefused|EHOSTUNREACH|ENETUNREACH|ENOTFOUND|EAI_AGAIN|CONNECT_TIMEOUT|Connection refused|Unable to connect|dns error|connect error|certificate|CERT_|SELF_SIGNED|ERR_TLS|ERR_SSL/i;
+  /ECONNREFUSED|ConnectionRefused|EHOSTUNREACH|ENETUNREACH|ENOTFOUND|EAI_AGAIN|CONNECT_TIMEOUT|Connection refused|Unable to connect|dns error|connect error|a tunnel to|certificate|CERT_|SELF_SIGNED|ERR_TLS|ERR_SSL/i;
 /** Captures the human-readable part of an OpenSSL error. */
 const OPENSSL = /^[0-9A-F]+:error:[0-9A-F]+:[^:]*:[^:]*:([^:]*):[\s\S]*$/;
 const REASON_BYTES_MAX = 300;

@@ -6,7 +6,7 @@ import { connect as connectTls } from "node:tls";
 import { childrenOf, type ObjectStorage } from "../../../src/archive/archive.ts";
 import { text } from "../../../src/util/bytes.ts";
 import { reasonOf } from "../../../src/util/reason-of.ts";
-import { withChainCheck } from "../tls/deno-chain.ts";
+import { withTrust } from "../tls/trust.ts";
 
 type Reply = Uint8Array | string | null | Reply[];
 type Word = Uint8Array | string;
@@ -75,7 +75,7 @@ class RedisConnection {
     const to = { host, port: Number(port || 6379) };
     const isTls = protocol === "rediss:";
     const socket = isTls
-      ? connectTls({ ...to, ...withChainCheck({}), ...(isIP(host) === 0 && { servername: host }) })
+      ? connectTls({ ...to, ...withTrust({}), ...(isIP(host) === 0 && { servername: host }) })
       : connect(to);
     this.#socket = socket;
     this.#connected = new Promise((resolve) =>

@@ -6,24 +6,22 @@ import { readRequired } from "../../cloud/host.ts";
 import { processHost } from "../../cloud/process-host.ts";
 import { type Bucket, openBucket } from "../../storage/bucket.ts";
 import type { Sender } from "../../storage/requests.ts";
-import { type Environment, proxyFor } from "../checks/proxy-environment.ts";
-import { IS_DENO } from "../tls/deno-chain.ts";
-import { denoAuthorities, httpsFetch, withRedirects } from "../tls/deno-fetch.ts";
+import type { Environment } from "../checks/proxy-environment.ts";
+import { httpsFetch, needsOwnFetch, withRedirects } from "../tls/deno-fetch.ts";
+import { machineRoots } from "../tls/machine-authorities.ts";
 
 /** The pauses between them add up to between 3 and 6 seconds. */
 const ATTEMPTS = 7;
-/** Bun's and Deno's own `fetch` use the environment's proxy. */
-const IS_NODE = process.versions["bun"] === undefined && !IS_DENO;
 
 /** @param authority certificates to trust besides the usual ones. */
 export function processSender(env: Environment, limits: Pick<Sender, "timeoutMs">, authority?: string): Sender {
   let ownFetch: ReturnType<typeof httpsFetch> | undefined;
   const once = async (url: URL, init: RequestInit): Promise<Response> => {
-    const isOwn =
-      (url.protocol === "https:" && (IS_DENO || authority !== undefined)) || (IS_NODE && proxyFor(url, env) !== null);
     const request = new Request(url, init);
-    const response = await (isOwn
-      ? (ownFetch ??= httpsFetch([...denoAuthorities(), ...(authority ? [authority] : [])], env, buffer))(request)
+    const response = await (needsOwnFetch(url, env)
+      ? (ownFetch ??= httpsFetch(authority ? [...machineRoots().map(String), authority] : undefined, env, buffer))(
+          request,
+        )
       : fetch(request));
     // A request that is collected loses its signal, so it must live as long as its reply.
     return Object.assign(response, { request });

@@ -5,7 +5,7 @@ import { request as httpsRequest, type RequestOptions } from "node:https";
 import { Readable } from "node:stream";
 import { followRedirects, type Redirectable } from "../../../src/agent/local/probe-redirects.ts";
 import type { HttpProbe, HttpProbeRequest } from "../../../src/platform.ts";
-import { withChainCheck } from "../tls/deno-chain.ts";
+import { trustedPool } from "../tls/connections.ts";
 import { checkLookup } from "./check-lookup.ts";
 import { type CheckTlsOptions, checkTlsOptions } from "./check-tls.ts";
 import { requestByProxy, requestByTunnel } from "./http-proxy.ts";
@@ -49,9 +49,11 @@ async function send(
     signal: asked.signal,
   };
   const trusted = asked.caCert === undefined ? {} : { ca: asked.caCert };
-  const tls = isSecure ? withChainCheck({ ...tlsOptions(asked, url.hostname), ...trusted }) : {};
+  const tls = isSecure ? { ...tlsOptions(asked, url.hostname), ...trusted } : {};
   const proxy = proxyFor(url, environment);
-  if (proxy === null) return answerTo((isSecure ? httpsRequest : httpRequest)(url, { ...options, ...tls }), asked.body);
+  if (proxy === null && !isSecure) return answerTo(httpRequest(url, options), asked.body);
+  if (proxy === null)
+    return answerTo(httpsRequest(url, { ...options, ...tls, agent: trustedPool(tls, {}, asked.signal) }), asked.body);
   const sent = isSecure ? await requestByTunnel(proxy, url, tls, options) : requestByProxy(proxy, url, options);
   return answerTo(sent, asked.body);
 }

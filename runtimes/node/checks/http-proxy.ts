@@ -4,7 +4,7 @@ import { type ClientRequest, request as httpRequest, type RequestOptions } from 
 import { request as httpsRequest } from "node:https";
 import type { Duplex } from "node:stream";
 import { connect as connectTls, type ConnectionOptions, type TLSSocket } from "node:tls";
-import { withChainCheck } from "../tls/deno-chain.ts";
+import { openTrusted, withTrust } from "../tls/trust.ts";
 import { checkTlsOptions } from "./check-tls.ts";
 
 /** Creates a request for the proxy to forward. The caller must call `end` on it. */
@@ -28,8 +28,17 @@ export async function requestByTunnel(
   return httpRequest({ ...plain, host: hostname, path: pathname + search, headers, createConnection: () => socket });
 }
 
-/** Opens a TLS connection through a proxy. @throws as `requestByTunnel`. */
-export function tunnel(proxy: URL, url: URL, tls: ConnectionOptions, options: RequestOptions): Promise<TLSSocket> {
+/** Opens a verified TLS connection through a proxy. @throws as `requestByTunnel`. */
+export const tunnel = (proxy: URL, url: URL, tls: ConnectionOptions, options: RequestOptions): Promise<TLSSocket> =>
+  openTrusted(tls, withoutBrackets(url.hostname), (trusting) => handshakeByProxy(proxy, url, trusting, options));
+
+/** Like `tunnel`, but with `tls` as it is. */
+export function handshakeByProxy(
+  proxy: URL,
+  url: URL,
+  tls: ConnectionOptions,
+  options: RequestOptions,
+): Promise<TLSSocket> {
   const { signal, lookup, agent } = options;
   const place = `${url.hostname}:${url.port || "443"}`;
   const asked = { method: "CONNECT", path: place, signal, lookup, agent } as RequestOptions;
@@ -52,7 +61,7 @@ export function tunnel(proxy: URL, url: URL, tls: ConnectionOptions, options: Re
       // Without `host`, the certificate of an IP address would be compared with the proxy's name or "localhost".
       const secure = connectTls({ ...tls, host: withoutBrackets(url.hostname), socket });
       secure.once("secureConnect", () => resolve(secure));
-      secure.once("error", reject);
+      secure.on("error", reject);
       secure.once("close", () => reject(new Error("the connection ended during the TLS handshake")));
     });
     call.on("error", reject);
@@ -70,7 +79,7 @@ function toProxy(proxy: URL, options: RequestOptions, host: string): ClientReque
   if (!isSecure) return httpRequest({ ...options, ...to, headers });
   // The default server name comes from the Host header, which names the target instead of the proxy.
   const tls: ConnectionOptions = checkTlsOptions({ tlsServerName: "", tlsSkipVerify: false }, hostname);
-  return httpsRequest({ ...options, ...withChainCheck(tls), ...to, headers });
+  return httpsRequest({ ...options, ...withTrust(tls), ...to, headers });
 }
 
 const withoutBrackets = (hostname: string): string => hostname.replace(/^\[(.*)\]$/, "$1");

@@ -1,9 +1,9 @@
 // gRPC and H2PING checks using `node:http2`, on Node, Bun and Deno.
 import { type ClientHttp2Session, connect } from "node:http2";
-import type { ConnectionOptions } from "node:tls";
+import type { ConnectionOptions, TLSSocket } from "node:tls";
 import type { Http2Place, Http2Probe } from "../../../src/platform.ts";
 import { concat } from "../../../src/util/bytes.ts";
-import { withChainCheck } from "../tls/deno-chain.ts";
+import { openTrusted } from "../tls/trust.ts";
 import { checkLookup } from "./check-lookup.ts";
 import { type CheckTlsOptions, checkTlsOptions } from "./check-tls.ts";
 
@@ -46,24 +46,31 @@ async function withSession<T>(
   use: (session: ClientHttp2Session, resolve: (value: T) => void, reject: (error: Error) => void) => void,
 ): Promise<T> {
   const url = new URL(`${tls === null ? "http" : "https"}://${address}`);
-  const session = connect(url, {
-    lookup: checkLookup,
-    ...(tls === null ? {} : withoutEmptyName(withChainCheck(tlsOptions(tls, url.hostname)))),
-  });
-  try {
-    return await new Promise<T>((resolve, reject) => {
+  const sessions: ClientHttp2Session[] = [];
+  const until = <R>(
+    session: ClientHttp2Session,
+    start: (resolve: (value: R) => void, reject: (error: Error) => void) => void,
+  ): Promise<R> =>
+    new Promise((resolve, reject) => {
       signal.addEventListener("abort", () => reject(new Error("aborted")), { once: true });
+      if (signal.aborted) reject(new Error("aborted"));
       // There may be several errors.
       session.on("error", reject);
       session.on("close", () => reject(new Error("the connection was closed before the answer")));
-      session.once("connect", () => use(session, resolve, reject));
+      start(resolve, reject);
     });
+  const open = (options: ConnectionOptions): Promise<ClientHttp2Session> => {
+    const session = connect(url, { lookup: checkLookup, ...options });
+    sessions.push(session);
+    return until(session, (resolve) => session.once("connect", () => resolve(session)));
+  };
+  try {
+    const host = url.hostname.replace(/[[\]]/g, "");
+    const session = await (tls === null
+      ? open({})
+      : openTrusted(tlsOptions(tls, host), host, open, ({ socket }) => socket as TLSSocket));
+    return await until<T>(session, (resolve, reject) => use(session, resolve, reject));
   } finally {
-    session.destroy();
+    for (const session of sessions) session.destroy();
   }
-}
-
-/** Deno rejects an empty server name, and needs none for an IP address. */
-function withoutEmptyName({ servername = "", ...rest }: ConnectionOptions): ConnectionOptions {
-  return servername === "" ? rest : { servername, ...rest };
 }

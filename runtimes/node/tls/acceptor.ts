@@ -29,7 +29,8 @@ export function tlsAcceptor(certificates: Certificates, options: AcceptorOptions
   const pending = new Map<string, (socket: Socket) => void>();
   const serverFor = (state: TlsState, only?: (socket: Socket) => void): Server | null => {
     if (state[block].pair === null) return null;
-    const server = createServer({ ...state[block].options, ...options.serverOptions(state) }, (socket) => {
+    const tls = { ...state[block].options, ...options.serverOptions(state) };
+    const server = createServer(tls, (socket) => {
       socket.on("error", () => socket.destroy());
       // Renegotiation could replace the certificate that is inspected here.
       socket.disableRenegotiation();
@@ -39,7 +40,10 @@ export function tlsAcceptor(certificates: Certificates, options: AcceptorOptions
       if (why === null && ready !== undefined) ready(socket);
       else socket.destroy();
     });
-    return server.on("tlsClientError", (error, socket) => {
+    // Leaves the verdict on a certificate to `secured`. This is Node's only event with a socket during its handshake.
+    if (tls.rejectUnauthorized)
+      server.on("keylog", (_line, socket) => Object.assign(socket, { _rejectUnauthorized: false }));
+    return trustingIntermediates(server).on("tlsClientError", (error, socket) => {
       failed(socket.remoteAddress ?? "", String(socket.authorizationError ?? tlsReason(error)));
       socket.destroy();
     });
@@ -74,6 +78,13 @@ export function tlsAcceptor(certificates: Certificates, options: AcceptorOptions
       server.emit("connection", raw);
     });
   };
+}
+
+/** Node's server ignores the option `allowPartialTrustChain`, so it is set on the server's context. */
+export function trustingIntermediates(server: Server): Server {
+  const inner = server as { _sharedCreds?: { context?: { setAllowPartialTrustChain?(): void } } };
+  inner["_sharedCreds"]?.context?.setAllowPartialTrustChain?.();
+  return server;
 }
 
 const endpoints = (socket: Socket): string => `${socket.remoteAddress} ${socket.remotePort} ${socket.localAddress}`;

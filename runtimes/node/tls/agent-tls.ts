@@ -14,6 +14,7 @@ import { type Handle, type HttpListener, type HttpListenerOptions, listenHttpWit
 import type { TlsAcceptor } from "../listener.ts";
 import { tlsAcceptor } from "./acceptor.ts";
 import { Certificates, type TlsState } from "./certificates.ts";
+import { IS_NODE } from "./deno-chain.ts";
 import { verifiedFetch } from "./deno-fetch.ts";
 import { http2Server } from "./http2.ts";
 import { credentialOf, verifiedCertificate } from "./identity.ts";
@@ -63,7 +64,7 @@ export class NodeTls extends Certificates implements AgentTls {
         // applied.
         serverOptions: ({ internalRpc }) => ({ requestCert: internalRpc.roots.length > 0, rejectUnauthorized: false }),
         secured: (socket, state) => {
-          credentials.set(socket, credentialOf(socket, state));
+          credentials.set(socket, credentialOf(socket, state, "client"));
           return null;
         },
         failed: this.#failed,
@@ -111,10 +112,15 @@ export class NodeTls extends Certificates implements AgentTls {
       plainReply,
       serverOptions: (state) => {
         const { verifyIncoming } = state.https.settings;
-        return { requestCert: verifyIncoming, rejectUnauthorized: verifyIncoming, ALPNProtocols: protocols(state) };
+        // `secured` has the last word. Node can also tell a caller in the handshake that a certificate is required.
+        return {
+          requestCert: verifyIncoming,
+          rejectUnauthorized: verifyIncoming && IS_NODE,
+          ALPNProtocols: protocols(state),
+        };
       },
       secured: (socket, { https }) => {
-        const verified = https.settings.verifyIncoming ? verifiedCertificate(socket, https) : null;
+        const verified = https.settings.verifyIncoming ? verifiedCertificate(socket, https, "client") : null;
         return typeof verified === "string" ? verified : null;
       },
       failed: this.#failed,

@@ -16,7 +16,7 @@ export type TlsBlock = "internalRpc" | "https";
 /** What one block presents and trusts. */
 export interface Profile extends TlsFiles {
   readonly settings: TlsListener;
-  /** If `roots` is empty, these options trust the system's authorities and must not be used to verify an agent. */
+  /** If `roots` is empty, these options trust the runtime's authorities and must not be used to verify an agent. */
   readonly options: SecureContextOptions;
   readonly context: SecureContext;
 }
@@ -110,7 +110,8 @@ function profileOf({ config, files, issuedPair, issuedRoots }: Sources, block: T
   const options = {
     ...protocolOptions(settings),
     ...(pair === null ? {} : { cert: pair.cert, key: pair.key }),
-    ...(roots.length === 0 ? {} : { ca: roots.map(String) }),
+    // As in Go, every certificate in `ca_file` is trusted, whether or not it is a root.
+    ...(roots.length === 0 ? {} : { ca: roots.map(String), allowPartialTrustChain: true }),
   };
   try {
     return { settings, pair, roots, options, context: createSecureContext(options) };

@@ -1,12 +1,12 @@
 // A second check of a server's certificate chain on Deno. If a chain contains an X.509 version 1 certificate, Deno's
 // `node:tls` client (2.9) accepts it without checking signatures, so anybody could forge one.
 import { X509Certificate } from "node:crypto";
-import type { RequestOptions } from "node:https";
-// Old runtimes lack `getCACertificates`. Importing it by name would stop every command there.
-import nodeTls, { checkServerIdentity, type DetailedPeerCertificate, type TLSSocket } from "node:tls";
+import type { DetailedPeerCertificate, TLSSocket } from "node:tls";
 
 /** Only Deno needs the second check. */
 export const IS_DENO: boolean = "Deno" in globalThis;
+/** Neither Bun nor Deno. */
+export const IS_NODE: boolean = process.versions["bun"] === undefined && !IS_DENO;
 const CHAIN_MAX = 10;
 
 /** Why a peer fails `isChainSigned`. */
@@ -17,45 +17,32 @@ export function isChainSigned(socket: TLSSocket, roots: () => readonly X509Certi
   return !IS_DENO || leadsToRoot(socket.getPeerCertificate(true), roots);
 }
 
-/** Adds the second check to a client's options. A connection that fails it ends before any data is sent. */
-export function withChainCheck<T extends Pick<RequestOptions, "ca" | "checkServerIdentity">>(options: T): T {
-  if (!IS_DENO) return options;
-  const { ca, checkServerIdentity: checkName = checkServerIdentity } = options;
-  let parsed: X509Certificate[] | undefined;
-  const roots = ca === undefined ? systemRoots : () => (parsed ??= certificatesIn([ca].flat().join("\n")));
-  const check = (host: string, peer: DetailedPeerCertificate): Error | undefined =>
-    leadsToRoot(peer, roots) ? checkName(host, peer) : new Error(`${host}: ${NOT_SIGNED}`);
-  return { ...options, checkServerIdentity: check };
+/** True for the codes with which this runtime refuses the chains of `unusual-chain.ts`, among others. */
+export const mayBeUnusual = (code: unknown): boolean =>
+  IS_DENO
+    ? /^(?:UNABLE_TO_VERIFY_LEAF_SIGNATURE|DEPTH_ZERO_SELF_SIGNED_CERT|UNABLE_TO_GET_ISSUER_CERT_LOCALLY)$/.test(
+        String(code),
+      )
+    : code === "INVALID_PURPOSE";
+
+/** The peer's certificate, then its issuers. @throws if one cannot be parsed. */
+export function sentChain(peer: DetailedPeerCertificate): X509Certificate[] {
+  const chain: X509Certificate[] = [];
+  for (let each = peer; each?.raw && chain.length < CHAIN_MAX; each = each.issuerCertificate) {
+    chain.push(new X509Certificate(each.raw));
+    if (each.issuerCertificate === each) break;
+  }
+  return chain;
 }
 
-let parsedSystemRoots: X509Certificate[] | undefined;
-
-/** The authorities that the runtime trusts by default. */
-export const systemRoots = (): X509Certificate[] =>
-  (parsedSystemRoots ??= nodeTls.getCACertificates().flatMap(certificatesIn));
-
-function certificatesIn(text: string): X509Certificate[] {
-  return (text.match(/-----BEGIN CERTIFICATE-----[^-]*-----END CERTIFICATE-----/g) ?? []).flatMap((pem) => {
-    try {
-      return [new X509Certificate(pem)];
-    } catch {
-      // One unreadable authority must not disable the others.
-      return [];
-    }
-  });
-}
-
-function leadsToRoot(peer: DetailedPeerCertificate, roots: () => readonly X509Certificate[]): boolean {
-  const unused: X509Certificate[] = [];
+/** The second check itself. */
+export function leadsToRoot(peer: DetailedPeerCertificate, roots: () => readonly X509Certificate[]): boolean {
   try {
-    for (let each = peer; each?.raw && unused.length < CHAIN_MAX; each = each.issuerCertificate) {
-      unused.push(new X509Certificate(each.raw));
-      if (each.issuerCertificate === each) break;
-    }
+    const unused = sentChain(peer);
     let current = unused.shift();
     while (current !== undefined && isCurrent(current)) {
       const child = current;
-      if (roots().some((root) => hasSigned(root, child))) return true;
+      if (roots().some((root) => hasSigned(root, child) || root.raw.equals(child.raw))) return true;
       const at = unused.findIndex((issuer) => issuer.ca && hasSigned(issuer, child));
       current = at < 0 ? undefined : unused.splice(at, 1)[0];
     }
@@ -74,5 +61,6 @@ export function hasSigned(issuer: X509Certificate, child: X509Certificate): bool
   }
 }
 
-const isCurrent = ({ validFrom, validTo }: X509Certificate): boolean =>
+/** True from a certificate's first day to its last. */
+export const isCurrent = ({ validFrom, validTo }: X509Certificate): boolean =>
   Date.parse(validFrom) <= Date.now() && Date.now() <= Date.parse(validTo);

@@ -1,14 +1,12 @@
-// The `fetch` for calls to gateways and witnesses. Deno's own has the flaw that `deno-chain.ts` describes, and does not
-// reveal the certificate. HTTPS requests on Deno therefore use `node:https`.
-import { readFileSync } from "node:fs";
+// The `fetch` for gateways, witnesses and storages. The runtimes' own ones differ in whom they trust, Node's ignores
+// proxies, and Deno's has the flaw that `deno-chain.ts` describes. So HTTPS requests use `node:https`.
 import type { IncomingMessage } from "node:http";
-import { Agent, request as httpsRequest } from "node:https";
-import nodeTls, { createSecureContext } from "node:tls";
-import { checkTlsOptions } from "../checks/check-tls.ts";
-import { requestByProxy, requestByTunnel } from "../checks/http-proxy.ts";
-import { type Environment, proxyFor } from "../checks/proxy-environment.ts";
+import { request as httpsRequest } from "node:https";
 import { readBody } from "../call-body.ts";
-import { IS_DENO, withChainCheck } from "./deno-chain.ts";
+import { requestByProxy } from "../checks/http-proxy.ts";
+import { type Environment, proxyFor } from "../checks/proxy-environment.ts";
+import { proxiedPool } from "./connections.ts";
+import { IS_NODE } from "./deno-chain.ts";
 
 type Fetch = (request: Request) => Promise<Response>;
 type UrlFetch = (url: URL, init: RequestInit) => Promise<Response>;
@@ -17,17 +15,20 @@ type UrlFetch = (url: URL, init: RequestInit) => Promise<Response>;
 const IDLE_MS = 4000;
 const REDIRECTS_MAX = 20;
 
-let onDeno: Fetch | undefined;
+let shared: Fetch | undefined;
 
-/** Uses the runtime's `fetch`, except for HTTPS on Deno, which uses `httpsFetch` with the default authorities. */
-export function verifiedFetch(request: Request): Promise<Response> {
-  if (!IS_DENO || !request.url.startsWith("https:")) return fetch(request);
-  return (onDeno ??= httpsFetch(denoAuthorities(), process.env))(request);
+/** True if this URL needs `httpsFetch`. Bun's and Deno's own `fetch` use the environment's proxy. */
+export const needsOwnFetch = (url: URL, environment: Environment): boolean =>
+  url.protocol === "https:" || (IS_NODE && proxyFor(url, environment) !== null);
+
+/** A `fetch` that trusts the machine's authorities and uses the environment's proxy. */
+export async function verifiedFetch(request: Request): Promise<Response> {
+  if (!needsOwnFetch(new URL(request.url), process.env)) return fetch(request);
+  return (shared ??= httpsFetch(undefined, process.env))(request);
 }
 
-/** Like `verifiedFetch`, but follows redirects on Deno too. Headers are not sent to another origin. */
-export async function verifiedFetchWithRedirects(url: URL, init: RequestInit): Promise<Response> {
-  if (!IS_DENO) return fetch(url, init);
+/** Like `verifiedFetch`, but follows redirects. Headers are not sent to another origin. */
+export function verifiedFetchWithRedirects(url: URL, init: RequestInit): Promise<Response> {
   return withRedirects((at, each) => verifiedFetch(new Request(at, each)))(url, init);
 }
 
@@ -46,38 +47,32 @@ export function withRedirects(once: UrlFetch): UrlFetch {
   };
 }
 
-/** Deno's `fetch` also trusts the file in `DENO_CERT`, which `node:tls` ignores. */
-export function denoAuthorities(): string[] {
-  const file = process.env["DENO_CERT"];
-  return [...nodeTls.getCACertificates(), ...(file ? [readFileSync(file, "utf8")] : [])];
-}
-
 /**
- * A `fetch` that trusts these authorities, for `https:` or for a URL that has a proxy. It buffers both bodies and
- * follows no redirects.
+ * A `fetch` for `https:`, or for a URL that has a proxy. It buffers both bodies and follows no redirects.
+ * @param authorities the default is the machine's.
  * @param read the default limits the size of a reply.
  */
-export function httpsFetch(authorities: string[], environment: Environment, read: typeof readBody = readBody): Fetch {
-  const { ca, ...check } = withChainCheck({ ca: authorities });
-  const trust = { ...check, secureContext: createSecureContext({ ca }) };
-  const agent = new Agent({ keepAlive: true, timeout: IDLE_MS });
+export function httpsFetch(
+  authorities: string[] | undefined,
+  environment: Environment,
+  read: typeof readBody = readBody,
+): Fetch {
+  const agent = proxiedPool({ ca: authorities }, { keepAlive: true, timeout: IDLE_MS }, environment);
   return async (request) => {
     const url = new URL(request.url);
     const body = new Uint8Array(await request.arrayBuffer());
     const { method, signal } = request;
+    signal.throwIfAborted();
     const options = {
       method,
       signal,
-      headers: { ...Object.fromEntries(request.headers), "content-length": body.length },
+      // Some firewalls refuse a request without a user agent.
+      headers: { "user-agent": "Proconsul", ...Object.fromEntries(request.headers), "content-length": body.length },
     };
-    const tls = { ...trust, ...checkTlsOptions({ tlsServerName: "", tlsSkipVerify: false }, url.hostname) };
-    const proxy = proxyFor(url, environment);
     const sent =
-      proxy === null
-        ? httpsRequest(url, { ...options, ...tls, agent })
-        : url.protocol === "http:"
-          ? requestByProxy(proxy, url, options)
-          : await requestByTunnel(proxy, url, tls, options);
+      url.protocol === "https:"
+        ? httpsRequest(url, { ...options, agent })
+        : requestByProxy(proxyFor(url, environment) as URL, url, options);
     const reply = await new Promise<IncomingMessage>((resolve, reject) => {
       // On a reused connection, Deno aborts the request without emitting an error.
       signal.addEventListener("abort", () => reject(signal.reason as Error), { once: true });

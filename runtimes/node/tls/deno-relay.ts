@@ -2,11 +2,8 @@
 // It connects without TLS to a relay on loopback, and the relay forwards the bytes over a connection that we verified.
 import { once } from "node:events";
 import { type AddressInfo, createServer } from "node:net";
-import { connect, type TLSSocket } from "node:tls";
-import { checkTlsOptions } from "../checks/check-tls.ts";
-import { tunnel } from "../checks/http-proxy.ts";
-import { type Environment, proxyFor } from "../checks/proxy-environment.ts";
-import { withChainCheck } from "./deno-chain.ts";
+import type { Environment } from "../checks/proxy-environment.ts";
+import { connectToUrl } from "./connections.ts";
 
 /** The part of https://docs.deno.com/api/deno/~/Deno.createHttpClient that is used here. */
 declare const Deno: {
@@ -15,7 +12,8 @@ declare const Deno: {
 
 /** The authorities to trust, and the variables that may name a proxy. */
 export interface Trust {
-  readonly authorities: string[];
+  /** The default is the machine's. */
+  readonly authorities?: string[];
   readonly environment: Environment;
 }
 
@@ -25,7 +23,7 @@ export interface Trust {
  * @throws Error if the server is unreachable or not trusted.
  */
 export async function relayedClient(url: URL, trust: Trust, signal: AbortSignal): Promise<unknown> {
-  const remote = await connectVerified(url, trust, signal);
+  const remote = await connectToUrl(url, { ca: trust.authorities }, trust.environment, signal);
   const relay = createServer({ noDelay: true }).once("connection", (local) => {
     relay.close().on("connection", (other) => other.destroy());
     local.on("error", () => {}).once("close", () => remote.destroy());
@@ -46,23 +44,6 @@ export async function relayedClient(url: URL, trust: Trust, signal: AbortSignal)
     client.close();
   });
   return client;
-}
-
-async function connectVerified(url: URL, { authorities, environment }: Trust, signal: AbortSignal): Promise<TLSSocket> {
-  const tls = withChainCheck({
-    ca: authorities,
-    ...checkTlsOptions({ tlsServerName: "", tlsSkipVerify: false }, url.hostname),
-  });
-  const proxy = proxyFor(url, environment);
-  if (proxy !== null) return (await tunnel(proxy, url, tls, { signal })).on("error", () => {});
-  const socket = connect({ ...tls, host: url.hostname.replace(/[[\]]/g, ""), port: Number(url.port || 443) });
-  whenAborted(signal, () => socket.destroy());
-  await once(
-    socket.on("error", () => {}),
-    "secureConnect",
-    { signal },
-  );
-  return socket.setNoDelay(true);
 }
 
 function whenAborted(signal: AbortSignal, close: () => void): void {

@@ -1,7 +1,7 @@
 // Calls to other agents and to gateways over TLS. A peer's certificate is checked before any data is sent to it.
 import { type IncomingMessage, request as httpRequest } from "node:http";
 import { isIP, type Socket } from "node:net";
-import { createSecureContext, type SecureContext, type TLSSocket } from "node:tls";
+import type { ConnectionOptions, TLSSocket } from "node:tls";
 import type { Peers } from "../../../src/platform.ts";
 import {
   ENROLL_PATH,
@@ -11,12 +11,14 @@ import {
   serverRefusal,
 } from "../../../src/rpc/tls-policy.ts";
 import { OperationalError } from "../../../src/types/error.ts";
+import { handshakeByProxy } from "../checks/http-proxy.ts";
+import { proxyFor } from "../checks/proxy-environment.ts";
 import { type Dial, dial, type DialOptions, HandshakeError, splitAddress } from "../dialler.ts";
 import { GossipPeers } from "../gossip-peers.ts";
 import { readBody } from "../call-body.ts";
 import { connectionPool, dialledPeers } from "../peers.ts";
 import type { TlsState } from "./certificates.ts";
-import { isChainSigned, NOT_SIGNED, systemRoots } from "./deno-chain.ts";
+import { connectToUrl, inTime } from "./connections.ts";
 import { credentialOf } from "./identity.ts";
 
 /**
@@ -27,7 +29,6 @@ import { credentialOf } from "./identity.ts";
 export class Outgoing {
   readonly #state: TlsState;
   readonly #failed: (address: string, why: string) => void;
-  #publicContext: SecureContext | undefined;
 
   readonly #servers = memoize((datacenter) =>
     dialledPeers(this.#orPlain(this.#state.internalRpc.settings.verifyOutgoing, this.#dialServer(datacenter))),
@@ -101,24 +102,16 @@ export class Outgoing {
   #dialGateway(datacenter: string): Dial {
     return async (address, options) => {
       const { host } = splitAddress(address);
-      const { socket, peer } = await this.#handshake(address, options, host);
+      const { socket, peer } = await this.#handshake(address, options, host, dialGateway);
       if (peer.kind === "verified")
         return this.#accept(socket, address, serverRefusal(this.#state.config, peer, datacenter));
       socket.destroy();
-      const { ca: _ours, ...withSystemRoots } = this.#state.internalRpc.options;
-      const secureContext = (this.#publicContext ??= createSecureContext(withSystemRoots));
-      const other = (await dial(address, options, {
-        secureContext,
-        rejectUnauthorized: false,
-        ...indication(host),
-      })) as TLSSocket;
-      if (!other.authorized)
-        return this.#accept(
-          other,
-          address,
-          `${peer.why}, and not publicly trusted (${String(other.authorizationError)})`,
-        );
-      return this.#accept(other, address, isChainSigned(other, systemRoots) ? null : NOT_SIGNED);
+      const { ca: _ours, ...tls } = this.#state.internalRpc.options;
+      const url = new URL(`https://${address}`);
+      return inTime((late) => connectToUrl(url, tls, process.env, late), options.timeoutMs).catch(
+        ({ code, message }: NodeJS.ErrnoException) =>
+          this.#accept(socket, address, `${peer.why}, and not publicly trusted (${code ?? message})`),
+      );
     };
   }
 
@@ -127,14 +120,15 @@ export class Outgoing {
     address: string,
     options: DialOptions,
     name: string,
+    open: typeof dialGateway = dial,
   ): Promise<{ socket: Socket; peer: PeerCredential }> {
-    const socket = await dial(address, options, {
+    const socket = await open(address, options, {
       secureContext: this.#state.internalRpc.context,
       rejectUnauthorized: false,
       checkServerIdentity: () => undefined,
       ...indication(name),
     });
-    return { socket, peer: credentialOf(socket as TLSSocket, this.#state) };
+    return { socket, peer: credentialOf(socket as TLSSocket, this.#state, "server") };
   }
 
   #accept(socket: Socket, address: string, refusal: string | null): Socket {
@@ -143,6 +137,14 @@ export class Outgoing {
     this.#failed(address, refusal);
     throw new OperationalError("unreachable", `${address}: ${refusal}`);
   }
+}
+
+/** Like `dial`, but through the proxy that the environment names. */
+function dialGateway(address: string, options: DialOptions, tls: ConnectionOptions): Promise<Socket> {
+  const url = new URL(`https://${address}`);
+  const proxy = proxyFor(url, process.env);
+  if (proxy === null) return dial(address, options, tls);
+  return inTime((signal) => handshakeByProxy(proxy, url, tls, { signal }), options.timeoutMs);
 }
 
 /** Server name indication, which cannot carry an IP address (RFC 6066, section 3). */

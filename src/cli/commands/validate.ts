@@ -60,6 +60,6 @@ async function judge(call: Invocation, format: ConfigFormat | null): Promise<str
   if ("errors" in result) throw new CliError(result.errors.join("\n"));
   bootstrapEntries(result.config);
   if (tlsSettingInUse(result.config) !== null && !call.flags.bool("skip-certificates"))
-    await call.io.checkCertificates?.(result.config);
+    warnings.push(...((await call.io.checkCertificates?.(result.config)) ?? []));
   return [...warnings, ...result.warnings];
 }
