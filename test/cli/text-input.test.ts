@@ -90,6 +90,7 @@ const MISTAKES: readonly [line: string, text: string, cause: RegExp][] = [
   ["kv import kv.json", "", /To read the file, write @kv\.json/],
   ["kv import f", "[]", /To read the file, write @f/],
   ["acl policy create -name=p -rules=app.hcl", "", /To read the file, write @app\.hcl/],
+  ["kv import @f", '[{"key": "a", "flags": null, "value": ""}, {"key": 1}]', /entry 2 is not/],
   ["kv import @f", "\n", /the input is empty/],
   ["config write f", "", /the input is empty/],
 ];

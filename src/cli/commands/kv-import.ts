@@ -7,7 +7,7 @@ import { missingAtHint, parseJsonText, readTextOperand } from "../text-input.ts"
 /** An entry in the format of either `kv export` or the API. */
 interface Exported {
   key: string;
-  flags: number | bigint;
+  flags: number | bigint | null;
   value: string | null;
   Key: string;
   Flags: number | bigint;
@@ -48,13 +48,16 @@ function parseExport(json: string, hint: string): { key: string; flags: number |
     throw new CliError(`Cannot unmarshal data: ${(error as Error).message}${hint}`, { cause: error });
   }
   if (!Array.isArray(parsed)) throw new CliError("Cannot unmarshal data: a list of entries is expected");
-  return parsed.map((entry: Partial<Exported> | null) => {
+  return parsed.map((entry: Partial<Exported> | null, at) => {
     const { Key, Flags = 0, Value } = entry ?? {};
     // An empty value is null.
-    const { key = Key, flags = Flags, value: written = Value } = entry ?? {};
+    const { key = Key, flags: given = Flags, value: written = Value } = entry ?? {};
+    const flags = given ?? 0;
     const value = written === null ? "" : written;
     if (typeof key !== "string" || typeof value !== "string" || !/^\d+$/.test(String(flags)))
-      throw new CliError('Cannot unmarshal data: an entry is {"key": string, "flags": number, "value": base64}');
+      throw new CliError(
+        `Cannot unmarshal data: entry ${at + 1} is not {"key": string, "flags": number, "value": base64}`,
+      );
     try {
       return { key, flags, value: decodeBase64(value) };
     } catch (error) {
