@@ -75,6 +75,7 @@ export function nodeCliIo(args: readonly string[], version: VersionInfo, runAgen
       const { certificateWarnings } = await import("./tls/trial.ts");
       return certificateWarnings(new Certificates(config).state);
     },
+    checkRefusal: async (spec) => (await import("./checks/system-checks.ts")).checkRefusal(spec),
     runAgent,
   };
 }

@@ -2,6 +2,7 @@
 // tests pass a scripted one.
 
 import type { ArchiveAccess } from "../archive/archive.ts";
+import type { CheckSpec } from "../check/spec.ts";
 import type { ClientStorage } from "../client/storage.ts";
 import type { InterfaceAddress } from "../config/address-template/network-interface.ts";
 import type { AgentConfig } from "../config/config-types.ts";
@@ -88,6 +89,9 @@ export interface CliIo {
    * @throws OperationalError if they are unusable.
    */
   checkCertificates?(config: AgentConfig): Promise<string[]>;
+
+  /** Says why an agent on this machine could never run a check, or returns null. */
+  checkRefusal?(spec: CheckSpec): Promise<string | null>;
 
   /** Runs an agent until it stops, and returns the exit code. See `AgentOptions.backupStore`. */
   runAgent(args: readonly string[], backupStore?: StateStore): Promise<number>;

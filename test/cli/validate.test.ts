@@ -69,6 +69,29 @@ const rows: Record<string, Row> = {
     code: 1,
     err: /^Config validation failed: config_entries.bootstrap\[0\]: 1 error occurred:\n\t\* Subset "a b" is invalid/,
   },
+  "a data_dir that is a file": {
+    files: { "a.json": '{"data_dir":"a.json"}' },
+    line: "validate a.json",
+    code: 1,
+    err: /data_dir "a.json" is not a directory/,
+  },
+  "a check of a service that only the data directory can hold": {
+    files: { "a.json": '{"data_dir":"d","check":{"name":"c","ttl":"1s","service_id":"web"}}', "d/node-id": "" },
+    line: "validate a.json",
+    out: "Configuration is valid!\n",
+    err: /no file defines the service "web", so the agent starts only if/,
+  },
+  "an assertion of auto_config with an unknown variable": {
+    files: {
+      "a.hcl": `data_dir = "d" server = true connect { enabled = true }
+        tls { defaults { ca_file = "ca" cert_file = "cert" key_file = "key" } }
+        auto_config { authorization { enabled = true
+          static { jwks_url = "https://example.com/keys" claim_assertions = ["value.a == \${odd}"] } } }`,
+    },
+    line: "validate a.hcl",
+    code: 1,
+    err: /claim_assertions: unknown variable "odd"/,
+  },
   "an unknown key": {
     files: { "u.json": '{"servr":true}' },
     line: "validate u.json",

@@ -178,7 +178,8 @@ function asRule(assertion: string, node: string): Binding {
   return { Selector, BindType: "node", BindName: "unused" };
 }
 
-function checkAuthorization({ enrolment: { authorization } }: AgentConfig): void {
+/** @throws OperationalError if the settings in `auto_config.authorization` are invalid. */
+export function checkAuthorization({ enrolment: { authorization } }: AgentConfig): void {
   if (authorization === null) return;
   const method = methodOf(authorization.method);
   let setting = "auto_config.authorization.static";

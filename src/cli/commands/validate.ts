@@ -59,6 +59,9 @@ async function judge(call: Invocation, format: ConfigFormat | null): Promise<str
   const result = buildConfig({ sources, flags: null, hostname, interfaces });
   if ("errors" in result) throw new CliError(result.errors.join("\n"));
   bootstrapEntries(result.config);
+  // Loaded on first use, because it brings parts of the agent with it.
+  const { checkStart } = await import("../start-faults.ts");
+  warnings.push(...(await checkStart(call.io, result.config)));
   if (tlsSettingInUse(result.config) !== null && !call.flags.bool("skip-certificates"))
     warnings.push(...((await call.io.checkCertificates?.(result.config)) ?? []));
   return [...warnings, ...result.warnings];

@@ -1,0 +1,34 @@
+// What an agent refuses only as it starts, although its configuration is well formed. `validate` reports it too.
+import { checkAuthorization } from "../agent/ca/enrolment-server.ts";
+import { checkRegistration, sidecarId } from "../agent/local/registration.ts";
+import type { AgentConfig } from "../config/config-types.ts";
+import { quote } from "../util/quote.ts";
+import { CliError } from "./cli-error.ts";
+import type { CliIo } from "./io.ts";
+
+/** Returns warnings. @throws CliError or OperationalError if the agent would not start on this machine. */
+export async function checkStart(io: CliIo, config: AgentConfig): Promise<string[]> {
+  const { dataDir, services, checks } = config;
+  if (config.server) checkAuthorization(config);
+  const data = await io.stat(dataDir).catch(() => "unreadable" as const);
+  if (data !== null && data !== "unreadable" && !data.isDirectory)
+    throw new CliError(`data_dir ${quote(dataDir)} is not a directory`);
+  const ids = new Set([""]);
+  const allChecks = [...checks];
+  for (const { id, name, checks: own, connect } of services) {
+    const sidecar = connect?.sidecarService;
+    ids.add(id || name);
+    if (sidecar) ids.add(sidecar.id || sidecarId(id || name));
+    allChecks.push(...own, ...(sidecar?.checks ?? []));
+  }
+  for (const check of allChecks) {
+    const refusal = (await io.checkRefusal?.(checkRegistration(check).spec)) ?? null;
+    if (refusal !== null) throw new CliError(`check ${quote(check.name)}: ${refusal}`);
+  }
+  const strays = checks
+    .filter(({ serviceId }) => !ids.has(serviceId))
+    .map(({ name, serviceId }) => `check ${quote(name)}: no file defines the service ${quote(serviceId)}`);
+  // An existing data directory may hold a service that was registered over the API.
+  if (data === null && strays.length > 0) throw new CliError(strays.join("\n"));
+  return strays.map((stray) => `${stray}, so the agent starts only if it is already registered`);
+}
