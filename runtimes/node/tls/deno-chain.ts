@@ -1,5 +1,6 @@
 // A second check of a server's certificate chain on Deno. If a chain contains an X.509 version 1 certificate, Deno's
-// `node:tls` client (2.9) accepts it without checking signatures, so anybody could forge one.
+// `node:tls` client (2.9) accepts it without checking signatures, so anybody could forge one. Nor does it check
+// that a server has the key of such a certificate, so anybody could present a copy of a genuine one.
 import { X509Certificate } from "node:crypto";
 import type { DetailedPeerCertificate, TLSSocket } from "node:tls";
 
@@ -10,7 +11,8 @@ export const IS_NODE: boolean = process.versions["bun"] === undefined && !IS_DEN
 const CHAIN_MAX = 10;
 
 /** Why a peer fails `isChainSigned`. */
-export const NOT_SIGNED = "its certificate is not signed by a trusted authority";
+export const NOT_SIGNED =
+  "its certificate is not signed by a trusted authority, or has version 1, which is unsafe on Deno";
 
 /** True if valid signatures lead from an authorized peer's certificate to a root. Node and Bun have checked that. */
 export function isChainSigned(socket: TLSSocket, roots: () => readonly X509Certificate[]): boolean {
@@ -40,6 +42,7 @@ export function leadsToRoot(peer: DetailedPeerCertificate, roots: () => readonly
   try {
     const unused = sentChain(peer);
     let current = unused.shift();
+    if (current === undefined || isVersion1(current)) return false;
     while (current !== undefined && isCurrent(current)) {
       const child = current;
       if (roots().some((root) => hasSigned(root, child) || root.raw.equals(child.raw))) return true;
@@ -50,6 +53,12 @@ export function leadsToRoot(peer: DetailedPeerCertificate, roots: () => readonly
     // A certificate that cannot be parsed proves nothing.
   }
   return false;
+}
+
+/** The version is the first field of the signed part, inside two headers. Version 1 leaves it out. */
+function isVersion1({ raw }: X509Certificate): boolean {
+  const afterHeader = (at: number): number => at + 2 + Math.max(0, (raw[at + 1] as number) - 0x80);
+  return raw[afterHeader(afterHeader(0))] !== 0xa0;
 }
 
 /** True if `issuer` signed `child`. Never throws, even for an algorithm that the runtime lacks. */

@@ -37,7 +37,7 @@ export function withTrust(options: ConnectionOptions): ConnectionOptions {
 }
 
 /** The context of `withTrust`. */
-export function trustingContext(options: ConnectionOptions): SecureContext {
+function trustingContext(options: ConnectionOptions): SecureContext {
   const { ca, cert, key, ciphers, minVersion, ecdhCurve } = options;
   const name = JSON.stringify([ca, cert, key, ciphers, minVersion, ecdhCurve]);
   let context = contexts.get(name);

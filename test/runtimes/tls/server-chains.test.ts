@@ -119,6 +119,14 @@ test("an HTTP/2 check refuses a forged version 1 certificate", async () => {
   assert.deepEqual(received, []);
 });
 
+if ("Deno" in globalThis)
+  test("Deno refuses a genuine version 1 certificate, since it does not check who has its key", async (t) => {
+    if (!openssl("x509 -text -in localhost.pem").includes("Version: 1")) return t.skip("OpenSSL made version 3");
+    const { port, received } = await serve(forged, server.key);
+    await assert.rejects(cliFetch({ ca: read("twin"), serverName: "localhost" })(local(port)), /version 1/);
+    assert.deepEqual(received, []);
+  });
+
 test("a chain with an intermediate authority is accepted", async () => {
   const middleKey = genuine.files.key_file;
   const middle = sign("middle", middleKey, "twin", twinKey, "basicConstraints=critical,CA:TRUE");
