@@ -4,6 +4,7 @@ import {
   checkServerIdentity,
   type ConnectionOptions,
   createSecureContext,
+  type DetailedPeerCertificate,
   type PeerCertificate,
   type SecureContext,
   type TLSSocket,
@@ -30,7 +31,7 @@ export function withTrust(options: ConnectionOptions): ConnectionOptions {
   return {
     ...trusting,
     checkServerIdentity: (host, peer) =>
-      leadsToRoot(peer, () => (roots ??= rootsOf(options)))
+      leadsToRoot(peer as DetailedPeerCertificate, () => (roots ??= rootsOf(options)))
         ? checkName(host, peer)
         : new Error(`${host}: ${NOT_SIGNED}`),
   };
