@@ -1,6 +1,6 @@
 // Builds dist/: the library entry points with their types, and the self-contained `proconsul` command.
 import { readFile } from "node:fs/promises";
-import { type Plugin, transform } from "esbuild";
+import type { Plugin } from "esbuild";
 import type { Options } from "tsup";
 
 const shared: Options = {
@@ -42,7 +42,10 @@ const withoutComments: Plugin = {
   name: "without-comments",
   setup: (build) =>
     build.onLoad({ filter: /\.ts$/ }, async ({ path }) => {
-      const { code } = await transform(await readFile(path, "utf8"), { loader: "ts", minifyWhitespace: true });
+      const { code } = await build.esbuild.transform(await readFile(path, "utf8"), {
+        loader: "ts",
+        minifyWhitespace: true,
+      });
       return { contents: code, loader: "js" };
     }),
 };
