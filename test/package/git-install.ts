@@ -22,6 +22,7 @@ function withLocalPackages(path: string, dependencies: Record<string, string>): 
     "@types/node",
     "esbuild",
     "idb-keyval",
+    "oxc-minify",
     "tsup",
     "typescript",
     "unstorage",
