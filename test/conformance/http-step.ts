@@ -16,8 +16,6 @@ const LIBRARY_WORDS = [
   "error parsing regexp",
   "cannot unmarshal",
   "index error",
-  // Consul goes on with a Go struct.
-  "Invalid key policy: ",
 ];
 /** The headers that clients look at. */
 const COMPARED_HEADERS = [
