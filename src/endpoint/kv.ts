@@ -7,6 +7,7 @@ import type { Read } from "../state/read.ts";
 import type { StateStore } from "../state/store.ts";
 import { OperationalError } from "../types/error.ts";
 import type { KVEntry, Uint64 } from "../types/records.ts";
+import { listed } from "./empty-prefix.ts";
 import { type CommandEndpoint, everything, keyOf, type Prepared, type QueryEndpoint } from "./endpoint.ts";
 import { lazyEntries, lazyKeys, type LazyList, wholeList } from "./lazy-list.ts";
 import { keep, seesKey, seesTree } from "./visible.ts";
@@ -34,7 +35,7 @@ export const kvList: QueryEndpoint<string, readonly KVEntry[]> = {
   name: "kv.list",
   needs: (prefix) => [toList(prefix)],
   visible: (entries, rights) => keep(entries, ({ Key }) => seesKey(rights, Key)),
-  run: (state, prefix) => state.kvList(prefix),
+  run: (state, prefix) => listed(state, prefix, state.kvList(prefix)),
   wide: {
     rows: (state, prefix, max) => state.kvCountInMemory(prefix, max),
     read(state, prefix, rights) {
@@ -60,7 +61,7 @@ export const kvKeys: QueryEndpoint<KvKeysArgs, readonly string[]> = {
     if (shown === all) return keys;
     return separator === "" ? shown : [...new Set(shown.map((key) => folderOf(key, prefix, separator) ?? key))];
   },
-  run: (state, { prefix, separator }) => state.kvKeys(prefix, separator),
+  run: (state, { prefix, separator }) => listed(state, prefix, state.kvKeys(prefix, separator)),
   wide: {
     rows: (state, { prefix }, max) => state.kvCountInMemory(prefix, max),
     read: (state, args, rights) => wholeList(lazyNames(state, args, rights)),

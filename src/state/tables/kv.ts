@@ -105,7 +105,7 @@ export class KVTable implements Table<KVEntry> {
     this.entries.visit(prefix, prefixEnd(prefix), (entry) => {
       value.push(entry);
     });
-    return this.#listed(prefix, value);
+    return { value, index: this.prefixIndex(prefix), topics: [kvPrefixTopic(prefix)] };
   }
 
   keys(prefix: string, separator: string): Read<readonly string[]> {
@@ -118,20 +118,7 @@ export class KVTable implements Table<KVEntry> {
     } else {
       this.#folders(prefix, end, separator, value);
     }
-    return this.#listed(prefix, value);
-  }
-
-  /**
-   * As in Consul, an empty prefix has the index of the whole table. Spring Cloud Consul relies on that. It polls its
-   * prefixes in turn, and never updates the index of an empty one, which therefore must not block.
-   */
-  #listed<T>(prefix: string, value: readonly T[]): Read<readonly T[]> {
-    const topics = [kvPrefixTopic(prefix)];
-    // On storage, finding that index would read every row, and each is billed.
-    if (value.length > 0 || this.isStored) return { value, index: this.prefixIndex(prefix), topics };
-    const folder = prefix.slice(0, prefix.slice(0, -1).lastIndexOf("/") + 1);
-    const beside = { all: kvPrefixTopic(""), near: folder === "" ? null : kvPrefixTopic(folder) };
-    return { value, index: this.prefixIndex(""), topics, beside };
+    return { value, index: this.prefixIndex(prefix), topics: [kvPrefixTopic(prefix)] };
   }
 
   /** Lists keys and folders. It seeks past each folder, so the size of a folder does not matter. */
