@@ -33,7 +33,7 @@ test("bugs: what each replaces is there exactly once in today's source, and the 
 const QUICK: readonly [string, string, RegExp][] = [
   ["follower-answers-default-reads", "3", /current reads|linearizability|acknowledged writes/],
   ["session-end-forgotten", "1", /store invariants/],
-  ["backlog-skipped", "1", /backups restore what was committed/],
+  ["backlog-skipped", "2", /backups restore what was committed/],
   ["past-takes-back-once", "1", /the past does not change/],
   ["vote-not-durable", "1", /before it is durable/],
   ["level-rises-without-asking", "35", /no server stops by itself|no bug reported/],
