@@ -17,7 +17,7 @@ const root = fileURLToPath(new URL("../../../", import.meta.url));
  * Size limits in gzipped KiB, including static imports. They are just above the current sizes, so that growth is
  * noticed. `whole` is the entire upload.
  */
-const KIB_MAX = { whole: 590, index: 9, "checker-object": 12, "replica-object": 84, "witness-object": 74 };
+const KIB_MAX = { whole: 590, index: 9, "checker-object": 12, "replica-object": 84, "witness-object": 46 };
 
 const dir = mkdtempSync(join(tmpdir(), "proconsul-bundle-"));
 after(() => rmSync(dir, { recursive: true, force: true }));
