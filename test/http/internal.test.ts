@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, test } from "node:test";
+import { CONSUL_VERSION, VERSION } from "../../src/version.ts";
 import { startTestAgent, type TestAgent } from "../support/agent.ts";
 
 let agent: TestAgent;
@@ -319,4 +320,13 @@ test("rpc/methods: lists every endpoint once, in order", async () => {
   assert.deepEqual(methods, [...new Set(methods)].sort());
   for (const name of ["kv.get", "catalog.register", "session.create", "config-entry.set", "operator.usage", "ui.nodes"])
     assert.ok(methods.includes(name), name);
+});
+
+test("an agent names Consul's version, and no gRPC port", async () => {
+  const { Config, DebugConfig } = (await agent.fetch("GET", "/v1/agent/self")).json();
+  const { HumanVersion, ProconsulVersion } = (await agent.fetch("GET", "/v1/agent/version")).json();
+  assert.deepEqual([Config.Version, HumanVersion, ProconsulVersion], [CONSUL_VERSION, CONSUL_VERSION, VERSION]);
+  assert.ok(agent.agent.config.ports.grpc > 0);
+  const { GRPCPort, GRPCTLSPort, GRPCAddrs, GRPCTLSAddrs } = DebugConfig;
+  assert.deepEqual([GRPCPort, GRPCTLSPort, GRPCAddrs, GRPCTLSAddrs], [-1, -1, [], []]);
 });
