@@ -3,9 +3,11 @@ import { GLOBAL_MANAGEMENT_ID } from "../acl/builtin.ts";
 import { isConfigEntryKind } from "../endpoint/config-entry/kinds.ts";
 import { isKeyPart } from "../state/key.ts";
 import { type RowOf, TABLE_BY_NAME, type TableName } from "../state/schema.ts";
+import { ENTERPRISE_LEVEL, enterpriseSettings } from "../state/tables/autopilot.ts";
 import type { Indexed } from "../types/records.ts";
 import { isUtf8 } from "../util/bytes.ts";
 import { decode, DecodeError, type Decoder, list, object, string } from "../util/decode.ts";
+import { LEVELS } from "../version.ts";
 import { authMethodRow, bindingRuleRow, policyRow, roleRow, tokenRow } from "./acl-rows.ts";
 import { entryRow, unpackEntry } from "./config-entries.ts";
 import { isEmpty, isMap, lostFields, raftIndex } from "./fields.ts";
@@ -15,7 +17,17 @@ import { Unpacker } from "./msgpack.ts";
 import { type ConsulRecord, type Pause, TYPE, visitRecords } from "./records.ts";
 import { dropOrphans, reportUnusable } from "./review.ts";
 import { RowSet } from "./row-set.ts";
-import { autopilotRow, checkRow, coordinateRow, keyRow, nodeRow, queryRow, serviceRow, sessionRow } from "./rows.ts";
+import {
+  autopilotEnterprise,
+  autopilotRow,
+  checkRow,
+  coordinateRow,
+  keyRow,
+  nodeRow,
+  queryRow,
+  serviceRow,
+  sessionRow,
+} from "./rows.ts";
 
 /** The content of a Consul snapshot. */
 export interface ConsulState {
@@ -96,9 +108,17 @@ function whyForeign(fields: Fields): string | null {
   return "Key" in fields || namesOf(fields).every(isKeyPart) ? null : "records with a NUL character in a name";
 }
 
-/** Converts `state.bin`. @throws OperationalError `invalid-request` if it is malformed. */
-export async function readConsulState(state: Uint8Array, pause?: Pause): Promise<ConsulState> {
-  const reader = new ConsulReader();
+/**
+ * Converts `state.bin`.
+ * @param level the highest level of the servers that get the rows. Fields that need more are left out.
+ * @throws OperationalError `invalid-request` if it is malformed.
+ */
+export async function readConsulState(
+  state: Uint8Array,
+  pause?: Pause,
+  level: number = LEVELS.max,
+): Promise<ConsulState> {
+  const reader = new ConsulReader(level);
   return reader.finish(await visitRecords(state, (record) => reader.take(record), pause));
 }
 
@@ -109,7 +129,12 @@ class ConsulReader {
   readonly #foreign: Uint8Array[] = [];
   readonly #foreignWrites = new Map<string, number>();
   readonly #tableIndexes = new Map<string, number>();
+  readonly #level: number;
   #index = 0;
+
+  constructor(level: number) {
+    this.#level = level;
+  }
 
   take(record: ConsulRecord): void {
     const { type, value } = record;
@@ -130,7 +155,9 @@ class ConsulReader {
     if (type === TYPE.Intention) return this.#intentions.add(fields);
     if (type === TYPE.Index) return this.#tableIndex(fields);
     const [table, row] = PLAIN.get(type)!;
-    this.#add(table, decode(row, fields), fields);
+    const mayHoldMore = type === TYPE.Autopilot && this.#level >= ENTERPRISE_LEVEL;
+    const more = mayHoldMore ? enterpriseSettings(decode(autopilotEnterprise, fields)) : null;
+    this.#add(table, Object.assign(decode(row, fields), more), fields);
   }
 
   finish(lastIndex: number): ConsulState {

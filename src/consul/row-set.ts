@@ -2,6 +2,7 @@
 import { type RowOf, TABLE_BY_NAME, type TableName, TABLES } from "../state/schema.ts";
 import type { SnapshotRecord } from "../state/snapshot.ts";
 import { StateHash } from "../state/state-hash.ts";
+import { ENTERPRISE_LEVEL, enterpriseSettings } from "../state/tables/autopilot.ts";
 
 /** The rows and tombstones of a datacenter. */
 export class RowSet {
@@ -29,7 +30,8 @@ export class RowSet {
    */
   *records(index: number): Generator<SnapshotRecord, void, undefined> {
     const used = TABLES.filter(({ name }) => this.of(name).size > 0);
-    yield { table: "header", version: Math.max(1, ...used.map(({ level }) => level)), index, floor: index };
+    const least = enterpriseSettings(this.of("autopilot").get("")) === null ? 1 : ENTERPRISE_LEVEL;
+    yield { table: "header", version: Math.max(least, ...used.map(({ level }) => level)), index, floor: index };
     for (const [key, at] of this.tombstones) yield { table: "tombstones", key, index: at };
     const hash = new StateHash();
     let records = 1 + this.tombstones.size;

@@ -166,3 +166,10 @@ export const autopilotRow: Decoder<AutopilotConfig> = object({
   ServerStabilizationTime: duration,
   ...indexes,
 });
+
+/** The rest of that record, which only a higher level stores. */
+export const autopilotEnterprise: Decoder<Partial<AutopilotConfig>> = object({
+  RedundancyZoneTag: string,
+  DisableUpgradeMigration: bool,
+  UpgradeVersionTag: string,
+});

@@ -120,16 +120,16 @@ export const autopilotSet: CommandEndpoint<{ config: AutopilotSettings; cas: Uin
   },
 };
 
-/** The configuration in the API's format. Durations are strings, and Consul Enterprise fields are empty. */
+/** The configuration in the API's format. Durations are strings. */
 export const autopilotShape = (config: AutopilotConfig): Record<string, unknown> => ({
   CleanupDeadServers: config.CleanupDeadServers,
   LastContactThreshold: formatDuration(config.LastContactThreshold),
   MaxTrailingLogs: config.MaxTrailingLogs,
   MinQuorum: config.MinQuorum,
   ServerStabilizationTime: formatDuration(config.ServerStabilizationTime),
-  RedundancyZoneTag: "",
-  DisableUpgradeMigration: false,
-  UpgradeVersionTag: "",
+  RedundancyZoneTag: config.RedundancyZoneTag ?? "",
+  DisableUpgradeMigration: config.DisableUpgradeMigration ?? false,
+  UpgradeVersionTag: config.UpgradeVersionTag ?? "",
   CreateIndex: config.CreateIndex,
   ModifyIndex: config.ModifyIndex,
 });

@@ -48,7 +48,7 @@ const ROUTES: readonly (readonly [name: RegExp, path: string])[] = [
   [/^ui\.(.*)/, "internal/ui/$1"],
   [/^virtual-ip\.set$/, "internal/service-virtual-ip"],
   [/^operator\.raft-remove-peer$/, "operator/raft/peer"],
-  [/^operator\.autopilot-set$/, "operator/autopilot/configuration"],
+  [/^operator\.autopilot-(?:set|allow)$/, "operator/autopilot/configuration"],
   [/^operator\.(raft|autopilot)-(.*)/, "operator/$1/$2"],
   [/^federation\.(seize|step-down)$/, "operator/primary"],
   [/^(backup|keyring|migration)\.(status|lan-pool|step)$/, "operator/$1"],

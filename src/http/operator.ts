@@ -1,4 +1,5 @@
 // /v1/operator: https://developer.hashicorp.com/consul/api-docs/operator.
+import { autopilotAllow } from "../agent/actions/autopilot.ts";
 import { backupStatus } from "../agent/actions/backup.ts";
 import { keyringChange, keyringList } from "../agent/actions/keyring.ts";
 import { recoveryPlan, recoveryRun } from "../agent/actions/recovery.ts";
@@ -20,6 +21,7 @@ import {
 } from "../endpoint/operator.ts";
 import { newRequest, READ_STALE } from "../rpc/request.ts";
 import type { Usage } from "../state/read.ts";
+import { enterpriseSettings } from "../state/tables/autopilot.ts";
 import { OperationalError } from "../types/error.ts";
 import { bool, duration, int, string, withDefault } from "../util/decode.ts";
 import { nsPerMs } from "../util/duration.ts";
@@ -202,7 +204,6 @@ const autopilotBody = record(
     MaxTrailingLogs: withDefault(int, 250),
     MinQuorum: int,
     ServerStabilizationTime: withDefault(duration, 10_000 * nsPerMs),
-    // These three have no effect and are dropped: older servers would not store them, so state hashes would differ.
     RedundancyZoneTag: string,
     DisableUpgradeMigration: bool,
     UpgradeVersionTag: string,
@@ -215,15 +216,24 @@ async function setAutopilot(c: Context): Promise<Reply> {
   for (const name of ["LastContactThreshold", "MaxTrailingLogs", "MinQuorum", "ServerStabilizationTime"] as const)
     if (body[name] < 0)
       throw new OperationalError("invalid-request", `Error parsing autopilot config: ${name} must not be negative`);
+  const enterprise = enterpriseSettings(body);
   const config: AutopilotSettings = {
     CleanupDeadServers: body.CleanupDeadServers,
     LastContactThreshold: body.LastContactThreshold,
     MaxTrailingLogs: body.MaxTrailingLogs,
     MinQuorum: body.MinQuorum,
     ServerStabilizationTime: body.ServerStabilizationTime,
+    ...enterprise,
   };
-  const cas = c.query.get("cas");
-  const written = await c.command(autopilotSet, { config, cas: cas === null ? null : casOf(cas) });
+  const given = c.query.get("cas");
+  const cas = given === null ? null : casOf(given);
+  try {
+    if (enterprise !== null) await c.act(autopilotAllow, cas);
+  } catch (error) {
+    // An older leader takes the other settings.
+    if ((error as OperationalError).code !== "unsupported") throw error;
+  }
+  const written = await c.command(autopilotSet, { config, cas });
   return cas === null ? TRUE : c.reply(written);
 }
 

@@ -1,5 +1,8 @@
 // Carries Consul's autopilot settings over. The new servers keep their own values where nobody chose one in Consul.
+import { allowEnterpriseSettings } from "../agent/actions/autopilot.ts";
 import type { Unindexed } from "../state/command.ts";
+import { sameRecord } from "../state/equal.ts";
+import { ENTERPRISE_LEVEL, enterpriseSettings } from "../state/tables/autopilot.ts";
 import type { AutopilotConfig } from "../types/records.ts";
 import { nsPerMs } from "../util/duration.ts";
 import type { Rows } from "./rows.ts";
@@ -24,6 +27,8 @@ export async function copyAutopilot(task: Task, { autopilot: [theirs] }: Rows): 
   const config = Object.fromEntries(
     names.map((name) => [name, (wasSetByApi || theirs[name] !== CONSUL_DEFAULTS[name] ? theirs : ours)[name]]),
   ) as unknown as Settings;
-  if (ours === theirs || names.some((name) => config[name] !== ours[name]))
-    await task.write({ type: "autopilot.set", config, cas: null });
+  const enterprise = enterpriseSettings(theirs) ?? (wasSetByApi ? null : enterpriseSettings(ours));
+  if (enterprise !== null) await allowEnterpriseSettings(task.agent);
+  if (task.agent.server.state.level >= ENTERPRISE_LEVEL) Object.assign(config, enterprise);
+  if (ours === theirs || !sameRecord(config, ours)) await task.write({ type: "autopilot.set", config, cas: null });
 }

@@ -6,6 +6,7 @@ import type { ConfigEntryInput, Refusal, Unindexed } from "./command.ts";
 import { sameRecord } from "./equal.ts";
 import { configKey, isKeyPart } from "./key.ts";
 import { casMatches } from "./kv.ts";
+import { ENTERPRISE_LEVEL, enterpriseSettings } from "./tables/autopilot.ts";
 import type { Transaction } from "./transaction.ts";
 
 /** Writes an entry unless it is unchanged. Returns false if `cas` does not match. */
@@ -42,6 +43,8 @@ export function autopilotSet(tx: Transaction, input: Unindexed<AutopilotConfig>,
     MaxTrailingLogs: input.MaxTrailingLogs,
     MinQuorum: input.MinQuorum,
     ServerStabilizationTime: input.ServerStabilizationTime,
+    // Older servers drop them, and one of those may be the leader that proposed them.
+    ...(tx.tables.level >= ENTERPRISE_LEVEL && enterpriseSettings(input)),
     CreateIndex: before?.CreateIndex ?? tx.index,
     ModifyIndex: tx.index,
   };

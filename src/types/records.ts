@@ -158,6 +158,10 @@ export interface AutopilotConfig extends Indexed {
   MaxTrailingLogs: number;
   MinQuorum: number;
   ServerStabilizationTime: number;
+  /** This setting and the next two belong to Consul Enterprise, and have no effect. */
+  RedundancyZoneTag?: string;
+  DisableUpgradeMigration?: boolean;
+  UpgradeVersionTag?: string;
 }
 
 /** The datacenter that accepts writes that apply to all datacenters. */

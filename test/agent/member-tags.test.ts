@@ -52,7 +52,7 @@ test("member tags: a server's say what others need to know of it", () => {
       vsn: "2",
       vsn_min: "2",
       vsn_max: "3",
-      levels: "1-2",
+      levels: "1-3",
       port: "8300",
       wan_join_port: "8302",
       raft_vsn: "3",

@@ -60,6 +60,18 @@ test("a recorded snapshot has the same rows after it is written, with or without
   }
 });
 
+test("autopilot's Enterprise settings need level 3, and are reported below it", async () => {
+  const convert = async (RedundancyZoneTag: string, level: number) => {
+    const record = { MinQuorum: 3, RedundancyZoneTag, DisableUpgradeMigration: false, UpgradeVersionTag: "" };
+    const { rows, leftOut } = await readConsulState(stateOf([[TYPE.Autopilot, record]]), undefined, level);
+    const [header] = rows.records(1);
+    return [plain(header).version, rows.of("autopilot").get("")?.RedundancyZoneTag, leftOut.map(({ What }) => What)];
+  };
+  assert.deepEqual(await convert("", 3), [1, undefined, []]);
+  assert.deepEqual(await convert("zone", 3), [3, "zone", []]);
+  assert.deepEqual(await convert("zone", 2), [1, undefined, ["values of Autopilot.RedundancyZoneTag"]]);
+});
+
 test("whatever cannot be restored is reported, and whole records are kept for the way back", async () => {
   const state = await read(
     [TYPE.Peering, "opaque"],

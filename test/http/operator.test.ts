@@ -116,14 +116,24 @@ test("the autopilot configuration of the files: is that of a new cluster only", 
   assert.equal((await agent.fetch("GET", AUTOPILOT)).json().MaxTrailingLogs, 7);
 });
 
-test("autopilot's Enterprise settings are accepted and dropped, and the others are stored", async () => {
+test("autopilot's Enterprise settings are stored, and only a write of a value raises the level", async () => {
+  const level = () => agent.agent.server.state.level;
+  const before = level();
   const body = { MaxTrailingLogs: 9, RedundancyZoneTag: "z", UpgradeVersionTag: "v", DisableUpgradeMigration: true };
-  assert.equal((await agent.fetch("PUT", AUTOPILOT, body)).status, 200);
-  const read = (await agent.fetch("GET", AUTOPILOT)).json();
-  assert.deepEqual(
-    Object.keys(body).map((key) => read[key]),
-    [9, "", "", false],
-  );
+  const empty = { ...body, RedundancyZoneTag: "", UpgradeVersionTag: "", DisableUpgradeMigration: false };
+  const read = async () => (await agent.fetch("GET", AUTOPILOT)).json();
+  assert.equal((await agent.fetch("PUT", AUTOPILOT, empty)).status, 200);
+  const { ModifyIndex } = await read();
+  assert.equal((await agent.fetch("PUT", `${AUTOPILOT}?cas=${ModifyIndex + 1}`, body)).json(), false);
+  assert.equal(level(), before);
+  assert.equal((await agent.fetch("PUT", `${AUTOPILOT}?cas=${ModifyIndex}`, body)).json(), true);
+  assert.equal(level(), 3);
+  for (const written of [body, empty, { ...empty, UpgradeVersionTag: "w" }]) {
+    await agent.fetch("PUT", AUTOPILOT, written);
+    await agent.fetch("PUT", "/v1/snapshot", (await agent.fetch("GET", "/v1/snapshot")).bytes);
+    const stored = await read();
+    assert.deepEqual(stored, { ...stored, ...written });
+  }
 });
 
 const faults: readonly [string, unknown, RegExp][] = [

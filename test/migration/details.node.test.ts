@@ -174,6 +174,18 @@ test("autopilot's settings move in both directions, but Consul's defaults replac
   assert.equal(await logs(w.consul), 33);
 });
 
+test("autopilot's Enterprise settings move in both directions", async (t) => {
+  const w = await World.start(t, { steps: [] });
+  const tag = async (node = w.client) => (await w.ok(node, "GET", AUTOPILOT)).json().RedundancyZoneTag;
+  await w.ok(w.consul, "PUT", AUTOPILOT, { RedundancyZoneTag: "zone" });
+  await w.step("copy");
+  assert.equal(await tag(), "zone");
+  for (const step of ["front", "switch"]) await w.step(step);
+  await w.ok(w.client, "PUT", AUTOPILOT, { RedundancyZoneTag: "rack" });
+  await w.step("back");
+  assert.equal(await tag(w.consul), "rack");
+});
+
 test("ignore overrides only the checks that it names, and force overrides all", async (t) => {
   const w = await World.start(t);
   await w.ok(w.consul, "PUT", "/v1/catalog/register", AGENT);

@@ -1,6 +1,7 @@
 // The endpoints that other agents may call. Actions that run on the agent that was asked are not among them.
 import { storeEndpoints } from "../../endpoint/registry.ts";
 import type { AnyEndpoint, AnyRequest } from "../../rpc/request.ts";
+import { autopilotAllow } from "./autopilot.ts";
 import { backupStatus } from "./backup.ts";
 import { caConfigGet, caConfigSet, caEnsure, caFirstTrustDomain, caIntroduce, caSign } from "./ca.ts";
 import { datacenterList } from "./datacenters.ts";
@@ -17,6 +18,7 @@ import { snapshotMayRestore, snapshotRestore, snapshotSave } from "./snapshots.t
 import { virtualIpEnsure } from "./virtual-ips.ts";
 
 const FORWARDED_ACTIONS: readonly AnyEndpoint[] = [
+  autopilotAllow,
   backupStatus,
   caConfigGet,
   caConfigSet,

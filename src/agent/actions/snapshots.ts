@@ -8,6 +8,7 @@ import type { Chunks } from "../../util/chunks.ts";
 import { isConsulState } from "../../util/snapshot-archive.ts";
 import { BACKUP_TIMEOUT_MS, type BackupOffer, type OpenBackup, pulledBackup } from "../serving/backups.ts";
 import type { AgentAction } from "./action.ts";
+import { commonLevel } from "./autopilot.ts";
 
 /** How long a forwarded restore may take. */
 export const RESTORE_TIMEOUT_MS: number = 10 * 60_000;
@@ -39,13 +40,14 @@ export const snapshotRestore: AgentAction<Chunks, { LeftOut: LeftOut[] } | void>
   name: "snapshot.restore",
   needs: () => [toWrite("acl")],
   timeoutMs: RESTORE_TIMEOUT_MS,
-  async run({ serverRole, log, platform }, snapshot, origin) {
+  async run(agent, snapshot, origin) {
+    const { serverRole, log, platform } = agent;
     const isWhole = snapshot instanceof Uint8Array;
     if (!isWhole && snapshot?.[Symbol.asyncIterator] === undefined) throw malformedCall();
     if (!isWhole || !isConsulState(snapshot)) return serverRole.restore(snapshot, origin);
     if (platform.tables !== undefined) checkConsulSize(snapshot.length);
     const { convertConsulState } = await import("../../server/snapshots/consul-archive.ts");
-    const converted = await convertConsulState(serverRole.server.timers, snapshot);
+    const converted = await convertConsulState(serverRole.server.timers, snapshot, commonLevel(agent));
     await serverRole.restore(converted.snapshot, origin);
     // Consul's own command line ignores the reply.
     for (const { What, Count } of converted.leftOut)

@@ -31,9 +31,10 @@ export async function writeConsulArchive(
 export async function convertConsulState(
   timers: Timers,
   state: Uint8Array,
+  level: number,
 ): Promise<{ snapshot: AsyncIterable<Uint8Array>; leftOut: LeftOut[] }> {
   const pause: Pause = () => ownTurn(timers);
-  const { index, rows, leftOut } = await readConsulState(state, pause);
+  const { index, rows, leftOut } = await readConsulState(state, pause, level);
   // A restore ignores the log position.
   const point = { index, term: 1, configuration: { servers: [] }, configurationIndex: 0 };
   return { snapshot: encodeSnapshot(timers, point, { records: () => rows.records(index) }), leftOut };

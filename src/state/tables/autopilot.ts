@@ -1,7 +1,7 @@
 // The table that holds the autopilot configuration in a single row.
 
 import type { AutopilotConfig } from "../../types/records.ts";
-import { flag, type Form, integer, number, record } from "../../util/shape-check.ts";
+import { flag, type Form, integer, number, optional, record, text } from "../../util/shape-check.ts";
 import type { Unindexed } from "../command.ts";
 import { SingleRowTable } from "../row-table.ts";
 import { type TableDescriptor, withIndexes } from "../table-descriptor.ts";
@@ -16,7 +16,22 @@ export const autopilotForm: Form<Unindexed<AutopilotConfig>> = record<Unindexed<
   MaxTrailingLogs: integer,
   MinQuorum: integer,
   ServerStabilizationTime: number,
+  RedundancyZoneTag: optional(text),
+  DisableUpgradeMigration: optional(flag),
+  UpgradeVersionTag: optional(text),
 });
+
+/** The level from which the row holds the settings of Consul Enterprise. */
+export const ENTERPRISE_LEVEL = 3;
+
+type Enterprise = Pick<AutopilotConfig, "RedundancyZoneTag" | "DisableUpgradeMigration" | "UpgradeVersionTag">;
+
+/** Those of the Enterprise settings that have a value, or null if none has. A row omits the others. */
+export function enterpriseSettings(config: Enterprise = {}): Enterprise | null {
+  const names = ["RedundancyZoneTag", "DisableUpgradeMigration", "UpgradeVersionTag"] as const;
+  const given = names.filter((name) => config[name]).map((name) => [name, config[name]]);
+  return given.length === 0 ? null : (Object.fromEntries(given) as Enterprise);
+}
 
 /** The descriptor of the `autopilot` table. */
 export const autopilot: TableDescriptor<AutopilotConfig, SingleRowTable<AutopilotConfig>> = {
