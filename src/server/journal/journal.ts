@@ -22,6 +22,9 @@ const UPKEEP_MS = 3_600_000;
 /** How long a snapshot waits for the journal's file. */
 const SAVE_WAIT_MS = 30_000;
 const SLICE_RECORDS = 500;
+const SLICE_BYTES = 1024 * 1024;
+/** A write with more changes is encoded in turns, and ends its segment. */
+const CHANGES_AT_ONCE = 4096;
 
 /** Fills gaps from other servers. */
 export interface GapFiller {
@@ -38,7 +41,7 @@ export class Journal {
   readonly #host: JournalHost;
   readonly #state: () => StateStore;
   readonly #filler: () => GapFiller | null;
-  readonly #tail: JournalTail;
+  #tail: JournalTail;
   readonly #thinner: Thinner;
   readonly #isStored: boolean;
   readonly #segmentBytes: number;
@@ -106,6 +109,8 @@ export class Journal {
     try {
       const bytesMax = tail.bytes + this.#writeBytes;
       if (index > previousIndex + 1) tail.add(index, atMs, by, jumpEvent(previousIndex));
+      if (changes.length > CHANGES_AT_ONCE && !this.#isStored && forget === undefined)
+        return this.#recordInTurns(changes, this.#boundary(atMs), by, bytesMax);
       for (const change of changes) tail.change(index, atMs, by, change, bytesMax);
       if (forget !== undefined) {
         tail.forget(index, atMs, by, forget);
@@ -117,6 +122,38 @@ export class Journal {
     } catch (error) {
       this.#host.log("error", "failed to record a write in the journal, which now begins after it", { index, error });
       this.restart();
+    }
+  }
+
+  /** Readers and snapshots wait for the segment's content, so nobody sees a part of the write. */
+  #recordInTurns(changes: readonly Change[], to: Boundary, by: Author | undefined, bytesMax: number): void {
+    const rows = this.#tail;
+    const source = this.#addInTurns(rows, changes, to, by, bytesMax).then(() => {
+      segment.bytes = rows.bytes;
+      return rows.content(0);
+    });
+    const from = { ...rows.mark.from, atMs: Math.min(rows.mark.from.atMs, to.atMs) };
+    const segment: Segment = { from, to, bytes: rows.bytes, forgets: [], source };
+    this.files.add(segment);
+    this.#tail = new JournalTail(this.#host.journal.exclude);
+    this.#tail.restart(to);
+    void this.files.save();
+    void this.upkeep();
+  }
+
+  async #addInTurns(
+    rows: JournalTail,
+    changes: Iterable<KeptChange | null>,
+    { index, atMs }: Boundary,
+    by: Author | undefined,
+    bytesMax: number,
+  ): Promise<void> {
+    let [count, bytes] = [0, rows.bytes];
+    for (const change of changes) {
+      if (change !== null) rows.change(index, atMs, by, change, bytesMax);
+      if (++count < SLICE_RECORDS && rows.bytes - bytes < SLICE_BYTES) continue;
+      [count, bytes] = [0, rows.bytes];
+      await pause(this.#host);
     }
   }
 
@@ -183,15 +220,12 @@ export class Journal {
   async #restoreContent(
     changes: Iterable<KeptChange | null>,
     previousIndex: number,
-    { index, atMs }: Boundary,
+    to: Boundary,
     by: Author,
   ): Promise<SegmentContent> {
     const rows = new JournalTail(this.#host.journal.exclude);
-    let count = 0;
-    for (const change of changes) {
-      if (change !== null) rows.change(index, atMs, by, change, this.#writeBytes);
-      if (++count % SLICE_RECORDS === 0) await pause(this.#host);
-    }
+    const { index, atMs } = to;
+    await this.#addInTurns(rows, changes, to, by, this.#writeBytes);
     if (index > previousIndex + 1) rows.add(index, atMs, by, jumpEvent(previousIndex));
     rows.add(index, atMs, by, RESTORE_EVENT);
     return rows.content(0);
