@@ -1,5 +1,6 @@
 // Makes single requests that change many rows, and prints the longest stall that each causes.
 //   node bench/incoming/writes.ts [--agent "node agent.ts"] [--only tree]
+import assert from "node:assert/strict";
 import { resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
@@ -56,6 +57,11 @@ const CASES: Record<string, () => Promise<() => Promise<unknown>>> = {
   "delete a tree of 300,000 keys": () => keys("a").then(() => () => ask("DELETE", "kv/a/?recurse")),
   "the same in a transaction": () =>
     keys("b").then(() => () => ask("PUT", "txn", [{ KV: { Verb: "delete-tree", Key: "b/" } }])),
+  async "the same in a transaction that fails"() {
+    await keys("c");
+    const operations = ["delete-tree", "get"].map((Verb) => ({ KV: { Verb, Key: "c/" } }));
+    return async () => assert.equal((await send(server, "PUT", "/v1/txn", operations)).status, 409);
+  },
   "deregister a node with 5,000 services and checks": () =>
     services("many", (at) => ({ Service: `s${at}` })).then(() => deregister("many")),
   "the same, if they are one service with 5,000 tags": () =>

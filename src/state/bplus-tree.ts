@@ -287,13 +287,50 @@ export class BPlusTree<V> extends View<V> implements OrderedMap<V> {
   }
 
   delete(key: string): V | undefined {
-    if (!this.has(key)) return undefined;
-    this.#previous = undefined;
+    return this.has(key) ? this.#deleteInLeaf(key, key) : undefined;
+  }
+
+  /** Like `set` for each key. Neighbours in ascending order are inserted a leaf at a time. */
+  setAll(keys: readonly string[], value: V): void {
+    for (let at = 0; at < keys.length;) {
+      const key = keys[at]!;
+      // The key's path is now owned, and has the value's weight.
+      this.set(key, value);
+      let node = this.root;
+      let position: number;
+      let next: string | undefined;
+      for (; ; node = node.children[position]!) {
+        position = upperBound(node.keys, key);
+        next = node.keys[position] ?? next;
+        if (node.children === null) break;
+      }
+      const from = ++at;
+      const end = Math.min(keys.length, from + NODE_MAX - node.keys.length);
+      for (; at < end; at++) if (keys[at]! <= keys[at - 1]! || (next !== undefined && keys[at]! >= next)) break;
+      const run = keys.slice(from, at);
+      node.keys.splice(position, 0, ...run);
+      node.values!.splice(position, 0, ...run.map(() => value));
+      this.count += run.length;
+    }
+  }
+
+  /**
+   * Removes the keys from `first` to `last`, both included, a leaf at a time.
+   * @returns a function that puts the tree back as it was before, in constant time.
+   */
+  deleteRange(first: string, last: string): () => void {
+    const { root, count } = this;
+    this.#edition++;
+    for (let found; (found = this.first(first)) !== undefined && found[0] <= last;) this.#deleteInLeaf(found[0], last);
+    return () => void ([this.root, this.count] = [root, count]);
+  }
+
+  /** Removes a key that exists, and the later keys of its leaf up to `last`. Returns the key's value. */
+  #deleteInLeaf(key: string, last: string): V | undefined {
     let root = this.#own(this.root);
-    this.#remove(root, key);
+    this.#remove(root, key, last);
     while (root.children !== null && root.children.length === 1) root = root.children[0]!;
     this.root = root;
-    this.count--;
     const previous = this.#previous;
     this.#previous = undefined;
     return previous;
@@ -384,8 +421,8 @@ export class BPlusTree<V> extends View<V> implements OrderedMap<V> {
     else if (weigh(previous) === leaf.weight) leaf.weight = greatestWeight(leaf.values!, 0, leaf.values!.length, weigh);
   }
 
-  /** Removes a key that is under an owned node. */
-  #remove(node: TreeNode<V>, key: string): void {
+  /** Like `#deleteInLeaf`, under an owned node. */
+  #remove(node: TreeNode<V>, key: string, last: string): void {
     const { keys, children } = node;
     if (children === null) {
       const position = lowerBound(keys, key);
@@ -393,16 +430,19 @@ export class BPlusTree<V> extends View<V> implements OrderedMap<V> {
       const values = node.values!;
       const previous = values[position]!;
       this.#previous = previous;
-      keys.splice(position, 1);
-      values.splice(position, 1);
-      this.#reweigh(node, previous, 0);
+      const count = last === key ? 1 : upperBound(keys, last) - position;
+      keys.splice(position, count);
+      values.splice(position, count);
+      this.count -= count;
+      if (count === 1) this.#reweigh(node, previous, 0);
+      else if (this.weigh !== undefined) node.weight = greatestWeight(values, 0, values.length, this.weigh);
       return;
     }
     const position = upperBound(keys, key);
     const before = children[position]!.weight;
     const child = this.#own(children[position]!);
     children[position] = child;
-    this.#remove(child, key);
+    this.#remove(child, key, last);
     if (before === node.weight && child.weight < before) node.weight = greatestChild(children);
     const length = child.children === null ? child.keys.length : child.children.length;
     if (length < NODE_MIN && children.length > 1) this.#rebalance(node, position === 0 ? 0 : position - 1);

@@ -136,6 +136,9 @@ export function kvDeleteCas(tx: Transaction, key: string, index: Uint64): boolea
   return true;
 }
 
+/** A larger tree is deleted in bulk. That leaves the same state, but also wakes the watchers of its missing keys. */
+const ONE_BY_ONE_MAX = 2048;
+
 /** The cost of deleting a key. Large values cost more because they are hashed. */
 const workOf = ({ Value }: KVEntry): number => 1 + Value.length / 4096;
 
@@ -145,11 +148,12 @@ export function kvDeleteTree(tx: Transaction, prefix: string, limit: number = In
   let work = 0;
   tx.tables.kv.entries.visit(prefix, prefixEnd(prefix), (entry) => {
     if (work >= limit) return false;
-    work += workOf(entry);
+    if (limit < Infinity) work += workOf(entry);
     doomed.push(entry);
     return true;
   });
-  for (const before of doomed) tx.write({ table: "kv", key: before.Key, before, after: null });
+  if (doomed.length > ONE_BY_ONE_MAX && work < limit && !tx.tables.isStored) tx.deleteTree(prefix, doomed);
+  else for (const before of doomed) tx.write({ table: "kv", key: before.Key, before, after: null });
   return work < limit;
 }
 

@@ -17,6 +17,16 @@ function finish(lane: number): number {
   return h ^ (h >>> 16);
 }
 
+function mixA(lane: number, word: number): number {
+  const a = lane ^ Math.imul(word, FACTOR_A);
+  return (Math.imul((a << 15) | (a >>> 17), 5) + 0x38495ab5) | 0;
+}
+
+function mixB(lane: number, word: number): number {
+  const b = lane ^ Math.imul(word, FACTOR_B);
+  return (Math.imul((b << 13) | (b >>> 19), 5) + 0x561ccd1b) | 0;
+}
+
 /** Feeds the fields of a row into its hash. */
 export type HashFields<Row> = (row: Row, hasher: Pick<StateHash, "number" | "string" | "bytes" | "value">) => void;
 
@@ -70,10 +80,8 @@ export class StateHash {
   }
 
   #word(word: number): void {
-    const a = this.#a ^ Math.imul(word, FACTOR_A);
-    const b = this.#b ^ Math.imul(word, FACTOR_B);
-    this.#a = (Math.imul((a << 15) | (a >>> 17), 5) + 0x38495ab5) | 0;
-    this.#b = (Math.imul((b << 13) | (b >>> 19), 5) + 0x561ccd1b) | 0;
+    this.#a = mixA(this.#a, word);
+    this.#b = mixB(this.#b, word);
   }
 
   string(text: string): void {
@@ -84,12 +92,19 @@ export class StateHash {
   }
 
   bytes(bytes: Uint8Array): void {
-    this.#word(bytes.length);
+    const { length } = bytes;
+    // Local lanes stay in registers.
+    let a = mixA(this.#a, length);
+    let b = mixB(this.#b, length);
     let i = 0;
-    for (; i + 3 < bytes.length; i += 4) {
-      this.#word(bytes[i]! | (bytes[i + 1]! << 8) | (bytes[i + 2]! << 16) | (bytes[i + 3]! << 24));
+    for (; i + 3 < length; i += 4) {
+      const word = bytes[i]! | (bytes[i + 1]! << 8) | (bytes[i + 2]! << 16) | (bytes[i + 3]! << 24);
+      a = mixA(a, word);
+      b = mixB(b, word);
     }
-    for (; i < bytes.length; i++) this.#word(bytes[i]!);
+    this.#a = a;
+    this.#b = b;
+    for (; i < length; i++) this.#word(bytes[i]!);
   }
 
   number(value: number): void {

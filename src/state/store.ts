@@ -52,7 +52,7 @@ export interface Applied<V = CommandValues[Command["type"]]> {
   result: CommandResult<V>;
   /** The changes, in order. Empty if the command changed nothing. */
   changes: readonly Change[];
-  /** The distinct topics that the changes touch, for `Watches.notify`. */
+  /** The distinct topics that the changes touch, for `Watches.notify`. A large deleted tree has only its prefix. */
   topics: readonly string[];
 }
 
@@ -156,12 +156,24 @@ export class StateStore extends AclReads {
 
   /** Finalises the changes by updating tombstones and topic indexes. Returns the touched topics. */
   #settle(tx: Transaction): string[] {
-    const { changes, index } = tx;
+    const { changes, index, trees } = tx;
     if (changes.length === 0) return [];
-    for (const change of changes)
+    const singles: Change[] = [];
+    for (let at = 0, next = 0; at < changes.length;) {
+      const tree = trees[next];
+      if (tree?.at === at) {
+        this.tables.kv.buryTree(tree.keys, index);
+        at += tree.keys.length;
+        next++;
+        continue;
+      }
+      const change = changes[at++]!;
       if (change.table === "kv") this.tables.kv.settle(change.key, change.before, change.after, index);
-    const topics = topicsOfAll(changes);
+      if (trees.length > 0) singles.push(change);
+    }
+    const topics = topicsOfAll(trees.length > 0 ? singles : changes);
     for (const topic of topics) if (!topic.startsWith(KV_TOPIC)) this.topics.touch(topic, index);
+    for (const { prefix } of trees) topics.push(kvPrefixTopic(prefix));
     return topics;
   }
 

@@ -1,7 +1,7 @@
 // The tables of one store. Every write goes through here, which keeps the secondary indexes, the stored rows and the
 // state hash consistent, also during a rollback.
 
-import type { HealthCheck, NodeService } from "../types/records.ts";
+import type { HealthCheck, KVEntry, NodeService } from "../types/records.ts";
 import { assert } from "../util/assert.ts";
 import type { Change } from "./change.ts";
 import { fold, keyOf, prefixEnd, under } from "./key.ts";
@@ -77,6 +77,23 @@ export class Tables {
       if (change.after !== null) this.hash.add("kv", change.key, change.after, kv.hash);
     } else if (change.table === "service-names") this.services.writeName(change.key, change.after);
     else this.writeRow(TABLE_BY_NAME.get(change.table)!, change.key, change.before, change.after);
+  }
+
+  /** Like `write` for the deletion of each entry, which it adds to `changes`. See `KVTable.deleteTree`. */
+  deleteTree(entries: readonly KVEntry[], changes: Change[]): { keys: string[]; undo(): void } {
+    const sum = this.hash.toString();
+    const keys: string[] = [];
+    const putBack = this.kv.deleteTree(entries, (before) => {
+      const key = before.Key;
+      this.hash.subtract("kv", key, before, kv.hash);
+      changes.push({ table: "kv", key, before, after: null });
+      keys.push(key);
+    });
+    const undo = (): void => {
+      putBack();
+      this.hash.load(sum);
+    };
+    return { keys, undo };
   }
 
   /** Undoes a change. Changes must be undone in reverse order. */

@@ -2,15 +2,25 @@
 
 import type { Change } from "./change.ts";
 import { sameData } from "./equal.ts";
-import type { NodeService } from "../types/records.ts";
+import type { KVEntry, NodeService } from "../types/records.ts";
 import { fold } from "./key.ts";
 import type { Tables } from "./tables.ts";
+
+/** A tree that was deleted in bulk. */
+interface DeletedTree {
+  readonly prefix: string;
+  /** The position of its first change. One follows for each key. */
+  readonly at: number;
+  readonly keys: readonly string[];
+  undo(): void;
+}
 
 /** The writes of one apply. */
 export class Transaction {
   readonly index: number;
   readonly tables: Tables;
   readonly changes: Change[] = [];
+  readonly trees: DeletedTree[] = [];
   /** The IDs of the sessions that `endSessions` will invalidate. Queuing them avoids recursion. */
   readonly doomed: string[] = [];
   /** The topics of the services on one node, until a service is written. Thousands of its checks may need them. */
@@ -26,6 +36,12 @@ export class Transaction {
     this.tables.write(change);
     this.changes.push(change);
     if (change.table === "services") this.concerns = null;
+  }
+
+  /** Deletes all entries under a prefix in bulk. They must be in memory. */
+  deleteTree(prefix: string, entries: readonly KVEntry[]): void {
+    const at = this.changes.length;
+    this.trees.push({ prefix, at, ...this.tables.deleteTree(entries, this.changes) });
   }
 
   /** Writes a service instance, and updates `service-names` if the names or their tags changed. */
@@ -48,9 +64,18 @@ export class Transaction {
 
   /** Undoes every write. */
   rollback(): void {
-    for (let i = this.changes.length - 1; i >= 0; i--) this.tables.unwrite(this.changes[i]!);
-    this.changes.length = 0;
+    const { changes, trees } = this;
+    for (let tree; (tree = trees.pop()) !== undefined;) {
+      this.#undoFrom(tree.at + tree.keys.length);
+      tree.undo();
+      changes.length = tree.at;
+    }
+    this.#undoFrom(0);
     this.doomed.length = 0;
     this.concerns = null;
+  }
+
+  #undoFrom(at: number): void {
+    while (this.changes.length > at) this.tables.unwrite(this.changes.pop()!);
   }
 }

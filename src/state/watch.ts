@@ -83,6 +83,7 @@ export class Watches {
     for (const topic of topics) {
       reach(this.#topics.get(topic), round, index, reached);
       if (this.#lengths.size > 0 && topic.startsWith(KV_TOPIC)) this.#reachPrefixes(topic, round, index, reached);
+      else if (topic.startsWith(KV_PREFIX_TOPIC)) this.#reachTree(topic, round, index, reached);
     }
     this.#call(reached);
   }
@@ -118,6 +119,15 @@ export class Watches {
       if (length > keyLength) continue;
       reach(this.#prefixes.get(topic.slice(KV_TOPIC.length, KV_TOPIC.length + length)), round, index, reached);
     }
+  }
+
+  /** Any key under the prefix may have changed. There are fewer watched topics to look at than keys in a large tree. */
+  #reachTree(topic: string, round: number, index: number, reached: Waiter[]): void {
+    const prefix = topic.slice(KV_PREFIX_TOPIC.length);
+    const keys = KV_TOPIC + prefix;
+    for (const [name, list] of this.#topics) if (name.startsWith(keys)) reach(list, round, index, reached);
+    for (const [name, list] of this.#prefixes)
+      if (name.startsWith(prefix) || prefix.startsWith(name)) reach(list, round, index, reached);
   }
 
   #call(reached: readonly Waiter[]): void {

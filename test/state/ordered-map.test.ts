@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { BPlusTree } from "../../src/state/bplus-tree.ts";
 import { collect, createOrderedMap, hasPrefix } from "../../src/state/ordered-map.ts";
 import type { OrderedMapView } from "../../src/state/ordered-map.ts";
 import { random } from "./fixtures.ts";
@@ -152,3 +153,25 @@ test("visit: ends when it is told to", () => {
   });
   assert.deepEqual(seen, [100, 101, 102]);
 });
+
+for (const seed of [1, 2, 3])
+  test(`runs of keys, seed ${seed}: are set, deleted and put back as single keys would be`, () => {
+    const next = random(seed);
+    const map = new BPlusTree<Item>((item) => item.weight);
+    let model = new Map<string, Item>();
+    const kept: { view: OrderedMapView<Item>; model: Map<string, Item> }[] = [];
+    for (let step = 0; step < 24; step++) {
+      const keys = Array.from({ length: next(5000) }, () => `${randomKey(next)}/${next(4)}`);
+      const item = { name: "run", weight: next(1000) };
+      map.setAll(step % 5 === 0 ? keys : keys.sort(), item);
+      for (const key of keys) model.set(key, item);
+      if (step % 8 === 0) kept.push({ view: map.snapshot(), model: new Map(model) });
+      const [first, last] = step === 12 ? ["", "z"] : [randomKey(next), randomKey(next)].sort();
+      const putBack = map.deleteRange(first!, last!);
+      if (step % 3 === 1) putBack();
+      else model = new Map([...model].filter(([key]) => key < first! || key > last!));
+      assert.equal(map.size, model.size);
+      if (step % 8 === 4) agree(map, model, next);
+    }
+    for (const { view, model: then } of kept) agree(view, then, next);
+  });

@@ -2,6 +2,7 @@
 
 import type { KVEntry } from "../../types/records.ts";
 import { bytes, optional, record, text, uint64 } from "../../util/shape-check.ts";
+import type { BPlusTree } from "../bplus-tree.ts";
 import { GroupIndex, type Groups } from "../group-index.ts";
 import { prefixEnd } from "../key.ts";
 import { createOrderedMap, type OrderedMap } from "../ordered-map.ts";
@@ -40,6 +41,32 @@ export class KVTable implements Table<KVEntry> {
     if (before?.Session === after?.Session) return;
     if (before?.Session !== undefined) this.#bySession.delete(before.Session, key);
     if (after?.Session !== undefined) this.#bySession.set(after.Session, key, key);
+  }
+
+  /**
+   * Like `write` for each entry of a tree that is deleted. They must be in memory, in order and without a gap.
+   * @param each gets every entry. They are scattered in memory, so each further pass over them would be slow.
+   * @returns a function that undoes this. Later writes must be undone first.
+   */
+  deleteTree(entries: readonly KVEntry[], each: (entry: KVEntry) => void): () => void {
+    const putBack = (this.entries as BPlusTree<KVEntry>).deleteRange(entries[0]!.Key, entries.at(-1)!.Key);
+    const locks: KVEntry[] = [];
+    for (const entry of entries) {
+      if (entry.Session !== undefined) locks.push(entry);
+      each(entry);
+    }
+    // In reverse, because removing from the end of a session's list shifts nothing.
+    for (const { Session, Key } of locks.toReversed()) this.#bySession.delete(Session!, Key);
+    return () => {
+      putBack();
+      for (const { Session, Key } of locks) this.#bySession.set(Session!, Key, Key);
+    };
+  }
+
+  /** Like `bury` for each key of a tree that `deleteTree` removed. */
+  buryTree(keys: readonly string[], index: number): void {
+    (this.tombstones as BPlusTree<number>).setAll(keys, index);
+    for (const key of keys) this.queue.push(key, index);
   }
 
   snapshot(): TableSnapshot<KVEntry> {

@@ -1,0 +1,89 @@
+// A large tree is deleted in bulk. That must leave the state that deleting it key by key leaves, as older servers do.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { BPlusTree } from "../../src/state/bplus-tree.ts";
+import type { TxnOperation } from "../../src/state/command.ts";
+import { kvPrefixTopic, kvTopic } from "../../src/state/topic.ts";
+import { Watches } from "../../src/state/watch.ts";
+import { kv, Log, op, register, session } from "./fixtures.ts";
+
+const SESSION = "11111111-1111-1111-1111-111111111111";
+const keysUnder = (prefix: string): string[] => Array.from({ length: 2500 }, (_, at) => prefix + at).sort();
+const transact = (log: Log, operations: TxnOperation[]) => log.apply({ type: "txn", operations });
+
+function filled(): Log {
+  const log = new Log();
+  log.value(register("n"));
+  log.value({ type: "session.create", session: session(SESSION, "n", { Behavior: "delete" }) });
+  for (const key of ["a", "a0", "b/1x", ...keysUnder("a/"), ...keysUnder("b/")]) log.value(kv.set(key, key));
+  for (const key of ["a", "a/7", "a/70", "b/7"]) log.value(kv.lock(key, SESSION));
+  log.value(kv.delete("b/1x"));
+  return log;
+}
+
+/** Everything that a store holds, also after its session has ended and its tombstones are reaped. */
+function contents(log: Log): unknown[] {
+  const now = () => [[...log.store.snapshot().records()], log.store.tombstones()];
+  const reap = () => log.value({ type: "tombstone.reap", index: log.index, limit: 3000 });
+  return [now(), log.apply({ type: "session.destroy", id: SESSION }), reap(), now()];
+}
+
+const around = (remove: (prefix: string) => TxnOperation[]): TxnOperation[] => [
+  op.kv("set", "a/1", { value: "changed" }),
+  op.kv("set", "c"),
+  ...remove("a/"),
+  op.kv("set", "a/2", { value: "again" }),
+  ...remove("b/"),
+  op.kv("lock", "b/7", { session: SESSION }),
+];
+const inBulk = around((prefix) => [op.kv("delete-tree", prefix)]);
+
+test("the result, the changes and the state are those of deleting each key", () => {
+  const [bulk, single] = [filled(), filled()];
+  const one = transact(bulk, inBulk);
+  const other = transact(
+    single,
+    around((prefix) => keysUnder(prefix).map((key) => op.kv("delete", key))),
+  );
+  assert.equal(one.changes.length, 5004);
+  assert.deepEqual([one.result, one.changes], [other.result, other.changes]);
+  assert.deepEqual(contents(bulk), contents(single));
+});
+
+test("a transaction that fails leaves the trees, their locks and the hash as they were", () => {
+  const [failed, untouched] = [filled(), filled()];
+  const { changes, topics } = transact(failed, [...inBulk, op.kv("get", "a/3")]);
+  assert.deepEqual([changes, topics], [[], []]);
+  transact(untouched, []);
+  assert.deepEqual(contents(failed), contents(untouched));
+});
+
+test("the maps are written far less often than once for each key, also in a rollback", () => {
+  const log = filled();
+  const { prototype } = BPlusTree;
+  const { set, delete: remove } = prototype;
+  let writes = 0;
+  const counted = (write: typeof set | typeof remove) =>
+    function (this: BPlusTree<unknown>, key: string, value?: unknown) {
+      writes++;
+      return write.call(this, key, value);
+    };
+  Object.assign(prototype, { set: counted(set), delete: counted(remove) });
+  try {
+    transact(log, [...inBulk, op.kv("get", "a/3")]);
+    assert.ok(transact(log, inBulk).topics.length < 10);
+  } finally {
+    Object.assign(prototype, { set, delete: remove });
+  }
+  assert.ok(writes > 0 && writes < 500, String(writes));
+});
+
+test("the watchers in and above the tree wake, and no others", () => {
+  const [log, watches] = [filled(), new Watches()];
+  const inside = [kvTopic("a/5"), ...["", "a", "a/", "a/24"].map(kvPrefixTopic)];
+  const outside = [...["a", "a0", "b/5"].map(kvTopic), ...["a0", "b/"].map(kvPrefixTopic), "nodes"];
+  const woken = new Set<string>();
+  for (const topic of [...inside, ...outside]) watches.add([topic], 0, () => woken.add(topic));
+  watches.notify(transact(log, [op.kv("delete-tree", "a/")]).topics, log.index);
+  assert.deepEqual(woken, new Set(inside));
+});
