@@ -86,9 +86,9 @@ export function dnsperf(
   );
 }
 
-/** Returns a process's resident memory. */
-export function residentMiB(pid: number): number {
-  return figure(/VmRSS:\s+(\d+)/, readFileSync(`/proc/${pid}/status`, "utf8")) / 1024;
+/** Returns a process's resident memory. With `VmHWM`, it returns the peak. */
+export function residentMiB(pid: number, field: "VmRSS" | "VmHWM" = "VmRSS"): number {
+  return figure(new RegExp(`${field}:\\s+(\\d+)`), readFileSync(`/proc/${pid}/status`, "utf8")) / 1024;
 }
 
 /** Linux counts processor time in hundredths of a second. */

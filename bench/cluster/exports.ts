@@ -1,14 +1,12 @@
 // Clients export all keys from the leader of three servers in a loop, while others read and write single keys. It fails
 // after an election, a failed request, or if more than 1 in 100 small reads take 50 ms.
 //   node bench/cluster/exports.ts [--seconds 300] [--keys 300000] [--clients 4]
-import { get } from "node:http";
-import { finished } from "node:stream/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { GroupProcesses, type ServerProcess } from "../../test/e2e/group.ts";
 import { lengthOf, longestGap, SteadyWriter } from "../../test/e2e/steady-writer.ts";
 import { quantile } from "../turns.ts";
-import { ask, fill } from "./fill.ts";
+import { ask, download, fill } from "./fill.ts";
 
 const { values: flags } = parseArgs({
   options: {
@@ -19,16 +17,6 @@ const { values: flags } = parseArgs({
 });
 const READ_PAUSE_MS = 10;
 const READ_MS_MAX = 50;
-
-/** Reads a reply to its end, and keeps none of it. Rejects unless it is whole and has status 200. */
-function download({ base }: ServerProcess, path: string): Promise<void> {
-  return new Promise((resolve, reject) => {
-    get(base + path, (reply) => {
-      if (reply.statusCode !== 200) reject(new Error(`${path}: ${reply.statusCode}`));
-      finished(reply.resume()).then(resolve, reject);
-    }).on("error", reject);
-  });
-}
 
 async function termOf(server: ServerProcess): Promise<number> {
   return Number((await server.raft())?.["term"]);

@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
+import { times } from "../cluster/fill.ts";
 import { send, stallOf, startServer } from "./stall.ts";
 
 const { values: flags } = parseArgs({
@@ -23,14 +24,6 @@ async function ask(method: string, path: string, body?: unknown): Promise<string
 }
 const create = async (path: string, body: unknown): Promise<string> => JSON.parse(await ask("PUT", path, body)).ID;
 
-/** Runs `each` for every number below `count`, eight at a time. */
-async function times(count: number, each: (at: number) => Promise<unknown>): Promise<void> {
-  let next = 0;
-  const worker = async (): Promise<void> => {
-    while (next < count) await each(next++);
-  };
-  await Promise.all(Array.from({ length: 8 }, worker));
-}
 const transact = (count: number, operation: (at: number) => unknown): Promise<void> =>
   times(count / 125, (batch) =>
     ask(
