@@ -33,23 +33,29 @@ export function* textsOf<T>(
   return texts;
 }
 
-/** The rows of a state, each batch made when the reader has taken the one before. */
+/**
+ * The rows of a state, each batch made when the reader has taken the one before.
+ * @param itemsOf turns a page of the rest into items.
+ */
 export async function* batches<T>(
   { agent, asker }: Context,
-  first: readonly T[],
+  first: Iterable<T>,
   textOf: (item: T) => string,
   rest?: Rest,
+  itemsOf: (page: readonly unknown[]) => Iterable<T> = (page) => page as T[],
 ): AsyncGenerator<readonly string[]> {
   const [turns, owner] = [turnsOf(agent.timers), { asker, name: NAME }];
   let isFirst = true;
   try {
-    for (let page = first; page.length > 0; page = ((await rest?.next()) ?? []) as T[])
-      for (let [items, left] = [page.values(), page.length]; left > 0; isFirst = false) {
-        const work = textsOf(items, textOf, PART_CHARS);
-        const texts = await (isFirst ? soon(turns, work, owner) : turns.run(work, owner));
-        left -= texts.length;
-        yield texts;
-      }
+    for (let items = first[Symbol.iterator](); ; isFirst = false) {
+      const work = textsOf(items, textOf, PART_CHARS);
+      const texts = await (isFirst ? soon(turns, work, owner) : turns.run(work, owner));
+      if (texts.length > 0) yield texts;
+      if (texts.reduce((chars, text) => chars + text.length, 0) >= PART_CHARS) continue;
+      const page = (await rest?.next()) ?? [];
+      if (page.length === 0) return;
+      items = itemsOf(page)[Symbol.iterator]();
+    }
   } finally {
     rest?.close();
   }

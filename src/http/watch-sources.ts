@@ -12,6 +12,7 @@ import { nodeInfoShape, uiNodes, uiServices } from "../endpoint/ui.ts";
 import type { Answer } from "../rpc/answer.ts";
 import { identityOf, type KVChange } from "../state/kv-since.ts";
 import type { InstanceHealth } from "../state/read.ts";
+import { OperationalError } from "../types/error.ts";
 import type { Node } from "../types/records.ts";
 import { stringifyJson } from "../util/json.ts";
 import { SharedWork, type Work } from "../util/work.ts";
@@ -22,6 +23,7 @@ import { checkKey, entryJson } from "./kv.ts";
 import { narrowingOf } from "./narrowing.ts";
 import { flatCatalog } from "./page-catalog.ts";
 import { instancesSeenFrom, nodesSeenFrom } from "./wan-addresses.ts";
+import { Difference, type Digests, type Row, rowOf, UNSEEN } from "./watch-diff.ts";
 import { continues, ensureHistoryId, Querier } from "./watch-querier.ts";
 import { batches, CHARS_A_ROW, textsOf, worked } from "./watch-rows.ts";
 
@@ -66,65 +68,24 @@ export function keysOf(c: Context): Followed {
 const changeRow = ({ Key, Index, Entry }: KVChange): string =>
   Entry === null ? deleteRow(Key, Index) : putRow(Key, Index, entryJson(Entry));
 
-/** A list item's unique key and its JSON. */
-type Row = readonly [key: string, text: string];
-type Rows = ReadonlyMap<string, string>;
-
-/** The empty list that the first state is compared with. */
-const NOTHING: Rows = new Map();
-/** Changes are one message. Beyond this size, the state is sent instead, in parts. */
-const CHANGES_CHARS_MAX = 8 * 1024 * 1024;
-
-interface Difference {
-  readonly rows: readonly string[];
-  readonly chars: number;
+/** What the watchers of one answer share. A list may have thousands, and nearly all are at the same position. */
+interface SharedList {
+  digests?: Digests;
+  /** By the older answer. */
+  readonly differences: WeakMap<Digests, SharedWork<Difference>>;
 }
 
-/** Cached diffs, keyed by the new rows and then by the old rows. */
-const differences = new WeakMap<Rows, WeakMap<Rows, SharedWork<Difference>>>();
-
-/**
- * The changes from `before` to `after`, which was read at `index`. Cached, because a list may have thousands of
- * watchers and nearly all are at the same position.
- */
-function* changesBetween(before: Rows, after: Rows, index: number): Work<Difference> {
-  let found = differences.get(after);
-  if (found === undefined) differences.set(after, (found = new WeakMap()));
-  let work = found.get(before);
-  if (work === undefined) found.set(before, (work = new SharedWork(compared(before, after, index))));
+/** Each watcher writes a message of its own, which counts as work too. */
+function* delivered(work: SharedWork<Difference>): Work<Difference> {
   const difference = yield* work.join();
-  // Each watcher writes a message of its own. A state is counted part by part.
-  if (before !== NOTHING) yield difference.chars / CHARS_A_ROW;
+  yield difference.chars / CHARS_A_ROW;
   return difference;
 }
 
-function* compared(before: Rows, after: Rows, index: number): Work<Difference> {
-  const rows: string[] = [];
-  let chars = 0;
-  for (const key of before.keys()) {
-    if (!after.has(key)) chars += rows[rows.push(deleteRow(key, index)) - 1]!.length;
-    yield 1;
-  }
-  for (const [key, text] of after) {
-    if (before.get(key) !== text) chars += rows[rows.push(putRow(key, index, text)) - 1]!.length;
-    yield 1;
-  }
-  return { rows, chars };
-}
-
-function* keyed(rows: Iterable<Row>): Work<Rows> {
-  const made = new Map<string, string>();
-  for (const [key, text] of rows) {
-    made.set(key, text);
-    yield 1 + text.length / CHARS_A_ROW;
-  }
-  return made;
-}
-
 /** Makes the row of each item only when it is needed. */
-const each = <T>(rowOf: (item: T) => Row) =>
+const each = <T>(keyAndText: (item: T) => readonly [string, string]) =>
   function* rows(items: Iterable<T>): Generator<Row> {
-    for (const item of items) yield rowOf(item);
+    for (const item of items) yield rowOf(...keyAndText(item));
   };
 
 /**
@@ -139,14 +100,37 @@ function list<A, R>(
   shape = "rows",
 ): Followed {
   const querier = new Querier(c);
-  let sent = NOTHING;
-  const rows = ({ shared }: Answer<R>, signal: AbortSignal): Rows | Promise<Rows> => {
-    const { translateWanAddrs } = c.agent.config;
-    const form = translateWanAddrs ? `${shape}-wan` : shape;
-    let work = shared.encodings.get(form) as SharedWork<Rows> | undefined;
-    if (work === undefined) shared.encodings.set(form, (work = new SharedWork(keyed(rowsOf(shared.read.value)))));
-    return worked(c, work.join(), signal);
+  let sent = UNSEEN;
+  const sharedOf = ({ shared: { encodings } }: Answer<R>): SharedList => {
+    const form = c.agent.config.translateWanAddrs ? `${shape}-wan` : shape;
+    if (!encodings.has(form)) encodings.set(form, { differences: new WeakMap() });
+    return encodings.get(form) as SharedList;
   };
+  const rowsOfPage = (page: readonly unknown[]): Iterable<Row> => rowsOf(page as R);
+  /** Compares an answer with an older one, and remembers it as sent. */
+  const changes = async (before: Digests, answer: Answer<R>, signal: AbortSignal): Promise<string[] | null> => {
+    const [{ value, rest }, shared] = [answer.shared.read, sharedOf(answer)];
+    let work = shared.differences.get(before);
+    if (work === undefined) {
+      const difference = new Difference(before, answer.index);
+      let rows = rowsOf(value);
+      for (let page; (page = (await rest?.next()) ?? []).length > 0; rows = rowsOfPage(page))
+        await worked(c, difference.add(rows), signal);
+      shared.differences.set(before, (work = new SharedWork(difference.end(rows))));
+    }
+    const { after, rows } = await worked(c, delivered(work), signal);
+    sent = shared.digests ??= after;
+    return rows;
+  };
+  async function* stateRows(answer: Answer<R>): AsyncGenerator<readonly string[]> {
+    const [{ value, rest }, shared, digests] = [answer.shared.read, sharedOf(answer), new Map<string, number>()];
+    const put = ({ key, digest, json }: Row): string => {
+      if (shared.digests === undefined) digests.set(key, digest);
+      return putRow(key, answer.index, json());
+    };
+    yield* batches(c, rowsOf(value), put, rest, rowsOfPage);
+    sent = shared.digests ??= digests;
+  }
   const identity = async (signal: AbortSignal): Promise<string> => {
     const { value } = (await querier.ask(federationGet, null, 0, signal)).shared.read;
     return value === null ? "" : identityOf(value);
@@ -159,32 +143,38 @@ function list<A, R>(
     async state(signal) {
       let name = await identity(signal);
       if (name === "" && (await ensureHistoryId(c))) name = await identity(signal);
-      const answer = await querier.ask(endpoint, args, 0, signal);
-      sent = await rows(answer, signal);
-      const all = await worked(c, changesBetween(NOTHING, sent, answer.index), signal);
+      const answer = await querier.ask(endpoint, args, 0, signal, true);
       return {
         place: { identity: name, index: answer.index, fingerprint: answer.shared.fingerprint },
-        batches: batches(c, all.rows, (row) => row),
+        batches: stateRows(answer),
       };
     },
     async resume(place, signal) {
       if ((await identity(signal)) !== place.identity) return unknown(place);
       // Wait for a lagging server to catch up.
-      const answer = await querier.ask(endpoint, args, Math.max(0, place.index - 1), signal);
-      if (answer.index !== place.index || !continues(answer, place)) return unknown(place);
-      sent = await rows(answer, signal);
-      return { place, rows: [] };
+      const answer = await querier.ask(endpoint, args, Math.max(0, place.index - 1), signal, true);
+      try {
+        if (answer.index !== place.index || !continues(answer, place)) return unknown(place);
+        return { place, rows: await changes(UNSEEN, answer, signal) };
+      } finally {
+        answer.shared.read.rest?.close();
+      }
     },
     async next(place, signal) {
-      const answer = await querier.ask(endpoint, args, place.index, signal);
-      if (!continues(answer, place)) return unknown(place);
-      if (answer.index < place.index && (await identity(signal)) !== place.identity) return unknown(place);
-      if (answer.index <= place.index) return { place, rows: [] };
-      const before = sent;
-      sent = await rows(answer, signal);
-      const changes = await worked(c, changesBetween(before, sent, answer.index), signal);
-      if (changes.chars > CHANGES_CHARS_MAX) return unknown(place);
-      return { place: { ...place, index: answer.index }, rows: changes.rows };
+      const answer = await querier.ask(endpoint, args, place.index, signal, true);
+      try {
+        if (!continues(answer, place)) return unknown(place);
+        if (answer.index < place.index && (await identity(signal)) !== place.identity) return unknown(place);
+        if (answer.index <= place.index) return { place, rows: [] };
+        const rows = await changes(sent, answer, signal);
+        return rows === null ? unknown(place) : { place: { ...place, index: answer.index }, rows };
+      } catch (error) {
+        // The server that had the pages is lost. Another one can send the state.
+        if (error instanceof OperationalError && answer.shared.read.rest !== undefined) return unknown(place);
+        throw error;
+      } finally {
+        answer.shared.read.rest?.close();
+      }
     },
   };
 }

@@ -15,13 +15,6 @@ const CAP_BYTES = 6 * 2 ** 20;
 const ROWS = 2000;
 const ROW_BYTES = 7000;
 
-/** These keep their whole list as text, to compare the next answer with it. */
-const HOLD_THEIR_LIST = [
-  "/v1/watch/catalog/nodes",
-  "/v1/watch/health/state/any",
-  "/v1/watch/internal/ui/nodes",
-  "/v1/watch/internal/ui/nodes?flat",
-];
 /** These hold pages of the journal, up to a fixed size that is about this test's cap. */
 const IN_OWN_PAGES = ["/v1/watch/changes", "/v1/history?limit=10000"];
 
@@ -87,8 +80,8 @@ test("without rights, no route goes over the cap", async () => {
   assert.deepEqual(await overCap([...reads(), ...writes], {}), []);
 });
 
-test("with rights, no read goes over the cap, except the watches of large lists", async () => {
-  assert.deepEqual(await overCap(reads(), HEADERS), HOLD_THEIR_LIST);
+test("with rights, no read goes over the cap", async () => {
+  assert.deepEqual(await overCap(reads(), HEADERS), []);
 });
 
 test("no list of a body or a URL goes over the cap when it is just past its limit", async () => {
