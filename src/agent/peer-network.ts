@@ -77,7 +77,7 @@ export class PeerNetwork {
     });
     this.client = new PeerClient(identity, peers, new RequestIds((length) => platform.random(length)));
     this.#outcomes = new RequestOutcomes(() => platform.now());
-    this.#answers = new OpenAnswers(timers, (length) => platform.random(length));
+    this.#answers = new OpenAnswers(timers, (length) => platform.random(length), config.nodeId);
     this.drain = new CallDrain(timers);
     const bug = (error: unknown): void => logger.error("a call of another agent failed: this is a bug", { error });
     const refused = (from: string, why: string): void => refusals.note(from, why);
@@ -116,12 +116,14 @@ export class PeerNetwork {
     };
     serveCalls(this.door, host);
     serverRole.backups.serve(this.door);
+    const servers = () => agent.lan.servers.filter(({ id }) => id !== this.#config.nodeId);
+    const others = agent.platform.tables === undefined ? { client: this.client, servers } : undefined;
     for (const [caller, door] of Object.entries(this.#behindGateway)) {
       const admits: CallServer["admits"] = (request) => {
         if (caller !== "unchecked") this.gateway.guard?.check(request, caller === "writer");
         return isAllowedAtGateway(request, datacenter);
       };
-      serveCalls(door, { ...host, admits });
+      serveCalls(door, { ...host, admits, others });
       serverRole.backups.serve(door);
     }
   }

@@ -16,6 +16,7 @@ import {
   type QueryOptions,
   type SharedRead,
   unshared,
+  wholeAnswer,
 } from "../rpc/answer.ts";
 import { newRequest, type Origin, type Source } from "../rpc/request.ts";
 import { OperationalError } from "../types/error.ts";
@@ -183,7 +184,9 @@ export class Context implements Origin {
     encoding: Encoding<R>,
     options: ReadOptions = {},
   ): Reply | Promise<Reply> {
-    return this.readFrom((asked) => this.ask(endpoint, args, asked), encoding, options);
+    const paged = (asked: QueryOptions): QueryOptions =>
+      asked.cache === undefined && endpoint.list === encoding.list ? { ...asked, takesRest: true } : asked;
+    return this.readFrom((asked) => this.ask(endpoint, args, paged(asked)), encoding, options);
   }
 
   /** Like `read`, for a read that involves several endpoints. */
@@ -264,9 +267,8 @@ export class Context implements Origin {
   }
 
   /** The query options, including cache use. @throws OperationalError with Consul's message. */
-  #readOptions({ effectiveConsistency, cacheControl, takesRest }: ReadOptions): QueryOptions {
+  #readOptions({ effectiveConsistency, cacheControl }: ReadOptions): QueryOptions {
     const options = this.queryOptions();
-    if (takesRest === true) return { ...options, takesRest };
     if (effectiveConsistency !== true || !this.#isCached) return options;
     const use = cacheUse(this.request.header("cache-control"));
     return { ...options, cache: cacheControl === true ? use : ANY_AGE };
@@ -299,6 +301,8 @@ export class Context implements Origin {
     const { read, encodings } = answer.shared;
     const wasAsked = encodings.size > 0;
     const list = LongList.of(read.value, encoding, this, read.rest);
+    if (list === null && read.rest !== undefined)
+      return wholeAnswer(answer, encoding.list).then((whole) => this.#encoded(whole, encoding, asked, options));
     if (list === null) return this.#withAge(answer, encoding, asked, options, wasAsked);
     if (list.isHuge) {
       // No text is kept, but `X-Cache` must still know that the answer was asked for.
@@ -378,8 +382,6 @@ export interface ReadOptions {
   readonly shared?: boolean;
   /** Honour `Cache-Control` with `?cached`. For answers that are not refreshed in the background. */
   readonly cacheControl?: boolean;
-  /** The list may come in pages. The encoding must write it as an array, and the route must not take `?cached`. */
-  readonly takesRest?: boolean;
 }
 
 /** The headers that every read of replicated state carries. */

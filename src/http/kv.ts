@@ -46,21 +46,14 @@ export const kvRoutes: readonly RouteRow[] = [
   },
 ];
 
-const IN_PAGES = { takesRest: true };
-
 function getKey(c: Context): Reply | Promise<Reply> {
   const { query, tail: key } = c;
   if (query.text !== "") {
     if (query.has("keys")) {
       const separator = query.get("separator") ?? query.get("seperator") ?? "";
-      return c.read(
-        kvKeys,
-        { prefix: key, separator },
-        key === "" ? keysOfRoot(c.pretty) : keysBelow(c.pretty),
-        IN_PAGES,
-      );
+      return c.read(kvKeys, { prefix: key, separator }, key === "" ? keysOfRoot(c.pretty) : keysBelow(c.pretty));
     }
-    if (query.has("recurse")) return c.read(kvList, key, entries(c.pretty), IN_PAGES);
+    if (query.has("recurse")) return c.read(kvList, key, entries(c.pretty));
   }
   c.requireTail("Missing key name");
   checkKey(c, key);

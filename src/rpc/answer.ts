@@ -1,6 +1,7 @@
 // The read options of a query, and the type of its answer.
 import type { Rights } from "../acl/rights.ts";
 import type { Read } from "../state/read.ts";
+import { listIn, withList } from "../util/list-in.ts";
 import type { SharedWork } from "../util/work.ts";
 
 /** https://developer.hashicorp.com/consul/api-docs/features/consistency */
@@ -23,8 +24,11 @@ export interface QueryOptions {
   readonly cache?: CacheUse;
   /** Answer for this earlier moment (util/moment.ts). The answer's index is then that of the moment. */
   readonly at?: string;
-  /** The caller reads `rest`, so a long list need not be held whole. Not for a cached answer. */
-  readonly takesRest?: boolean;
+  /**
+   * The caller reads `rest`, so a long list need not be held whole. Not for a cached answer. With "relayed", it takes
+   * only the pages of another server, to pass them on.
+   */
+  readonly takesRest?: boolean | "relayed";
   /** How long to look for a server that answers. The default is `rpc_hold_timeout`. */
   readonly holdMs?: number;
 }
@@ -102,4 +106,23 @@ export interface Answer<R> {
 /** An answer from the leader, or one that is just as current. */
 export function currentAnswer<R>(shared: SharedRead<R>): Answer<R> {
   return { shared, index: Math.max(1, shared.read.index), knownLeader: true, lastContactMs: 0 };
+}
+
+/** The first rows and all that follow. It closes the rest. */
+export async function allRows(first: readonly unknown[], rest: Rest): Promise<unknown[]> {
+  const rows = [...first];
+  try {
+    for (let page = await rest.next(); page.length > 0; page = await rest.next())
+      for (const row of page) rows.push(row);
+    return rows;
+  } finally {
+    rest.close();
+  }
+}
+
+/** An answer with its rest read, for a caller that cannot use pages after all. */
+export async function wholeAnswer<R>(answer: Answer<R>, field: string | undefined): Promise<Answer<R>> {
+  const { read, isFiltered } = answer.shared;
+  const value = withList(read.value, field, await allRows(listIn(read.value, field)!, read.rest!));
+  return { ...answer, shared: unshared({ value, index: read.index, topics: [] }, isFiltered) };
 }

@@ -7,10 +7,10 @@ import { type TurnScheduler, turnsOf } from "../host/turns.ts";
 import { OperationalError } from "../types/error.ts";
 import { assert } from "../util/assert.ts";
 import { hex } from "../util/bytes.ts";
-import { listIn } from "../util/list-in.ts";
+import { listIn, withList } from "../util/list-in.ts";
 import type { Work } from "../util/work.ts";
 import { rowsWorth } from "./answer-weight.ts";
-import type { Rest } from "./answer.ts";
+import { allRows, type Rest } from "./answer.ts";
 import { readable } from "./envelope.ts";
 import { malformedCall } from "./legacy-calls.ts";
 
@@ -23,8 +23,11 @@ export type More = readonly [id: string, rows: number];
 /** Whether a caller takes pages. With "paced", it asks for them only as fast as its own client reads. */
 export type Paging = boolean | "paced";
 
-/** Asks for a page that starts at `from`, and ends at `to` or before. The id alone closes the answer. */
-type PageArgs = readonly [id: string, from: number, to: number] | readonly [id: string];
+/**
+ * Asks for a page that starts at `from`, and ends at `to` or before. The id alone closes the answer. With no arguments
+ * at all, it asks a gateway whether every server behind it can get a page from the others.
+ */
+type PageArgs = readonly [id: string, from: number, to: number] | readonly [id: string] | readonly [];
 
 /** A page ends once it has this many bytes, or as many rows as one turn handles. */
 const PAGE_BYTES = 512 * 1024;
@@ -49,7 +52,8 @@ export interface Reader {
 }
 
 interface OpenAnswer extends Reader {
-  readonly rows: readonly unknown[];
+  /** The rows, or the server that has them. */
+  readonly rows: readonly unknown[] | PageReader;
   /** Null if it is paced. */
   readonly endMs: number | null;
   readMs: number;
@@ -67,9 +71,12 @@ export class OpenAnswers {
   readonly #timers: Timers;
   readonly #turns: TurnScheduler;
   readonly #random: (length: number) => Uint8Array;
+  readonly #serverId: string;
   readonly #open = new Map<string, OpenAnswer>();
 
-  constructor(timers: Timers, random: (length: number) => Uint8Array) {
+  /** @param serverId starts the id of each answer, so that another server knows where it is. */
+  constructor(timers: Timers, random: (length: number) => Uint8Array, serverId: string) {
+    this.#serverId = serverId;
     this.#timers = timers;
     this.#turns = turnsOf(timers);
     this.#random = random;
@@ -87,6 +94,18 @@ export class OpenAnswers {
     return this.#turns.run(this.#longReply(reply, field, rows, reader, paging), reader);
   }
 
+  /** Like `reply`, for the first page of another server's answer. The others pass through without being decoded. */
+  async relay(
+    reply: { readonly value: unknown },
+    field: string | undefined,
+    reader: Reader,
+    rest: PageReader,
+  ): Promise<Uint8Array> {
+    if (this.#hasRoom()) return encode({ ...reply, more: this.#opened(rest, reader, "paced") });
+    const value = withList(reply.value, field, await allRows(listIn(reply.value, field)!, rest));
+    return await this.reply({ ...reply, value }, field, reader, false);
+  }
+
   /** Answers a `PAGE` call. @throws OperationalError unless this reader has the answer open. */
   page(args: unknown, reader: Reader): Uint8Array | Promise<Uint8Array> {
     if (!Array.isArray(args)) throw malformedCall();
@@ -101,7 +120,8 @@ export class OpenAnswers {
     if (!Number.isInteger(from) || !Number.isInteger(to) || from < 0 || from >= to || to > answer.rows.length)
       throw malformedCall();
     this.#keep(id, answer);
-    return this.#turns.run(this.#pageReply(answer.rows, from, to), reader);
+    const { rows } = answer;
+    return rows instanceof PageReader ? rows.page(from, to) : this.#turns.run(this.#pageReply(rows, from, to), reader);
   }
 
   *#longReply(
@@ -113,17 +133,8 @@ export class OpenAnswers {
   ): Work<Uint8Array> {
     const first = yield* this.#page(rows, 0, rows.length);
     // Without room for another open answer, the caller gets all of it now.
-    if (first.count < rows.length && paging !== false && this.#hasRoom()) {
-      const id = hex(this.#random(ID_BYTES));
-      this.#keep(id, {
-        ...reader,
-        rows,
-        endMs: paging === "paced" ? null : this.#timers.now + LIFE_MS,
-        readMs: 0,
-        timer: null,
-      });
-      return yield* joined({ ...reply, more: [id, rows.length] satisfies More }, [first], field);
-    }
+    if (first.count < rows.length && paging !== false && this.#hasRoom())
+      return yield* joined({ ...reply, more: this.#opened(rows, reader, paging) }, [first], field);
     const pages = [first];
     for (let at = first.count; at < rows.length; at += pages.at(-1)!.count)
       pages.push(yield* this.#page(rows, at, rows.length));
@@ -148,6 +159,13 @@ export class OpenAnswers {
     return { parts, count: at - from };
   }
 
+  #opened(rows: OpenAnswer["rows"], reader: Reader, paging: Paging): More {
+    const id = `${this.#serverId}/${hex(this.#random(ID_BYTES))}`;
+    const endMs = paging === "paced" ? null : this.#timers.now + LIFE_MS;
+    this.#keep(id, { ...reader, rows, endMs, readMs: 0, timer: null });
+    return [id, rows.length];
+  }
+
   #hasRoom(): boolean {
     for (const [id, { readMs }] of this.#open)
       if (this.#open.size >= OPEN_MAX && this.#timers.now - readMs > IDLE_MS) this.#close(id);
@@ -164,7 +182,9 @@ export class OpenAnswers {
   }
 
   #close(id: string): void {
-    this.#timers.cancel(this.#open.get(id)?.timer ?? null);
+    const answer = this.#open.get(id);
+    this.#timers.cancel(answer?.timer ?? null);
+    if (answer?.rows instanceof PageReader) answer.rows.close();
     this.#open.delete(id);
   }
 }
@@ -188,9 +208,10 @@ type Ask = (args: PageArgs) => Promise<Uint8Array>;
 
 /** Reads the pages that follow the first, in order and a few ahead of its caller. */
 export class PageReader implements Rest {
+  /** The number of rows, with those of the first page. */
+  readonly length: number;
   readonly #ask: Ask;
   readonly #id: string;
-  readonly #total: number;
   readonly #asked: { readonly from: number; readonly to: number; readonly reply: Promise<Uint8Array> }[] = [];
   /** The first row that has not been asked for. */
   #at: number;
@@ -200,7 +221,7 @@ export class PageReader implements Rest {
 
   /** @throws OperationalError `outcome-unknown` if the first reply is malformed. */
   constructor(first: unknown, more: More, ask: Ask) {
-    [this.#id, this.#at, this.#total] = readable(() => {
+    [this.#id, this.#at, this.length] = readable(() => {
       assert(Array.isArray(first) && Number.isSafeInteger(more[1]) && more[1] > first.length, "a list has more rows");
       return [more[0], first.length, more[1]] as const;
     });
@@ -211,8 +232,8 @@ export class PageReader implements Rest {
   /** @throws what `ask` throws, or OperationalError `outcome-unknown` if a reply is malformed. */
   async next(): Promise<readonly unknown[]> {
     const asked = this.#asked;
-    while (asked.length < PAGES_AHEAD && this.#at < this.#total)
-      this.#askFor(asked.length, this.#at, (this.#at = Math.min(this.#total, this.#at + this.#pageRows)));
+    while (asked.length < PAGES_AHEAD && this.#at < this.length)
+      this.#askFor(asked.length, this.#at, (this.#at = Math.min(this.length, this.#at + this.#pageRows)));
     if (asked.length === 0) return [];
     const { from, to, reply } = asked.shift()!;
     const bytes = await reply;
@@ -228,6 +249,11 @@ export class PageReader implements Rest {
     return rows;
   }
 
+  /** The reply to one `PAGE` call. */
+  page(from: number, to: number): Promise<Uint8Array> {
+    return this.#ask([this.#id, from, to]);
+  }
+
   close(): void {
     // If this call is lost, the answer expires.
     if (!this.#isClosed) this.#ask([this.#id]).catch(() => {});
@@ -235,7 +261,7 @@ export class PageReader implements Rest {
   }
 
   #askFor(position: number, from: number, to: number): void {
-    const reply = this.#ask([this.#id, from, to]);
+    const reply = this.page(from, to);
     // It may fail before its turn, or after the reader has left.
     reply.catch(() => {});
     this.#asked.splice(position, 0, { from, to, reply });
@@ -244,13 +270,5 @@ export class PageReader implements Rest {
 
 /** Reads the whole list, and then closes its answer. @throws as `PageReader` */
 export async function readPages(first: unknown, more: More, ask: Ask): Promise<unknown[]> {
-  const reader = new PageReader(first, more, ask);
-  const rows = [...(first as unknown[])];
-  try {
-    for (let page = await reader.next(); page.length > 0; page = await reader.next())
-      for (const row of page) rows.push(row);
-    return rows;
-  } finally {
-    reader.close();
-  }
+  return await allRows(first as unknown[], new PageReader(first, more, ask));
 }

@@ -11,7 +11,7 @@ import type { ActionEndpoint } from "./action.ts";
 import type { Answer } from "./answer.ts";
 import type { Authority } from "./authority.ts";
 import type { CallDrain } from "./call-drain.ts";
-import { type OpenAnswers, PAGE } from "./call-pages.ts";
+import { type OpenAnswers, PAGE, PageReader } from "./call-pages.ts";
 import {
   BATCH,
   type BatchOutcome,
@@ -25,7 +25,7 @@ import {
 import { notLeader } from "./errors.ts";
 import type { Gate } from "./gate.ts";
 import { LEGACY_CALLS, LEGACY_LEADER_PATH, malformedCall } from "./legacy-calls.ts";
-import type { PeerDoor } from "./peer-door.ts";
+import type { Peer, PeerClient, PeerDoor } from "./peer-door.ts";
 import { isRequestId, isWriteName, type RequestOutcomes } from "./request-ids.ts";
 import {
   type ActionRequest,
@@ -39,6 +39,9 @@ import {
   READ_STALE,
 } from "./request.ts";
 import type { Route } from "./route.ts";
+
+const PAGE_TIMEOUT_MS = 10_000;
+const PROBE_TIMEOUT_MS = 1000;
 
 /** Runs requests. */
 export interface Answerer {
@@ -58,6 +61,8 @@ export interface CallServer {
   readonly outcomes: RequestOutcomes;
   readonly drain: CallDrain;
   readonly answers: OpenAnswers;
+  /** Set at a gateway, whose address may lead to any server. Not on table storage, which forgets answers when it sleeps. */
+  readonly others?: { readonly client: PeerClient; servers(): readonly Peer[] } | undefined;
   /** Restricts the requests further. */
   admits?(request: AnyRequest): boolean;
 }
@@ -67,12 +72,38 @@ export function serveCalls(door: PeerDoor, host: CallServer): void {
   door.serve(PING_PATH, () => new Uint8Array(0));
   door.serve(FORWARD_PATH, (from, body) => {
     const call = readCall(body);
-    if (call.name === PAGE) return host.answers.page(call.args, { agentId: from.id, asker: call.token ?? "" });
+    if (call.name === PAGE) return answerPage(host, call, from.id);
     return call.name === BATCH ? answerBatch(door, host, call) : answerCall(host, call, encode, from.id);
   });
   door.serve(LEGACY_LEADER_PATH, (_from, body) => answerCall(host, { ...readCall(body), leaderOnly: true }, encode));
   for (const { path, name, leaderOnly, read } of LEGACY_CALLS)
     door.serve(path, (_from, body) => answerCall(host, { name, leaderOnly, ...read(body) }, legacyReply));
+}
+
+/** Reads a page here, or at the server that has its answer. */
+function answerPage(
+  { answers, others, admits }: CallServer,
+  { args, token = "", agent }: WireRequest,
+  from: string,
+): Uint8Array | Promise<Uint8Array> {
+  if (others !== undefined && Array.isArray(args)) {
+    const ask = (peer: Peer, page: unknown, timeoutMs: number): Promise<Uint8Array> =>
+      others.client.call(peer, FORWARD_PATH, encode({ name: PAGE, args: page, token, agent: from }), timeoutMs);
+    // A server that knows pages refuses this id. A released one says that the call is unsupported.
+    const knowsPages = (peer: Peer): Promise<boolean> =>
+      ask(peer, [""], PROBE_TIMEOUT_MS).then(
+        () => false,
+        (error: OperationalError) => error.isAnswer && error.code === "refused",
+      );
+    if (args.length === 0)
+      return Promise.all(others.servers().map(knowsPages)).then((all) => encode({ value: all.every(Boolean) }));
+    const holder = others.servers().find(({ id }) => typeof args[0] === "string" && args[0].startsWith(`${id}/`));
+    if (holder !== undefined) return ask(holder, args, PAGE_TIMEOUT_MS);
+  }
+  return answers.page(args, {
+    agentId: admits === undefined && typeof agent === "string" ? agent : from,
+    asker: token,
+  });
 }
 
 /** Serves one action that writes and has no result. It needs no server. */
@@ -175,6 +206,8 @@ async function answerCall(
   if (shared.replaced === true) reply.replaced = true;
   if (shared.isFiltered === true) reply.filtered = true;
   if (shared.fingerprint !== undefined) reply.fingerprint = shared.fingerprint;
+  const { rest } = shared.read;
+  if (rest instanceof PageReader) return host.answers.relay(reply, endpoint.list, reader, rest);
   return host.answers.reply(reply, endpoint.list, reader, call.pages ?? false);
 }
 
@@ -193,6 +226,7 @@ function requestOf({ endpoints, admits }: CallServer, call: WireRequest): AnyReq
     read = { consistency: options.consistency, index: options.index, waitMs: options.waitMs };
     if (typeof options.fingerprint === "string") read = { ...read, fingerprint: options.fingerprint };
     if (at !== undefined) read = { ...read, at };
+    if (call.pages === "paced") read = { ...read, takesRest: "relayed" };
   }
   const source = { remoteAddress: shortText(call.address), agentName: shortText(call.agent) };
   const request = { endpoint, args, isReceived: true, asker: token, datacenter, source, hops, read, write };

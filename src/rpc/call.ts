@@ -1,7 +1,7 @@
 // Sends a request to another agent and reads the reply. `call-server.ts` is the other end. Both are encoded by
 // `codec/value.ts`. An agent ignores fields that it does not know, so new fields must be optional.
 import { decode, encode } from "../codec/value.ts";
-import { valueForm } from "../endpoint/registry.ts";
+import { travelsAsIs, valueForm } from "../endpoint/registry.ts";
 import type { WriteName } from "../state/command.ts";
 import { OperationalError } from "../types/error.ts";
 import { assert } from "../util/assert.ts";
@@ -60,7 +60,7 @@ export interface WireRequest {
   /** Identifies this call, so that a duplicate gets the same reply. */
   id?: RequestId;
   write?: WriteName;
-  /** The source of a write. */
+  /** The source of a write. `agent` also names the reader of a page that one server gets from another. */
   address?: unknown;
   agent?: unknown;
   /** The read options of a query. */
@@ -96,15 +96,16 @@ export async function callQuery<A, R>(target: CallTarget, request: QueryRequest<
   const { name, search, list } = request.endpoint;
   const isSearch = at !== undefined || (search !== undefined && search.after === undefined);
   const timeoutMs = timeoutOf(target, isSearch ? SEARCH_TIMEOUT_MS : QUERY_TIMEOUT_MS);
-  // A gateway's address may lead to several servers, and a list that is partly sent cannot start over.
-  call.pages = request.read.takesRest === true && !target.peer.address.includes("://") ? "paced" : true;
+  call.pages = request.read.takesRest && travelsAsIs(name) ? "paced" : true;
   const ask = (args: unknown): Promise<Uint8Array> => send(target, { name: PAGE, args, token: call.token }, timeoutMs);
   let reply = replyOf(await send(target, call, timeoutMs + blockedMs));
   let rest: PageReader | undefined;
   const { value, more } = reply;
   if (more !== undefined) {
     const first = listIn(value, list);
-    if (call.pages === "paced" && more?.[1] > WHOLE_PAGES_MAX * (first?.length ?? 0))
+    const isLong = call.pages === "paced" && more?.[1] > WHOLE_PAGES_MAX * (first?.length ?? 0);
+    // A gateway's address may lead to several servers, and a list that is partly sent cannot start over.
+    if (isLong && (!target.peer.address.includes("://") || (await sharesPages(ask))))
       rest = new PageReader(first, more, ask);
     else
       reply = await readPages(first, more, ask).then(
@@ -129,6 +130,11 @@ export async function callQuery<A, R>(target: CallTarget, request: QueryRequest<
     };
   });
 }
+
+const sharesPages = (ask: (args: []) => Promise<Uint8Array>): Promise<boolean> =>
+  ask([])
+    .then((bytes) => (decode(bytes) as WireReply).value === true)
+    .catch(() => false);
 
 const replyOf = (bytes: Uint8Array): WireReply =>
   readable(() => {
