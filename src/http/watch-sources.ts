@@ -114,8 +114,10 @@ function list<A, R>(
     if (work === undefined) {
       const difference = new Difference(before, answer.index);
       let rows = rowsOf(value);
-      for (let page; (page = (await rest?.next()) ?? []).length > 0; rows = rowsOfPage(page))
-        await worked(c, difference.add(rows), signal);
+      // A shared answer has no rest. It must not wait here, or each watcher would start a comparison of its own.
+      if (rest !== undefined)
+        for (let page; (page = await rest.next()).length > 0; rows = rowsOfPage(page))
+          await worked(c, difference.add(rows), signal);
       shared.differences.set(before, (work = new SharedWork(difference.end(rows))));
     }
     const { after, rows } = await worked(c, delivered(work), signal);
