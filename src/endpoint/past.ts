@@ -32,9 +32,9 @@ export function pastReadOf(
     hasFixedNeeds: true,
   });
   if (name === kvGet.name) return ofKeys(args, false, true);
-  if (name === kvList.name) return ofKeys(args, true, true);
+  if (name === kvList.name) return { ...ofKeys(args, true, true), onlyScans: true };
   if (name === keptKeys.name) return { ...ofKeys(args, true, false), allowsGaps: true };
-  if (name === kvKeys.name) return ofKeys((args as KvKeysArgs | null)?.prefix, true, false);
+  if (name === kvKeys.name) return { ...ofKeys((args as KvKeysArgs | null)?.prefix, true, false), onlyScans: true };
   if ([operatorUsage.name, uiKeyCounts.name, uiLocks.name].includes(name))
     return { ...ofKeys("", true, false), tables: true };
   if (name === txnRead.name && Array.isArray(args)) {

@@ -5,10 +5,16 @@ import type { KeyRange } from "./command.ts";
 import { isForgotten, keptRecord, PAST_TABLES } from "./journal-records.ts";
 import { ARCHIVE_HINT, inRange, type JournalView, notKept } from "./journal.ts";
 import { fold, prefixEnd } from "./key.ts";
+import { keysOf, type OrderedMapSnapshot } from "./ordered-map.ts";
+import type { Read } from "./read.ts";
 import { TABLE_BY_NAME, type TableName } from "./schema.ts";
 import { StateStore } from "./store.ts";
 
 const CHANGES_MAX = 200_000;
+/** A scan passes over newer keys without a pause. If there are more than this many slices of them, keys are copied. */
+const NEWER_SLICES_MAX = 8;
+
+type Keys = OrderedMapSnapshot<KVEntry>;
 
 /** The part of the store that a read needs. */
 export interface PastScope {
@@ -17,6 +23,8 @@ export interface PastScope {
   readonly tables: boolean;
   /** Keys whose past is not known are listed in `unknown`, instead of failing the read. */
   readonly allowsGaps?: boolean;
+  /** The read can do with `kvPrefixSnapshot`, so the keys that have not changed need not be copied. */
+  readonly onlyScans?: boolean;
 }
 
 /** What a store of the past is built from. `present` and `journal` must be at the same index. */
@@ -41,6 +49,20 @@ export class PastStore extends StateStore {
   readonly changed: string[] = [];
   /** With `allowsGaps`: keys for which this store may be wrong. */
   readonly unknown: KeyRange[] = [];
+  /** Set if this store has only the changed keys: the present keys, and those of them that do not count. */
+  #beneath: { keys: Keys; replaced: ReadonlyMap<string, unknown> } | null = null;
+
+  /** True if only `kvPrefixSnapshot` sees all keys. */
+  get onlyScans(): boolean {
+    return this.#beneath !== null;
+  }
+
+  override kvPrefixSnapshot(prefix: string): Read<Keys> {
+    const read = super.kvPrefixSnapshot(prefix);
+    return this.#beneath === null
+      ? read
+      : { ...read, value: overlaid(read.value, this.#beneath.keys, this.#beneath.replaced) };
+  }
 
   /** @throws OperationalError with status 410 if the journal cannot tell what the scope held. */
   static async build(source: PastSource, index: number, scope: PastScope): Promise<PastStore> {
@@ -56,8 +78,11 @@ export class PastStore extends StateStore {
     past.appliedIndex = index;
     past.tables.level = present.level;
     const old = await oldRecords(source, index, scope, past.unknown);
-    let count = 0;
-    for (const [name, rows] of parts)
+    const replaced: NonNullable<ReturnType<OldRecords["get"]>> = old.get("kv") ?? new Map();
+    let [count, newer] = [0, 0];
+    for (const { record } of replaced.values()) if (record === null) newer++;
+    if (scope.onlyScans === true && newer <= NEWER_SLICES_MAX * source.sliceRecords) past.#beneath = { keys, replaced };
+    for (const [name, rows] of past.onlyScans ? [] : parts)
       for (const [key, record] of rows) {
         if (old.get(name)?.has(key) !== true) past.#add(name, key, keptRecord(name, record));
         if (++count % source.sliceRecords === 0) await source.pause();
@@ -95,6 +120,33 @@ export class PastStore extends StateStore {
       .open(TABLE_BY_NAME.get(name)!)
       .write(key, null, isLater ? { ...record, Output: "<not kept>", ModifyIndex } : record);
   }
+}
+
+/** The old entries merged with the present ones that they do not replace. It can only be scanned. */
+function overlaid(old: Keys, present: Keys, replaced: ReadonlyMap<string, unknown>): Keys {
+  const view: Pick<Keys, "scan" | "visitKeys"> = {
+    *scan(from, to) {
+      const olds = old.scan(from, to);
+      let next = olds.next();
+      for (const entry of present.scan(from, to)) {
+        for (; next.done !== true && next.value[0] <= entry[0]; next = olds.next()) yield next.value;
+        if (!replaced.has(entry[0])) yield entry;
+      }
+      for (; next.done !== true; next = olds.next()) yield next.value;
+    },
+    visitKeys(from, to, visit) {
+      const olds = keysOf(old, from ?? "", to);
+      let [next, goesOn] = [olds.next(), true];
+      const upTo = (end: string | null): boolean => {
+        for (; goesOn && next.done !== true && next.value <= (end ?? next.value); next = olds.next())
+          goesOn = visit(next.value) !== false;
+        return goesOn;
+      };
+      present.visitKeys(from, to, (key) => upTo(key) && (replaced.has(key) || (goesOn = visit(key) !== false)));
+      upTo(null);
+    },
+  };
+  return view as Keys;
 }
 
 const noTable = (name: string): OperationalError =>

@@ -10,6 +10,7 @@ import { WorkPlaces } from "../../host/places.ts";
 import { soon } from "../../host/soon.ts";
 import type { Timer } from "../../host/timers.ts";
 import { turnsOf } from "../../host/turns.ts";
+import { rowsWorth } from "../../rpc/answer-weight.ts";
 import { type Answer, type SharedRead, unshared } from "../../rpc/answer.ts";
 import type { Gate } from "../../rpc/gate.ts";
 import { type Origin, type QueryRequest, READ_NOW } from "../../rpc/request.ts";
@@ -114,9 +115,12 @@ export class PastReads {
       if (storedToken?.(request.args, past))
         throw notKept("This prepared query had its own token, which the journal does not keep");
       await gate.load(request);
-      const read = gate.read({ ...request, endpoint, read: READ_NOW }, past, {
+      // In memory, a whole list only points to the store's rows.
+      const takesRest = request.read.takesRest === true && this.#server.state.isStored;
+      const read = gate.read({ ...request, endpoint, read: { ...READ_NOW, takesRest } }, past, {
         run: (state, source, args) => unshared(source.run(state, args)),
         wide: (state, asked, rights) =>
+          past.onlyScans ||
           asked.endpoint.wide!.rows(state, asked.args, turns.rowsAtOnce + 1, rights) > turns.rowsAtOnce
             ? uncachedWide(state, asked, rights, turns)
             : null,
@@ -137,7 +141,11 @@ export class PastReads {
       );
     if (hasValues && this.#guardsOldValues(rights)) yield* this.#refuseOldValues(past, rights);
     if (work !== undefined) yield* work.join();
-    return detached(shared, { value: shared.read.value, index, topics: [] });
+    const { value, rest } = shared.read;
+    // A first page that is not full is the whole list.
+    const { rowsAtOnce } = turnsOf(this.#host.timers);
+    const hasRest = rest !== undefined && rowsWorth(value as unknown[], 0, rowsAtOnce).worth >= rowsAtOnce;
+    return detached(shared, { value, index, topics: [], ...(hasRest && { rest }) });
   }
 
   #guardsOldValues(rights: Rights | undefined): rights is Rights {

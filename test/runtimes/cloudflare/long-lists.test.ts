@@ -46,7 +46,13 @@ async function opened(target: string): Promise<{ reader: ReadableStreamDefaultRe
 
 const keysIn = (part: string): string[] => part.match(/(?<!"Value":\{"LockIndex":0,"Key":")k\/\d+/g) ?? [];
 
-for (const target of ["/v1/kv/k/?recurse", "/v1/kv/k/?keys", "/v1/watch/kv/k/?recurse"]) {
+for (const target of [
+  "/v1/kv/k/?recurse",
+  "/v1/kv/k/?keys",
+  "/v1/kv/k/?recurse&at=0s",
+  "/v1/kv/k/?keys&at=0s",
+  "/v1/watch/kv/k/?recurse",
+]) {
   test(`${target} reads few rows ahead of its client, and most rows only once`, async () => {
     const { reader, first } = await opened(target);
     const keys = keysIn(first);
@@ -76,4 +82,23 @@ test("a list stays that of its index while its keys are written", async () => {
   let whole = first;
   for (let part = await reader.read(); !part.done; part = await reader.read()) whole += text(part.value);
   assert.ok(whole === expected);
+});
+
+test("a list of the past has the keys that were changed or deleted since, and not the newer ones", async () => {
+  for (const key of ["k/0/old", "k/1500/a", "k/1500/b", "k/z"]) await agent.fetch("PUT", `/v1/kv/${key}`, "old");
+  const { lastIndex } = agent.agent.server!.state;
+  const forms = ["k/?recurse", "k/?keys", "k/?keys&separator=/", "k/1500?recurse", "k/new?recurse", "k/new?keys"];
+  const read = async (more = ""): Promise<string[]> => {
+    const texts: string[] = [];
+    for (const form of forms) {
+      const { status, text: body } = await agent.fetch("GET", `/v1/kv/${form}${more}`);
+      texts.push(`${status} ${body}`);
+    }
+    return texts;
+  };
+  const expected = await read();
+  for (const key of ["k/0", "k/1000", "k/1500/a", "k/1700/new", "k/new"])
+    await agent.fetch("PUT", `/v1/kv/${key}`, "new");
+  for (const key of ["k/0/old", "k/11", "k/1500/b", "k/z"]) await agent.fetch("DELETE", `/v1/kv/${key}?recurse`);
+  assert.deepEqual(await read(`&at=${lastIndex}`), expected);
 });
