@@ -5,7 +5,7 @@ import type { Server, Socket } from "node:net";
 import type { Reply } from "../../src/http/reply.ts";
 import type { HttpRequest } from "../../src/http/request.ts";
 import { joined, tooLarge } from "../../src/http/web-request.ts";
-import { OperationalError } from "../../src/types/error.ts";
+import { bodyChunks, endedEarly } from "./body-chunks.ts";
 import { ConnectionCounts, WriteTimeout } from "./connection-limits.ts";
 import type { DescriptorBudget } from "./descriptors.ts";
 import { listen, type TlsAcceptor, withoutHandshake } from "./listener.ts";
@@ -230,12 +230,16 @@ class NodeRequest implements HttpRequest {
       message.on("end", () => resolve(joined(chunks, total)));
       // Every request emits "close". Only pay for an error and its stack if the request was cut short.
       const early = (): void => {
-        if (!message.complete)
-          reject(new OperationalError("invalid-request", "The request ended early: its connection was closed"));
+        if (!message.complete) reject(endedEarly());
       };
       message.on("error", early);
       message.on("close", early);
     });
+  }
+
+  chunks(limitBytes: number): AsyncIterator<Uint8Array> {
+    const message = this.#message;
+    return bodyChunks(message, Number(message.headers["content-length"] ?? 0), limitBytes, () => !message.complete);
   }
 
   onGone(gone: () => void): () => void {

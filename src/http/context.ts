@@ -129,6 +129,11 @@ export class Context implements Origin {
     });
   }
 
+  /** The body as a stream. Undefined if it has been read already, or the runtime has no stream. */
+  chunks(limitBytes: number): AsyncIterator<Uint8Array> | undefined {
+    return this.#body === null ? this.request.chunks?.(limitBytes) : undefined;
+  }
+
   /**
    * Decodes the body as JSON by Go's rules, regardless of its content type.
    * @throws OperationalError `invalid-request`. The message is `failed` followed by the decoder's error.

@@ -1,11 +1,13 @@
 // /v1/snapshot: https://developer.hashicorp.com/consul/api-docs/snapshot. The body is a gzipped archive, in the format
 // of util/snapshot-archive.ts.
+import { snapshotUpload, type UploadStep } from "../agent/actions/snapshot-upload.ts";
 import { snapshotMayRestore, snapshotRestore, snapshotSave } from "../agent/actions/snapshots.ts";
 import { ownTurn } from "../host/pacer.ts";
-import { openArchive, unpackArchive } from "../server/snapshots/archive-file.ts";
+import { openArchive } from "../server/snapshots/archive-file.ts";
 import { gzipChunks } from "../server/snapshots/gzip-chunks.ts";
 import { checkConsulSize } from "../server/snapshots/restore-into-tables.ts";
 import { OperationalError } from "../types/error.ts";
+import { concat, hex } from "../util/bytes.ts";
 import type { Chunks } from "../util/chunks.ts";
 import type { Context } from "./context.ts";
 import { emptyReply, readable, reply, type Reply } from "./reply.ts";
@@ -32,6 +34,8 @@ export const snapshotRoutes: readonly RouteRow[] = [
 const ARCHIVE_BYTES_MAX = 1024 * 1024 * 1024;
 /** The size limit for a state that a server on table storage holds in memory, to send it to another datacenter. */
 const FORWARDED_MIB_MAX = 32;
+/** A larger state goes to the leader in parts of about this size. */
+const PART_BYTES = 1024 * 1024;
 
 async function save(c: Context): Promise<Reply> {
   const backup = await c.act(snapshotSave, { stale: c.query.has("stale") });
@@ -54,14 +58,23 @@ async function save(c: Context): Promise<Reply> {
 async function restore(c: Context): Promise<Reply> {
   if (c.query.has("stale")) throw new OperationalError("refused", "stale not allowed for restore");
   await checkMayRestore(c);
-  if (c.agent.platform.tables === undefined)
-    return restoreState(c, (await unpackArchive(await c.body(ARCHIVE_BYTES_MAX), () => ownTurn(c.agent.timers))).state);
-  const upload = c.request.chunks?.(ARCHIVE_BYTES_MAX);
-  if (upload === undefined) return restoreState(c, await stateForTables(c, await c.body(ARCHIVE_BYTES_MAX)));
+  const restoreFile = async (file: Chunks): Promise<Reply> => {
+    try {
+      const report = await (c.agent.platform.tables === undefined
+        ? restoreOnMachine(c, file)
+        : c.act(snapshotRestore, await stateForTables(c, file)));
+      return report ? c.reply(report) : emptyReply();
+    } catch (error) {
+      if (!(error instanceof OperationalError) || error.code !== "invalid-request") throw error;
+      throw new OperationalError("refused", `failed to restore from snapshot: ${error.message}`, { cause: error });
+    }
+  };
+  const upload = c.chunks(ARCHIVE_BYTES_MAX);
+  if (upload === undefined) return restoreFile(await c.body(ARCHIVE_BYTES_MAX));
   try {
     // Hides `return`, so that the upload stays open after an error.
     const file = { [Symbol.asyncIterator]: () => ({ next: () => upload.next() }) };
-    return await restoreState(c, await stateForTables(c, file));
+    return await restoreFile(file);
   } catch (error) {
     // A client that is still sending would see a broken connection instead of the reason.
     if ((error as OperationalError).code !== "timeout") await drain(upload).catch(() => {});
@@ -76,9 +89,8 @@ async function drain(upload: AsyncIterator<Uint8Array>): Promise<void> {
 /** A server on table storage has little memory. It streams the state if it can, and else limits its size. */
 async function stateForTables(c: Context, file: Chunks): Promise<Chunks> {
   const { size, isConsul, state, whole } = await openArchive(file);
-  const isHere = c.datacenter === "" || c.datacenter === c.agent.datacenter;
-  if (isHere && !isConsul) return state;
-  if (isHere) checkConsulSize(size);
+  if (isHere(c) && !isConsul) return state;
+  if (isHere(c)) checkConsulSize(size);
   else if (size > FORWARDED_MIB_MAX * 1024 * 1024)
     throw new OperationalError(
       "payload-too-large",
@@ -87,14 +99,37 @@ async function stateForTables(c: Context, file: Chunks): Promise<Chunks> {
   return (await whole()).state;
 }
 
-async function restoreState(c: Context, state: Chunks): Promise<Reply> {
+const isHere = (c: Context): boolean => c.datacenter === "" || c.datacenter === c.agent.datacenter;
+
+/** Sends a large state to the leader in parts, if it is ours and the leader takes them. */
+async function restoreOnMachine(c: Context, file: Chunks): Promise<object | void> {
+  const { size, isConsul, state, whole } = await openArchive(file, () => ownTurn(c.agent.timers));
+  const inOneCall = async (): Promise<object | void> => c.act(snapshotRestore, (await whole()).state);
+  // Another datacenter's gateway may lead each part to a server of another version.
+  if (size <= PART_BYTES || isConsul || !isHere(c)) return inOneCall();
+  const id = hex(c.agent.platform.random(16));
+  let offset = 0;
+  const send = async (step: UploadStep["step"]): Promise<void> => c.act(snapshotUpload, { id, offset, step });
   try {
-    const report = await c.act(snapshotRestore, state);
-    return report ? c.reply(report) : emptyReply();
+    await send("start");
   } catch (error) {
-    if (!(error instanceof OperationalError) || error.code !== "invalid-request") throw error;
-    throw new OperationalError("refused", `failed to restore from snapshot: ${error.message}`, { cause: error });
+    if ((error as OperationalError).code === "unsupported") return inOneCall();
+    throw error;
   }
+  try {
+    let [part, end] = [[] as Uint8Array[], 0];
+    for await (const chunk of state) {
+      part.push(chunk);
+      if ((end += chunk.length) - offset < PART_BYTES && end < size) continue;
+      await send(concat(part));
+      [part, offset] = [[], end];
+    }
+  } catch (error) {
+    send("cancel").catch(() => {});
+    throw error;
+  }
+  // The checksums were right, or the stream would have thrown.
+  return send("restore");
 }
 
 /** Refuses an asker before its archive is read and unpacked. The restore itself is authorized again. */

@@ -13,8 +13,9 @@ const LOG_INTERVAL_MS = 1000;
 /**
  * Endpoints that other agents can call without limit. Operators need them to repair an overloaded cluster. And an agent
  * that cannot resolve a token applies `acl.down_policy`, which a flood of requests must not be able to trigger.
+ * A restore counts once, when its permission is checked, and not for each part.
  */
-const EXEMPT = /^(?:operator\.(?:raft|autopilot)-.*|datacenter\.status|acl\.resolve)$/;
+const EXEMPT = /^(?:operator\.(?:raft|autopilot)-.*|datacenter\.status|acl\.resolve|snapshot\.upload)$/;
 
 const AT_CLIENT = "RPC rate limit exceeded";
 const AT_SERVER = "rate limit exceeded, try again later or against a different server";

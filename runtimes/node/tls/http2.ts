@@ -5,7 +5,7 @@ import type { Socket } from "node:net";
 import type { Reply } from "../../../src/http/reply.ts";
 import type { HttpRequest } from "../../../src/http/request.ts";
 import { joined, tooLarge } from "../../../src/http/web-request.ts";
-import { OperationalError } from "../../../src/types/error.ts";
+import { bodyChunks, endedEarly } from "../body-chunks.ts";
 import { WriteTimeout } from "../connection-limits.ts";
 import { type Handle, HEADERS_BYTES_MAX, type HttpListenerOptions, IDLE_MS, READ_MS } from "../http.ts";
 import { percentEncoded } from "../raw-targets.ts";
@@ -107,6 +107,14 @@ class Http2Request implements HttpRequest {
     });
   }
 
+  chunks(limitBytes: number): AsyncIterator<Uint8Array> | undefined {
+    if (this.#readMs === null) return undefined;
+    const stream = this.#stream;
+    if (this.#readMs > 0) this.#limitBodyTime(this.#readMs);
+    const isCut = (): boolean => stream.aborted || stream.closed || stream.destroyed;
+    return bodyChunks(stream, Number(this.#headers["content-length"] ?? 0), limitBytes, isCut);
+  }
+
   onGone(gone: () => void): () => void {
     this.#stream.once("close", gone);
     return () => this.#stream.off("close", gone);
@@ -149,9 +157,6 @@ class Http2Request implements HttpRequest {
 
 /** Resets a stream with an error code. Without one, the client would take a partial body for a whole one. */
 const abort = (stream: { destroy(error: Error): void }): void => stream.destroy(new Error("aborted"));
-
-const endedEarly = (): OperationalError =>
-  new OperationalError("invalid-request", "The request ended early: its connection was closed");
 
 type Fields = Record<string, string | number | string[]>;
 

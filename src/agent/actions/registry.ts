@@ -14,6 +14,7 @@ import { migrationRead, migrationRestoring, migrationStatus, migrationStep, migr
 import { queryFailover } from "./query-failover.ts";
 import { rightsCheck, rightsExplain, tokenResolve, tokenRules } from "./rights.ts";
 import { sessionExpiry } from "./session-expiry.ts";
+import { snapshotUpload } from "./snapshot-upload.ts";
 import { snapshotMayRestore, snapshotRestore, snapshotSave } from "./snapshots.ts";
 import { virtualIpEnsure } from "./virtual-ips.ts";
 
@@ -45,6 +46,7 @@ const FORWARDED_ACTIONS: readonly AnyEndpoint[] = [
   snapshotMayRestore,
   snapshotRestore,
   snapshotSave,
+  snapshotUpload,
   tokenResolve,
   tokenRules,
   virtualIpEnsure,

@@ -7,7 +7,8 @@ import type { SnapshotPoint } from "../../raft/types.ts";
 import { OperationalError } from "../../types/error.ts";
 import { snapshotArchiveEnds } from "../../util/snapshot-archive.ts";
 
-const PREFIX = "backups/";
+/** Blobs that one request needs. They are deleted at each start. */
+export const STAGED_PREFIX = "backups/";
 
 export interface Backup {
   readonly point: SnapshotPoint;
@@ -30,7 +31,7 @@ export interface BackupOptions {
 
 /** Creates a backup. @throws OperationalError from blob storage, such as `disk-full`. */
 export async function stageBackup({ blobs, id, wallMs, point, chunks }: BackupOptions): Promise<Backup> {
-  const name = `${PREFIX}${id}`;
+  const name = `${STAGED_PREFIX}${id}`;
   const file = blobs === null ? null : await blobs.create(name);
   const hash = sha256.create();
   let Size = 0;
@@ -62,5 +63,5 @@ export async function stageBackup({ blobs, id, wallMs, point, chunks }: BackupOp
 
 /** Deletes staged backups left behind by a crash or power loss. */
 export async function discardStaleBackups(blobs: Blobs): Promise<void> {
-  for (const name of await blobs.list(PREFIX)) await blobs.delete(name);
+  for (const name of await blobs.list(STAGED_PREFIX)) await blobs.delete(name);
 }

@@ -7,7 +7,7 @@ import type { Entry } from "../../raft/types.ts";
 import type { Author, Command } from "../../state/command.ts";
 import type { StateStore } from "../../state/store.ts";
 import { OperationalError } from "../../types/error.ts";
-import { type Chunks, gathered } from "../../util/chunks.ts";
+import { type Chunks, gathered, slicesOf } from "../../util/chunks.ts";
 import type { StoredState } from "../stored-state.ts";
 import { decodeInSlices, SnapshotDecoder } from "./snapshot-store.ts";
 
@@ -74,6 +74,9 @@ export class RestoreReader {
   }
 }
 
+/** Bytes that can be read more than once: in memory, or in a file. */
+type Sized = Chunks & { readonly length: number };
+
 /** What `RestoreWriter` needs from the leader. */
 export interface RestoreHost {
   readonly timers: Timers;
@@ -98,6 +101,7 @@ export class RestoreWriter {
 
   /**
    * Replaces the store on every server with the state in a snapshot file.
+   * @param snapshot a stream is gathered in memory, unless it has a `length` and can be read twice.
    * @param reachLevel raises the group's level if the snapshot needs that.
    * @throws OperationalError if the file is damaged (nothing is written then) or the restore does not complete.
    */
@@ -108,7 +112,7 @@ export class RestoreWriter {
       const { timers } = this.#host;
       const stored = this.#stored();
       if (stored?.canStage !== true) {
-        const bytes = snapshot instanceof Uint8Array ? snapshot : await gathered(snapshot);
+        const bytes = "length" in snapshot ? (snapshot as Sized) : await gathered(snapshot);
         // Only the level is kept, so that this copy of the store is freed before the next is built.
         await this.#needLevel((await decodeInSlices(timers, bytes)).store.level, reachLevel);
         await this.#writeParts(bytes, by);
@@ -137,15 +141,16 @@ export class RestoreWriter {
     if (isTaken !== true) throw new OperationalError("refused", "the restore was interrupted: try again");
   }
 
-  async #writeParts(snapshot: Uint8Array, by: Author | undefined): Promise<void> {
+  async #writeParts(snapshot: Sized, by: Author | undefined): Promise<void> {
     const restore = Symbol();
     this.#open = restore;
     try {
-      for (let offset = 0; offset < snapshot.length; offset += PART_BYTES) {
-        const data = snapshot.subarray(offset, offset + PART_BYTES);
-        const isLast = offset + data.length === snapshot.length;
-        await this.#writePart(offset, isLast, data, by);
+      let offset = 0;
+      for await (const data of slicesOf(snapshot, PART_BYTES)) {
+        await this.#writePart(offset, offset + data.length === snapshot.length, data, by);
+        offset += data.length;
       }
+      if (offset !== snapshot.length) throw new OperationalError("storage-failed", "the uploaded snapshot is gone");
       this.#open = null;
     } catch (error) {
       void this.#callOff(restore);

@@ -13,6 +13,7 @@ import type { SnapshotRecord, StateSnapshot } from "../../state/snapshot.ts";
 import { StateRestorer, type StateStore } from "../../state/store.ts";
 import type { StateStorage } from "../../state/stored-tables.ts";
 import { OperationalError } from "../../types/error.ts";
+import type { Chunks } from "../../util/chunks.ts";
 import { nameOf, pruneSnapshots, snapshotNames } from "./snapshot-files.ts";
 
 /** A snapshot that was read back. */
@@ -101,7 +102,7 @@ async function decodeSnapshot(chunks: AsyncIterable<Uint8Array>): Promise<Loaded
  * Decodes and validates a user-supplied snapshot, a slice at a time.
  * @throws OperationalError if it is damaged or incomplete, or has invalid records.
  */
-export async function decodeInSlices(timers: Timers, snapshot: Uint8Array): Promise<LoadedSnapshot> {
+export async function decodeInSlices(timers: Timers, snapshot: Chunks): Promise<LoadedSnapshot> {
   const decoder = new SnapshotDecoder(checkSnapshotRecord);
   await pushInTurns(decoder, snapshot, pacer(timers));
   return decoder.finish();

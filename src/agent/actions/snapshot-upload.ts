@@ -1,0 +1,86 @@
+// Takes a large snapshot to the leader in parts. The leader keeps them in a file, and restores from there. So no agent
+// holds the whole upload in memory.
+import { toWrite } from "../../acl/rights.ts";
+import type { Timer } from "../../host/timers.ts";
+import type { BlobWriter } from "../../platform.ts";
+import { unknownEndpoint } from "../../rpc/call.ts";
+import { malformedCall } from "../../rpc/legacy-calls.ts";
+import { STAGED_PREFIX } from "../../server/snapshots/backup.ts";
+import { OperationalError } from "../../types/error.ts";
+import type { AgentAction } from "./action.ts";
+import { RESTORE_TIMEOUT_MS } from "./snapshots.ts";
+
+/** One step of an upload, with the number of bytes that came before. The uploader chooses a random id. */
+export interface UploadStep {
+  readonly id: string;
+  readonly offset: number;
+  readonly step: "start" | Uint8Array | "restore" | "cancel";
+}
+
+interface Upload {
+  readonly id: string;
+  readonly file: BlobWriter;
+  length: number;
+  timer: Timer | null;
+}
+
+/** Each agent takes one upload at a time. A new one replaces it, so an abandoned one blocks nobody. */
+const uploads = new WeakMap<object, Upload>();
+
+/** A Worker refuses it like a released version, and then gets the snapshot in one call. */
+export const snapshotUpload: AgentAction<UploadStep, void> = {
+  kind: "action",
+  at: "leader",
+  isWrite: true,
+  name: "snapshot.upload",
+  needs: () => [toWrite("acl")],
+  timeoutMs: RESTORE_TIMEOUT_MS,
+  async run(agent, { id, offset, step }, origin) {
+    const { serverRole, timers, platform } = agent;
+    const { blobs } = platform;
+    if (platform.tables !== undefined) throw unknownEndpoint(snapshotUpload.name);
+    if (typeof id !== "string" || !/^[0-9a-f]{32}$/.test(id)) throw malformedCall();
+    const name = STAGED_PREFIX + id;
+    const take = (): Upload | undefined => {
+      const upload = uploads.get(agent);
+      uploads.delete(agent);
+      timers.cancel(upload?.timer ?? null);
+      return upload;
+    };
+    const drop = (): void =>
+      void take()
+        ?.file.abort()
+        .catch(() => {});
+    if (step === "start") {
+      const file = await blobs.create(name);
+      drop();
+      uploads.set(agent, { id, file, length: 0, timer: null });
+    }
+    const upload = uploads.get(agent);
+    if (step === "cancel") return upload?.id === id ? drop() : undefined;
+    if (upload?.id !== id || upload.length !== offset)
+      throw new OperationalError("refused", "the upload was interrupted by another restore or a new leader: try again");
+    timers.cancel(upload.timer);
+    upload.timer = timers.after(RESTORE_TIMEOUT_MS, drop);
+    if (step === "start") return;
+    if (step instanceof Uint8Array) {
+      upload.length += step.length;
+      return await upload.file.write(step);
+    }
+    if (step !== "restore") throw malformedCall();
+    take();
+    const state = {
+      length: offset,
+      async *[Symbol.asyncIterator]() {
+        yield* (await blobs.open(name)) ?? [];
+      },
+    };
+    try {
+      await upload.file.commit();
+      await serverRole.restore(state, origin);
+    } finally {
+      // What stays is deleted at the next start.
+      await blobs.delete(name).catch(() => {});
+    }
+  },
+};
