@@ -61,7 +61,7 @@ export interface CallServer {
   readonly outcomes: RequestOutcomes;
   readonly drain: CallDrain;
   readonly answers: OpenAnswers;
-  /** Set at a gateway, whose address may lead to any server. Not on table storage, which forgets answers when it sleeps. */
+  /** Set at a gateway, whose address may lead to any server. Not on a Worker, which forgets answers in its sleep. */
   readonly others?: { readonly client: PeerClient; servers(): readonly Peer[] } | undefined;
   /** Restricts the requests further. */
   admits?(request: AnyRequest): boolean;
