@@ -21,7 +21,7 @@ export async function* bodyChunks(
   const waiting: Uint8Array[] = [];
   let [total, wake] = [0, (): void => {}];
   /** Undefined until the stream is over. */
-  let isWhole = stream.destroyed ? false : undefined;
+  let isWhole = (stream.destroyed ? false : undefined) as boolean | undefined;
   const take = (chunk: Uint8Array): void => {
     total += chunk.length;
     waiting.push(chunk);
