@@ -91,7 +91,14 @@ const forms: readonly { name: string; given: unknown; kept: ConfigEntryInput }[]
       Expose: { Checks: true, Paths: [{ ListenerPort: 1, Path: "/m" }] },
       UpstreamConfig: {
         Overrides: [
-          { Name: "db", Protocol: "tcp", ConnectTimeoutMs: 5, Limits: { MaxConnections: 0 }, MeshGateway: {} },
+          {
+            Name: "db",
+            Peer: "",
+            Protocol: "tcp",
+            ConnectTimeoutMs: 5,
+            Limits: { MaxConnections: 0 },
+            MeshGateway: {},
+          },
         ],
       },
       LocalConnectTimeoutMs: 500,
@@ -645,7 +652,7 @@ test("what is filled in: precedence and order of intentions, kinds of references
   };
   assert.equal(route.Parents[0]?.Kind, "api-gateway");
   assert.deepEqual(route.Rules[0]?.Matches[0]?.Path, { Match: "prefix", Value: "/" });
-  assert.equal(route.Rules[0]?.Services[0]?.Weight, 1);
+  assert.equal(route.Rules[0]?.Services[0]?.Weight, 0);
 });
 
 test("http-route, api-gateway: the fields that Consul has since 1.22, also when a client sends them empty", () => {

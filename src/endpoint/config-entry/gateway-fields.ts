@@ -100,9 +100,9 @@ export const apiGateway: Fields = {
         TLS: struct({
           Certificates: shown(list(struct(reference))),
           SDS: sds,
-          MaxVersion: alias(tlsVersion, "TLSMaxVersion"),
-          MinVersion: alias(tlsVersion, "TLSMinVersion"),
-          CipherSuites: texts,
+          MaxVersion: alias(shown(tlsVersion), "TLSMaxVersion"),
+          MinVersion: alias(shown(tlsVersion), "TLSMinVersion"),
+          CipherSuites: shown(texts),
         }),
         Override: policy,
         Default: policy,

@@ -154,7 +154,7 @@ interface HttpRule {
   Services: { Name: string; Weight: number }[] | null;
 }
 
-/** Fills in defaults: parents are API gateways, paths match by prefix, and weights are 1. */
+/** Fills in defaults: parents are API gateways, paths match by prefix, and a negative weight is 1. */
 export function completeHttpRoute(entry: EntryFields): void {
   completeReferences(entry["Parents"] as Reference[] | null, "api-gateway");
   for (const { Matches, Services } of items<HttpRule>(entry, "Rules")) {
@@ -162,7 +162,7 @@ export function completeHttpRoute(entry: EntryFields): void {
       if (Path.Match === "") Path.Match = "prefix";
       if (Path.Match === "prefix" && Path.Value === "") Path.Value = "/";
     }
-    for (const service of Services ?? []) if (service.Weight <= 0) service.Weight = 1;
+    for (const service of Services ?? []) if (service.Weight < 0) service.Weight = 1;
   }
 }
 
@@ -237,7 +237,7 @@ export function checkJwtProvider(entry: EntryFields, faults: string[]): void {
     faults.push("must specify exactly one of Local or Remote JSON Web key set");
   if (Local !== undefined && (Local.JWKS === undefined) === (Local.Filename === undefined))
     faults.push("must specify exactly one of String or filename for local keyset");
-  if (Remote !== undefined && !/^(?:[a-z][a-z\d+.-]*:|\/)/i.test(Remote.URI ?? ""))
+  if (Remote !== undefined && !/^(?:[a-z][a-z\d+.-]*:|\/|\*$)/i.test(Remote.URI ?? ""))
     faults.push("Remote JWKS URI must be a valid URL");
   for (const location of items<UserMap<unknown>>(entry, "Locations"))
     if (Object.keys(location).length !== 1)

@@ -33,7 +33,7 @@ const expose = struct({
       ListenerPort: whole,
       Path: text,
       LocalPathPort: whole,
-      Protocol: lowerText,
+      Protocol: text,
       ParsedFromCheck: flag,
     }),
   ),
@@ -51,7 +51,7 @@ const envoyExtensions = list(
 
 const upstream: Fields = {
   Name: text,
-  Peer: text,
+  Peer: shown(text),
   EnvoyListenerJSON: text,
   EnvoyClusterJSON: text,
   Protocol: lowerText,
@@ -143,34 +143,36 @@ const headerMatch: Fields = {
 /** `service-router`: routes a service's requests by their HTTP attributes. */
 export const serviceRouter: Fields = {
   ...named,
-  Routes: list(
-    struct({
-      Match: optional({
-        HTTP: optional({
-          PathExact: text,
-          PathPrefix: text,
-          PathRegex: text,
-          CaseInsensitive: flag,
-          Header: list(struct(headerMatch)),
-          QueryParam: list(struct({ Name: shown(text), Present: flag, Exact: text, Regex: text })),
-          Methods: texts,
+  Routes: shown(
+    list(
+      struct({
+        Match: optional({
+          HTTP: optional({
+            PathExact: text,
+            PathPrefix: text,
+            PathRegex: text,
+            CaseInsensitive: flag,
+            Header: list(struct(headerMatch)),
+            QueryParam: list(struct({ Name: shown(text), Present: flag, Exact: text, Regex: text })),
+            Methods: texts,
+          }),
+        }),
+        Destination: optional({
+          Service: text,
+          ServiceSubset: text,
+          ...tenancy,
+          PrefixRewrite: text,
+          RequestTimeout: unchecked(durationText),
+          IdleTimeout: unchecked(durationText),
+          NumRetries: count,
+          RetryOnConnectFailure: flag,
+          RetryOnStatusCodes: list(count),
+          RetryOn: texts,
+          RequestHeaders: headerModifiers,
+          ResponseHeaders: headerModifiers,
         }),
       }),
-      Destination: optional({
-        Service: text,
-        ServiceSubset: text,
-        ...tenancy,
-        PrefixRewrite: text,
-        RequestTimeout: unchecked(durationText),
-        IdleTimeout: unchecked(durationText),
-        NumRetries: count,
-        RetryOnConnectFailure: flag,
-        RetryOnStatusCodes: list(count),
-        RetryOn: texts,
-        RequestHeaders: headerModifiers,
-        ResponseHeaders: headerModifiers,
-      }),
-    }),
+    ),
   ),
   ...meta,
 };
@@ -277,21 +279,23 @@ export const mesh: Fields = {
     SanitizeXForwardedClientCert: shown(flag),
     Incoming: optional({
       RequestNormalization: optional({
-        InsecureDisablePathNormalization: flag,
-        MergeSlashes: flag,
-        PathWithEscapedSlashesAction: oneOf(
-          text,
-          "IMPLEMENTATION_SPECIFIC_DEFAULT",
-          "KEEP_UNCHANGED",
-          "REJECT_REQUEST",
-          "UNESCAPE_AND_REDIRECT",
-          "UNESCAPE_AND_FORWARD",
+        InsecureDisablePathNormalization: shown(flag),
+        MergeSlashes: shown(flag),
+        PathWithEscapedSlashesAction: shown(
+          oneOf(
+            text,
+            "IMPLEMENTATION_SPECIFIC_DEFAULT",
+            "KEEP_UNCHANGED",
+            "REJECT_REQUEST",
+            "UNESCAPE_AND_REDIRECT",
+            "UNESCAPE_AND_FORWARD",
+          ),
         ),
-        HeadersWithUnderscoresAction: oneOf(text, "ALLOW", "REJECT_REQUEST", "DROP_HEADER"),
+        HeadersWithUnderscoresAction: shown(oneOf(text, "ALLOW", "REJECT_REQUEST", "DROP_HEADER")),
       }),
     }),
   }),
-  Peering: optional({ PeerThroughMeshGateways: flag }),
+  Peering: optional({ PeerThroughMeshGateways: shown(flag) }),
   ...meta,
 };
 
@@ -343,7 +347,7 @@ export const jwtProvider: Fields = {
       Cookie: optional({ Name: text }),
     }),
   ),
-  Forwarding: optional({ HeaderName: text, PadForwardPayloadHeader: flag }),
+  Forwarding: optional({ HeaderName: text, PadForwardPayloadHeader: shown(flag) }),
   ClockSkewSeconds: whole,
   CacheConfig: optional({ Size: whole }),
   ...meta,
