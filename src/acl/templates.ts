@@ -74,6 +74,9 @@ export const POLICY_TEMPLATES: ReadonlyMap<string, PolicyTemplate> = new Map([
 export function templateProblem(template: PolicyTemplate, variables: AclTemplateVariables | undefined): string | null {
   if (template.Schema === "") return null;
   if (!variables?.name) return "the variable name is required";
+  // Consul takes any name for a gateway. These characters could add rules, or stand for all services.
+  if (template.TemplateName === "builtin/api-gateway")
+    return /["\\$*\p{C}]/u.test(variables.name) ? 'the name cannot contain ", \\, $, * or a control character' : null;
   return isIdentityName(variables.name) ? null : `${quote(variables.name)} is an invalid name. ${IDENTITY_NAME_HINT}`;
 }
 

@@ -41,6 +41,12 @@ test("templates: an invalid name gives no rules", () => {
   assert.throws(() => previewTemplate("none", undefined), /"none" does not exist/);
 });
 
+test("templates: a gateway may have any name that adds no rule", () => {
+  assert.match(renderTemplate("builtin/api-gateway", "Edge.1 é"), /^service "Edge.1 é" \{$/m);
+  for (const name of ["", "*", 'x" { policy = "write" } service "y', "x\\", "$`", "${x}", "x\ny"])
+    assert.equal(renderTemplate("builtin/api-gateway", name), "", name);
+});
+
 test("names: length and characters", () => {
   for (const [validate, most] of [
     [validatePolicyName, 128],
