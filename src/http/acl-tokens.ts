@@ -43,7 +43,7 @@ const accessorOf = (c: Context): string => c.requireTail("Missing token Accessor
 
 const tokenShape = (token: AclToken): object => ({
   ...token,
-  ...(token.ExpirationTime !== undefined && { ExpirationTime: new Date(token.ExpirationTime).toISOString() }),
+  ...(token.ExpirationTime !== undefined && { ExpirationTime: expiry(token.ExpirationTime) }),
   CreateTime: new Date(token.CreateTime).toISOString(),
 });
 
@@ -106,3 +106,6 @@ function get(c: Context): Reply | Promise<Reply> {
     aclRecord(c, "token", expanded ? expandedShape : tokenShape),
   );
 }
+
+/** Without trailing zeros, as in Go, so that a time in whole seconds is read as it was written. */
+const expiry = (ms: number): string => new Date(ms).toISOString().replace(/\.?0*Z$/, "Z");

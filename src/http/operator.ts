@@ -213,7 +213,7 @@ const autopilotBody = record(
 
 async function setAutopilot(c: Context): Promise<Reply> {
   const body = await c.json(autopilotBody, "Error parsing autopilot config");
-  for (const name of ["LastContactThreshold", "MaxTrailingLogs", "MinQuorum", "ServerStabilizationTime"] as const)
+  for (const name of ["MaxTrailingLogs", "MinQuorum"] as const)
     if (body[name] < 0)
       throw new OperationalError("invalid-request", `Error parsing autopilot config: ${name} must not be negative`);
   const enterprise = enterpriseSettings(body);
