@@ -32,6 +32,7 @@ export interface TestAgentOptions {
     Pick<
       Platform,
       | "fetch"
+      | "http"
       | "tcp"
       | "exec"
       | "host"
