@@ -39,7 +39,8 @@ export function failoverOrder(
   known: readonly string[],
 ): string[] {
   const others = known.filter((name) => name !== own);
-  const named = [...(Datacenters ?? []), ...(Targets ?? []).map(({ Datacenter }) => Datacenter)];
+  const targets = (Targets ?? []).filter(({ Peer }) => Peer === "");
+  const named = [...(Datacenters ?? []), ...targets.map(({ Datacenter }) => Datacenter)];
   const wanted = [...others.slice(0, NearestN), ...named];
   return [...new Set(wanted)].filter((name) => others.includes(name));
 }

@@ -16,11 +16,11 @@ import { ANY_AGE } from "../rpc/answer.ts";
 import { OperationalError } from "../types/error.ts";
 import type { Intention } from "../types/intention.ts";
 import { isUuid, uuid } from "../util/bytes.ts";
-import { type Decoded, map, object, raw, string } from "../util/decode.ts";
+import { type Decoded, DecodeError, type Decoder, madeOf, map, object, raw, string } from "../util/decode.ts";
 import { stringifyJson } from "../util/json.ts";
 import { quote } from "../util/quote.ts";
 import { toUserMap } from "../util/user-map.ts";
-import { indexes, noSamenessGroup, onlyDefault, record } from "./body.ts";
+import { indexes, noSamenessGroup, record } from "./body.ts";
 import type { Context } from "./context.ts";
 import { jsonEncoding } from "./json-encoding.ts";
 import { meshSettingsOrLast, withMesh } from "./mesh-settings.ts";
@@ -171,6 +171,13 @@ async function check(c: Context, { defaultAllow }: MeshSettings): Promise<Reply>
   return c.reply({ Allowed: shared.read.value ?? defaultAllow });
 }
 
+/** Accepts only the default namespace or partition. Terraform's provider matches on the wording. */
+const defaultOf = (what: string): Decoder<unknown> =>
+  madeOf({ words: ["", "default"] }, (value, path) => {
+    if (/^(?:default)?$/i.test(string(value, path))) return "";
+    throw new DecodeError(`Invalid ${path}: ${what} is a Consul Enterprise feature`);
+  });
+
 const intentionBody = record(
   {
     ID: string,
@@ -185,10 +192,10 @@ const intentionBody = record(
   },
   {
     ...indexes,
-    SourceNS: onlyDefault,
-    DestinationNS: onlyDefault,
-    SourcePartition: onlyDefault,
-    DestinationPartition: onlyDefault,
+    SourceNS: defaultOf("Namespaces"),
+    DestinationNS: defaultOf("Namespaces"),
+    SourcePartition: defaultOf("Partitions"),
+    DestinationPartition: defaultOf("Partitions"),
     SourceSamenessGroup: noSamenessGroup,
     Precedence: raw,
     CreatedAt: raw,

@@ -88,7 +88,7 @@ const queryBody: Decoder<QueryDraft> = record(
         Failover: record({
           NearestN: int,
           Datacenters: nullable(list(string)),
-          Targets: nullable(list(record({ Peer: noPeer, Datacenter: string }, tenancy))),
+          Targets: nullable(list(record({ Peer: string, Datacenter: string }, tenancy))),
         }),
         OnlyPassing: bool,
         IgnoreCheckIDs: nullable(list(string)),

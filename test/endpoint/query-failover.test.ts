@@ -23,6 +23,7 @@ const orders: readonly [string, Partial<Rule>, readonly string[]][] = [
     "targets; peers are none",
     {
       Targets: [
+        { Peer: "p", Datacenter: "dc2" },
         { Peer: "", Datacenter: "dc3" },
         { Peer: "p", Datacenter: "" },
         { Peer: "", Datacenter: "dc2" },

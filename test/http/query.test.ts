@@ -61,12 +61,9 @@ test("a template whose expression would keep the agent busy with every look-up: 
 });
 
 test("a query for a peer's instances: is refused, and one that is stored finds none rather than the local ones", async () => {
-  const refused: readonly object[] = [{ Peer: "east" }, { Failover: { Targets: [{ Peer: "east" }] } }];
-  for (const more of refused) {
-    const reply = await agent.fetch("POST", "/v1/query", { Name: "web", Service: { Service: "web", ...more } });
-    assert.equal(reply.status, 400, reply.text);
-    assert.match(reply.text, /Peer cannot be "east": cluster peering is not supported$/);
-  }
+  const reply = await agent.fetch("POST", "/v1/query", { Name: "web", Service: { Service: "web", Peer: "east" } });
+  assert.equal(reply.status, 400, reply.text);
+  assert.match(reply.text, /Peer cannot be "east": cluster peering is not supported$/);
   await agent.fetch("POST", "/v1/query", { Name: "web", Service: { Service: "web" } });
   const [{ CreateIndex: _created, ModifyIndex: _modified, ...query }] = (await agent.fetch("GET", "/v1/query")).json();
   assert.equal((await order()).length, 3);
@@ -76,4 +73,12 @@ test("a query for a peer's instances: is refused, and one that is stored finds n
   );
   assert.deepEqual(await order(), []);
   assert.equal((await agent.fetch("DELETE", `/v1/query/${query.ID}`)).status, 200);
+});
+
+test("a failover target at a peer is stored as it was written", async () => {
+  const Targets = [{ Peer: "east", Datacenter: "dc2" }];
+  const query = { Name: "far", Service: { Service: "web", Failover: { Targets } } };
+  const { ID } = (await agent.fetch("POST", "/v1/query", query)).json();
+  const [{ Peer, Datacenter }] = (await agent.fetch("GET", `/v1/query/${ID}`)).json()[0].Service.Failover.Targets;
+  assert.deepEqual([{ Peer, Datacenter }], Targets);
 });
