@@ -10,7 +10,7 @@ import { openTrusted } from "./trust.ts";
 const OPENING_MS = 30_000;
 
 /** Resolves when the server is verified. @param signal ends the attempt, but not the open connection. */
-function connectTrusted(options: ConnectionOptions, signal: AbortSignal): Promise<TLSSocket> {
+export function connectTrusted(options: ConnectionOptions, signal: AbortSignal): Promise<TLSSocket> {
   const open = (tls: ConnectionOptions): Promise<TLSSocket> =>
     new Promise((resolve, reject) => {
       signal.throwIfAborted();

@@ -1,6 +1,7 @@
 // A second check of a server's certificate chain on Deno. If a chain contains an X.509 version 1 certificate, Deno's
 // `node:tls` client (2.9) accepts it without checking signatures, so anybody could forge one. Nor does it check
-// that a server has the key of such a certificate, so anybody could present a copy of a genuine one.
+// that a server has the key of such a certificate, so anybody could present a copy of a genuine one. It treats a
+// certificate that it cannot decode in the same way, and anybody can change the encoding outside the signed part.
 import { X509Certificate } from "node:crypto";
 import type { DetailedPeerCertificate, TLSSocket } from "node:tls";
 
@@ -12,7 +13,7 @@ const CHAIN_MAX = 10;
 
 /** Why a peer fails `isChainSigned`. */
 export const NOT_SIGNED =
-  "its certificate is not signed by a trusted authority, or has version 1, which is unsafe on Deno";
+  "its certificate is not signed by a trusted authority, or has version 1 or an odd encoding, which are unsafe on Deno";
 
 /** True if valid signatures lead from an authorized peer's certificate to a root. Node and Bun have checked that. */
 export function isChainSigned(socket: TLSSocket, roots: () => readonly X509Certificate[]): boolean {
@@ -27,8 +28,9 @@ export const mayBeUnusual = (code: unknown): boolean =>
       )
     : code === "INVALID_PURPOSE";
 
-/** The peer's certificate, then its issuers. @throws if one cannot be parsed. */
+/** The peer's certificate, then its issuers. @throws if one cannot be parsed, or Deno has not checked the peer's key. */
 export function sentChain(peer: DetailedPeerCertificate): X509Certificate[] {
+  if (IS_DENO && !isPlainVersion3(peer.raw)) throw new Error(NOT_SIGNED);
   const chain: X509Certificate[] = [];
   for (let each = peer; each?.raw && chain.length < CHAIN_MAX; each = each.issuerCertificate) {
     chain.push(new X509Certificate(each.raw));
@@ -42,11 +44,11 @@ export function leadsToRoot(peer: DetailedPeerCertificate, roots: () => readonly
   try {
     const unused = sentChain(peer);
     let current = unused.shift();
-    if (current === undefined || isVersion1(current)) return false;
     while (current !== undefined && isCurrent(current)) {
       const child = current;
       if (roots().some((root) => hasSigned(root, child) || root.raw.equals(child.raw))) return true;
-      const at = unused.findIndex((issuer) => issuer.ca && hasSigned(issuer, child));
+      // Deno ignores the constraints of an issuer that it cannot decode.
+      const at = unused.findIndex((issuer) => issuer.ca && isPlainVersion3(issuer.raw) && hasSigned(issuer, child));
       current = at < 0 ? undefined : unused.splice(at, 1)[0];
     }
   } catch {
@@ -55,10 +57,42 @@ export function leadsToRoot(peer: DetailedPeerCertificate, roots: () => readonly
   return false;
 }
 
-/** The version is the first field of the signed part, inside two headers. Version 1 leaves it out. */
-function isVersion1({ raw }: X509Certificate): boolean {
-  const afterHeader = (at: number): number => at + 2 + Math.max(0, (raw[at + 1] as number) - 0x80);
-  return raw[afterHeader(afterHeader(0))] !== 0xa0;
+/** True for version 3 in strict DER, without the rare unique identifiers (RFC 5280, section 4.1). */
+export function isPlainVersion3(raw: Uint8Array): boolean {
+  const tagsOf = (values: DerValue[]): string => values.map(({ tag }) => tag.toString(16)).join(" ");
+  const whole = derValues(raw);
+  if (tagsOf(whole) !== "30") return false;
+  const parts = derValues(whole[0]!.content);
+  if (tagsOf(parts) !== "30 30 3") return false;
+  const [signed, algorithm, signature] = parts as [DerValue, DerValue, DerValue];
+  const fields = derValues(signed.content);
+  return (
+    /^a0 2 30 30 30 30 30(?: a3)?$/.test(tagsOf(fields)) &&
+    fields[0]!.content.join() === "2,1,2" &&
+    fields[2]!.content.join() === algorithm.content.join() &&
+    // The count of unused bits.
+    signature.content[0] === 0
+  );
+}
+
+interface DerValue {
+  tag: number;
+  content: Uint8Array;
+}
+
+/** The values that fill these bytes. None if a length is wrong, is not in its shortest form, or needs three bytes. */
+function derValues(bytes: Uint8Array): DerValue[] {
+  const values: DerValue[] = [];
+  for (let at = 0; at < bytes.length;) {
+    const [tag = 0, first = 0x80, second = 0, third = 0] = bytes.subarray(at, at + 4);
+    const length = first < 0x80 ? first : first === 0x81 ? second : second * 256 + third;
+    const lengthBytes = length < 0x80 ? 0 : length < 256 ? 1 : 2;
+    const start = at + 2 + lengthBytes;
+    at = start + length;
+    if (first !== (lengthBytes === 0 ? length : 0x80 + lengthBytes) || at > bytes.length) return [];
+    values.push({ tag, content: bytes.subarray(start, at) });
+  }
+  return values;
 }
 
 /** True if `issuer` signed `child`. Never throws, even for an algorithm that the runtime lacks. */

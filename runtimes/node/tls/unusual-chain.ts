@@ -4,6 +4,7 @@
 import type { X509Certificate } from "node:crypto";
 import type { TLSSocket } from "node:tls";
 import {
+  type AlgorithmIdentifier,
   anyExtendedKeyUsage,
   BasicConstraints,
   ExtendedKeyUsage,
@@ -20,6 +21,7 @@ import {
 } from "@peculiar/asn1-x509";
 import { parseCertificate } from "../../../src/pki/certificate.ts";
 import { findExtension } from "../../../src/pki/subject.ts";
+import { hex } from "../../../src/util/bytes.ts";
 import { hasSigned, IS_DENO, isCurrent, sentChain } from "./deno-chain.ts";
 
 /** What the peer is in this connection. */
@@ -32,8 +34,12 @@ const UNDERSTOOD: ReadonlySet<string> = new Set([
   id_ce_keyUsage,
   id_ce_subjectAltName,
 ]);
-/** RSA with SHA-2, RSA-PSS, ECDSA with SHA-2, and Ed25519. */
-const STRONG_SIGNATURE = /^(?:1\.2\.840\.113549\.1\.1\.1[0-3]|1\.2\.840\.10045\.4\.3\.[2-4]|1\.3\.101\.112)$/;
+/** RSA with SHA-2, ECDSA with SHA-2, and Ed25519. */
+const STRONG_SIGNATURE = /^(?:1\.2\.840\.113549\.1\.1\.1[1-3]|1\.2\.840\.10045\.4\.3\.[2-4]|1\.3\.101\.112)$/;
+const RSA_PSS = "1.2.840.113549.1.1.10";
+/** The parameters of RSA-PSS, in hex, if they start with a SHA-2 hash. The default is SHA-1. */
+const STRONG_PSS = /^30..a0..30..06096086480165030402(?:01|02|03)/;
+const STRONG_CURVE = /^(?:prime256v1|secp384r1|secp521r1)$/;
 const RSA_BITS_MIN = 2048;
 const KNOWN_MAX = 256;
 
@@ -83,7 +89,17 @@ const usagesOf = (certificate: X509Certificate): string[] | undefined =>
     ExtendedKeyUsage,
   );
 
-/** @param depth 0 for the peer's own certificate. */
+const isStrongSignature = ({ algorithm, parameters }: AlgorithmIdentifier): boolean =>
+  algorithm === RSA_PSS
+    ? STRONG_PSS.test(hex(new Uint8Array(parameters ?? new ArrayBuffer(0))))
+    : STRONG_SIGNATURE.test(algorithm);
+
+function hasStrongKey({ publicKey }: X509Certificate): boolean {
+  const { modulusLength = RSA_BITS_MIN, namedCurve = "" } = publicKey.asymmetricKeyDetails ?? {};
+  return publicKey.asymmetricKeyType === "ec" ? STRONG_CURVE.test(namedCurve) : modulusLength >= RSA_BITS_MIN;
+}
+
+/** @param depth 0 for the peer's own certificate. As in Go, its key usage is not checked, only the extended one. */
 function isFit(certificate: X509Certificate, depth: number, isTrusted: boolean, role: Role): boolean {
   const { tbsCertificate, signatureAlgorithm } = parseCertificate(String(certificate));
   const { extensions = [] } = tbsCertificate;
@@ -94,8 +110,8 @@ function isFit(certificate: X509Certificate, depth: number, isTrusted: boolean, 
     extensions.length > 0 &&
     isCurrent(certificate) &&
     (usages.includes(anyExtendedKeyUsage) || usages.includes(needed)) &&
-    (isTrusted || STRONG_SIGNATURE.test(signatureAlgorithm.algorithm)) &&
-    (certificate.publicKey.asymmetricKeyDetails?.modulusLength ?? RSA_BITS_MIN) >= RSA_BITS_MIN &&
+    (isTrusted || isStrongSignature(signatureAlgorithm)) &&
+    hasStrongKey(certificate) &&
     extensions.every(
       ({ extnID, critical }) => UNDERSTOOD.has(extnID) || (!critical && extnID !== id_ce_nameConstraints),
     );

@@ -1,17 +1,21 @@
 // Chains that companies have and Go accepts: an intermediate as the only authority, and anyExtendedKeyUsage.
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
+import { X509Certificate } from "node:crypto";
 import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
 import { createSecureServer } from "node:http2";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { test } from "node:test";
+import type { DetailedPeerCertificate, TLSSocket } from "node:tls";
 import { cliFetch } from "../../../runtimes/node/cli-fetch.ts";
 import { listenPeers } from "../../../runtimes/node/peers.ts";
 import { NodePlatform } from "../../../runtimes/node/platform.ts";
+import { IS_DENO, isPlainVersion3, leadsToRoot } from "../../../runtimes/node/tls/deno-chain.ts";
 import { httpsFetch } from "../../../runtimes/node/tls/deno-fetch.ts";
 import { certificateWarnings } from "../../../runtimes/node/tls/trial.ts";
+import { isUnusualButValid } from "../../../runtimes/node/tls/unusual-chain.ts";
 import { MemoryBlobs, MemoryLogStore } from "../../../src/host/memory-store.ts";
 import { encodeAnswer } from "../../../src/rpc/envelope.ts";
 import { fixture, holder, LOCAL } from "./support.ts";
@@ -19,6 +23,8 @@ import { fixture, holder, LOCAL } from "./support.ts";
 const { dir, portOf } = await fixture();
 const CA = "basicConstraints=critical,CA:TRUE";
 const ANY = "extendedKeyUsage=anyExtendedKeyUsage";
+const EC = "-newkey ec -pkeyopt ec_paramgen_curve:";
+const PSS = "-sigopt rsa_padding_mode:pss -sigopt rsa_pss_saltlen:digest";
 const NAMES = "subjectAltName=DNS:server.dc1.consul,DNS:localhost,IP:127.0.0.1,IP:192.0.2.7";
 
 interface Made {
@@ -31,17 +37,23 @@ interface Made {
 }
 
 let count = 0;
-function make(name: string, issuer: Made | null, ...extensions: string[]): Made {
+/** @param more extensions, and options of OpenSSL, which start with a dash */
+function make(name: string, issuer: Made | null, ...more: string[]): Made {
   const [file, key_file, cert_file] = ["pem", "key", "chain"].map((end) => join(dir, `${count}.${end}`)) as [
     string,
     string,
     string,
   ];
   count += 1;
-  const line = "req -config /dev/null -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2".split(" ");
+  const line = "req -config /dev/null -x509 -nodes -days 2".split(" ");
+  if (!more.some((each) => each.startsWith("-newkey"))) more.push(`${EC}P-256`);
   if (issuer !== null) line.push("-CA", issuer.file, "-CAkey", issuer.files.key_file);
   line.push("-subj", `/CN=${name}`, "-keyout", key_file, "-out", file);
-  execFileSync("openssl", [...line, ...extensions.flatMap((each) => ["-addext", each])], { stdio: "pipe" });
+  execFileSync(
+    "openssl",
+    [...line, ...more.flatMap((each) => (each.startsWith("-") ? each.split(" ") : ["-addext", each]))],
+    { stdio: "pipe" },
+  );
   const pem = readFileSync(file, "utf8");
   const cert = issuer === null ? "" : pem + issuer.cert;
   writeFileSync(cert_file, cert);
@@ -156,4 +168,79 @@ test("a certificate that this runtime refuses is named", async () => {
   assert.match(await warnings(make("agent", a, NAMES, "extendedKeyUsage=serverAuth")), /for a client/);
   // The agent's own authorities need not be those of its certificate.
   assert.equal(await warnings(make("agent", root, NAMES)), "");
+});
+
+const derOf = ({ pem }: Made): Buffer => Buffer.from(new X509Certificate(pem).raw);
+const peerOf = ([raw, ...issuers]: Buffer[]): DetailedPeerCertificate =>
+  ({ raw, issuerCertificate: raw && peerOf(issuers) }) as DetailedPeerCertificate;
+
+/** Asks the verifier alone. In a handshake, the runtime may hide its mistake by refusing first. */
+function verifies(chain: (Made | Buffer)[], trusted: Made = a): boolean {
+  const peer = peerOf(chain.map((each) => ("pem" in each ? derOf(each) : each)));
+  const socket = { getPeerCertificate: () => peer } as unknown as TLSSocket;
+  return isUnusualButValid(socket, [new X509Certificate(trusted.pem)], "server");
+}
+
+test("the verifier refuses weak keys and signatures, and critical extensions that it does not know", () => {
+  const rsa = make("C", a, CA, "-newkey rsa:2048");
+  const signedBy = (issuer: Made, ...more: string[]) => verifies([make("agent", issuer, NAMES, ANY, ...more), issuer]);
+  const withIssuer = (...more: string[]) => signedBy(make("C", a, CA, ...more));
+  const accepted = [signedBy(rsa), withIssuer(`${EC}P-384`), withIssuer("1.2.3.4=DER:0500")];
+  assert.deepEqual(accepted, [true, true, true]);
+  // Deno cannot check a PSS signature.
+  if (!IS_DENO) assert.ok(signedBy(rsa, PSS));
+  const refused = {
+    sha1: signedBy(rsa, "-sha1"),
+    sha1WithPss: signedBy(rsa, "-sha1", PSS),
+    shortRsa: withIssuer("-newkey rsa:1024"),
+    smallCurve: withIssuer(`${EC}P-192`),
+    inIssuer: withIssuer("1.2.3.4=critical,DER:0500"),
+    inLeaf: signedBy(rsa, "1.2.3.4=critical,DER:0500"),
+    notCa: signedBy(make("C", a, "basicConstraints=CA:FALSE")),
+  };
+  for (const [what, isAccepted] of Object.entries(refused)) assert.equal(isAccepted, false, what);
+});
+
+test("the verifier checks the signature and the time of every link, and the root's limits", () => {
+  const damaged = (made: Made): Buffer =>
+    derOf(made).map((byte, at, all) => byte ^ Number(at === all.length - 1)) as Buffer;
+  const links = (...more: string[][]): Made[] => {
+    const top = make("top", null, CA, ...more[0]!);
+    const middle = make("middle", top, CA, ...more[1]!);
+    return [make("agent", middle, NAMES, ANY, ...more[2]!), middle, top];
+  };
+  const [leaf, middle, top] = links([], [], []) as [Made, Made, Made];
+  assert.deepEqual([verifies([damaged(leaf), middle], top), verifies([leaf, damaged(middle)], top)], [false, false]);
+  const tooLong = make("top", null, `${CA},pathlen:0`);
+  const below = make("middle", tooLong, CA);
+  assert.deepEqual([verifies([under(tooLong)], tooLong), verifies([under(below), below], tooLong)], [true, false]);
+  const { now } = Date;
+  const inHours = (hours: number, chain: Made[]): boolean => {
+    Date.now = () => now() + hours * 3_600_000;
+    try {
+      return verifies(chain, chain[2]);
+    } finally {
+      Date.now = now;
+    }
+  };
+  assert.deepEqual(
+    [-1, 0, 36].map((hours) => inHours(hours, [leaf, middle, top])),
+    [false, true, true],
+  );
+  for (const short of [0, 1, 2])
+    assert.equal(inHours(36, links(...[0, 1, 2].map((at) => (at === short ? ["-days 1"] : [])))), false);
+});
+
+test("Deno refuses a genuine certificate in another encoding, since it then checks neither key nor constraints", () => {
+  const recoded = (der: Buffer): Buffer[] => [
+    Buffer.concat([der, Buffer.alloc(2)]),
+    Buffer.concat([Buffer.from([0x30, 0x83, 0]), der.subarray(2)]),
+  ];
+  const [leaf, issuer] = [derOf(any), derOf(b)];
+  assert.deepEqual([leaf, ...recoded(leaf)].map(isPlainVersion3), [true, false, false]);
+  if (!IS_DENO) return;
+  const leads = (...chain: Buffer[]) => leadsToRoot(peerOf(chain), () => [new X509Certificate(a.pem)]);
+  assert.ok(leads(leaf, issuer));
+  for (const copy of recoded(leaf)) assert.deepEqual([leads(copy, issuer), verifies([copy, issuer])], [false, false]);
+  for (const copy of recoded(issuer)) assert.equal(leads(leaf, copy), false);
 });
