@@ -1,9 +1,9 @@
 // Every outgoing connection trusts the machine's store, on every runtime. A process reads the store only once.
 import assert from "node:assert/strict";
-import { execFile } from "node:child_process";
+import { execFile, execFileSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { once } from "node:events";
-import { mkdirSync, writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import type { IncomingMessage } from "node:http";
 import { createSecureServer } from "node:http2";
 import { type AddressInfo, connect, createServer, type Server, type Socket } from "node:net";
@@ -40,9 +40,18 @@ web.on("upgrade", ({ headers }: IncomingMessage, socket: Socket) => {
   socket.on("error", () => {}).end(`${head} ${accept.digest("base64")}\r\n\r\n`);
 });
 const port = await listen(web);
-const redisPort = await listen(
-  createTlsServer({ cert, key }, (socket) => socket.on("error", () => {}).on("data", () => socket.write("$-1\r\n"))),
-);
+const redis = (own: { cert: string; key: string }): Promise<string> =>
+  listen(createTlsServer(own, (socket) => socket.on("error", () => {}).on("data", () => socket.write("$-1\r\n"))));
+const redisPort = await redis({ cert, key });
+
+const NEW = "req -config /dev/null -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes";
+for (const line of [
+  "-subj /CN=root -keyout root.key -out root.pem -addext basicConstraints=critical,CA:TRUE",
+  "-subj /CN=any -keyout any.key -out any.pem -CA root.pem -CAkey root.key -addext subjectAltName=DNS:localhost -addext extendedKeyUsage=anyExtendedKeyUsage",
+])
+  execFileSync("openssl", `${NEW} ${line}`.split(" "), { cwd: dir, stdio: "pipe" });
+const read = (name: string): string => readFileSync(join(dir, name), "utf8");
+const anyUsagePort = await redis({ cert: read("any.pem"), key: read("any.key") });
 const proxyPort = await listen(
   createServer((socket) =>
     socket.once("data", () => {
@@ -55,18 +64,19 @@ const proxyPort = await listen(
 const PROXIED = "http gateway gatewayWithTls storage cloud anchor";
 const ALL = `${PROXIED} tcp http2 cli redis`;
 const HTTPS_PROXY = `http://127.0.0.1:${proxyPort}`;
-const CASES: [title: string, host: string, env: Record<string, string>, reached: string][] = [
+const CASES: [title: string, host: string, env: Record<string, string>, reached: string, redisPort?: string][] = [
   ["trusts no other authority", "localhost", { SSL_CERT_FILE: other.file }, ""],
   ["trusts SSL_CERT_FILE", "localhost", { SSL_CERT_FILE: ours.file }, ALL],
   ["trusts SSL_CERT_DIR", "localhost", { SSL_CERT_DIR: `${dir}/none:${store}` }, ALL],
   ["uses HTTPS_PROXY", "web.test", { SSL_CERT_FILE: ours.file, HTTPS_PROXY, NO_PROXY: "", no_proxy: "" }, PROXIED],
+  ["of Redis takes anyExtendedKeyUsage", "localhost", { SSL_CERT_FILE: join(dir, "root.pem") }, "redis", anyUsagePort],
 ];
 
 for (const runtime of RUNTIMES)
-  for (const [title, host, env, reached] of CASES)
+  for (const [title, host, env, reached, toRedis = redisPort] of CASES)
     test(`on ${runtime}, every client ${title}`, async () => {
       const [program = "", ...args] = runtimeCommand(runtime);
-      args.push(join(import.meta.dirname, "machine-store-child.ts"), host, port, redisPort, other.file);
+      args.push(join(import.meta.dirname, "machine-store-child.ts"), host, port, toRedis, other.file);
       const { stdout, stderr } = await promisify(execFile)(program, args, {
         env: childEnvironment(env),
         timeout: 60_000,

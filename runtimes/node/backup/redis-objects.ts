@@ -1,12 +1,12 @@
 // An archive in Redis or Valkey, with one key for each object. It speaks RESP2:
 // https://redis.io/docs/latest/develop/reference/protocol-spec/
 import { Buffer } from "node:buffer";
+import { once } from "node:events";
 import { connect, isIP, type Socket } from "node:net";
-import { connect as connectTls } from "node:tls";
 import { childrenOf, type ObjectStorage } from "../../../src/archive/archive.ts";
 import { text } from "../../../src/util/bytes.ts";
 import { reasonOf } from "../../../src/util/reason-of.ts";
-import { withTrust } from "../tls/trust.ts";
+import { connectTrusted, inTime } from "../tls/connections.ts";
 
 type Reply = Uint8Array | string | null | Reply[];
 type Word = Uint8Array | string;
@@ -21,16 +21,18 @@ export function redisObjects(url: URL): ObjectStorage {
   if (!/^\d*$/.test(database))
     throw new Error("the path must start with the database number, as in redis://host/0/path");
   const prefix = `${path.filter(Boolean).join(":") || "proconsul"}:`;
-  let current: { connection: RedisConnection; ready: Promise<void> } | null = null;
-  const send = async (...words: Word[]): Promise<Reply> => {
-    if (current === null || current.connection.isClosed) {
-      const connection = new RedisConnection(url);
-      current = { connection, ready: connection.logIn(url, database) };
-    }
-    const { connection, ready } = current;
-    await ready;
-    return connection.send(words);
+  let current: Promise<RedisConnection> | null = null;
+  const forget = (): void => void (current = null);
+  const open = async (): Promise<RedisConnection> => {
+    const socket = await inTime((signal) => connectTo(url, signal), SILENCE_MS).catch((error: unknown) => {
+      forget();
+      throw new Error(reasonOf(error));
+    });
+    const connection = new RedisConnection(socket, forget);
+    await connection.logIn(url, database);
+    return connection;
   };
+  const send = async (...words: Word[]): Promise<Reply> => (await (current ??= open())).send(words);
   return {
     get: async (name) => (await send("GET", prefix + name)) as Uint8Array | null,
     has: async (name) => (await send("EXISTS", prefix + name)) === "1",
@@ -59,9 +61,24 @@ function nullIfForbidden(error: unknown): null {
   return null;
 }
 
+/** With TLS, it resolves once the certificate is checked, so the password reaches no other server. */
+async function connectTo({ protocol, hostname, port }: URL, signal: AbortSignal): Promise<Socket> {
+  const host = hostname.replaceAll(/^\[|\]$/g, "");
+  const to = { host, port: Number(port || 6379) };
+  if (protocol === "rediss:") return connectTrusted({ ...to, ...(isIP(host) === 0 && { servername: host }) }, signal);
+  const socket = connect(to);
+  try {
+    await once(socket, "connect", { signal });
+    return socket;
+  } catch (error) {
+    socket.destroy();
+    throw error;
+  }
+}
+
 class RedisConnection {
   readonly #socket: Socket;
-  readonly #connected: Promise<void>;
+  readonly #closed: () => void;
   readonly #waiting: { resolve(reply: Reply): void; reject(error: Error): void }[] = [];
   /** The lists that are being received, the innermost last. */
   readonly #lists: { items: Reply[]; length: number }[] = [];
@@ -70,30 +87,16 @@ class RedisConnection {
   #lacking = 0;
   #error: Error | null = null;
 
-  constructor({ protocol, hostname, port }: URL) {
-    const host = hostname.replaceAll(/^\[|\]$/g, "");
-    const to = { host, port: Number(port || 6379) };
-    const isTls = protocol === "rediss:";
-    const socket = isTls
-      ? connectTls({ ...to, ...withTrust({}), ...(isIP(host) === 0 && { servername: host }) })
-      : connect(to);
+  constructor(socket: Socket, closed: () => void) {
     this.#socket = socket;
-    this.#connected = new Promise((resolve) =>
-      socket.once(isTls ? "secureConnect" : "connect", resolve).once("close", () => resolve()),
-    );
+    this.#closed = closed;
     socket.setNoDelay(true).setTimeout(SILENCE_MS, () => this.#close("no reply in time"));
     socket.on("error", (error) => this.#close(reasonOf(error)));
     socket.on("close", () => this.#close("the connection was closed"));
     socket.on("data", (chunk: Buffer) => this.#receive(chunk));
   }
 
-  get isClosed(): boolean {
-    return this.#error !== null;
-  }
-
   async logIn({ username, password }: URL, database: string): Promise<void> {
-    // The password must not be sent before the certificate is checked.
-    await this.#connected;
     if (password !== "") await this.send(["AUTH", ...[username, password].filter(Boolean).map(decodeURIComponent)]);
     if (Number(database) !== 0) await this.send(["SELECT", database]);
   }
@@ -140,6 +143,7 @@ class RedisConnection {
   }
 
   #close(reason: string): void {
+    if (this.#error === null) this.#closed();
     this.#error ??= new Error(reason);
     this.#socket.destroy();
     for (const { reject } of this.#waiting.splice(0)) reject(this.#error);
