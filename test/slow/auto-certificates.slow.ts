@@ -1,6 +1,6 @@
 // auto_encrypt and auto_config over real TLS, with a server and client agents on each runtime.
 import assert from "node:assert/strict";
-import { execFile } from "node:child_process";
+import { execFile, execFileSync } from "node:child_process";
 import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
@@ -143,4 +143,52 @@ test("automatic certificates", { timeout: 600_000 }, async (t) => {
     await cli(introduced, "connect ca set-config -rotate");
     await allRenewed();
   });
+});
+
+test("auto_encrypt works under a root that the company's root has signed", { timeout: 300_000 }, async (t) => {
+  const dir = temporaryDir();
+  const agents: ConfiguredAgent[] = [];
+  t.after(async () => {
+    await Promise.all(agents.map((agent) => agent.signal("SIGKILL")));
+    dir.remove();
+  });
+  const key = "-newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -days 365 -addext keyUsage=keyCertSign";
+  for (const [name, issuer] of Object.entries({ company: "", mesh: " -CA company.pem -CAkey company.key" })) {
+    const line = `req -x509 ${key} -subj /CN=${name} -keyout ${name}.key -out ${name}.pem${issuer}`;
+    execFileSync("openssl", line.split(" "), { cwd: dir.path, stdio: "pipe" });
+  }
+  const [private_key, root_cert] = ["key", "pem"].map((end) => readFileSync(join(dir.path, `mesh.${end}`), "utf8"));
+  const { files } = await (await testAuthority(dir.path)).issue("server.dc1.consul");
+  for (const runtime of RUNTIMES) {
+    const server = await ConfiguredAgent.create(dir.path, `server-${runtime}`, runtime);
+    const { ports } = await ConfiguredAgent.create(dir.path, "unused", runtime);
+    const client = new ConfiguredAgent(dir.path, `client-${runtime}`, runtime, {
+      ...ports,
+      server: server.ports.server,
+    });
+    agents.push(server, client);
+    server
+      .configure({
+        server: true,
+        bootstrap_expect: 1,
+        encrypt,
+        tls: { defaults: files, internal_rpc },
+        auto_encrypt: { allow_tls: true },
+        connect: { ca_config: { private_key, root_cert } },
+      })
+      .start();
+    await server.answers("/v1/catalog/nodes");
+    client
+      .configure({
+        retry_join: [`127.0.0.1:${server.ports.serf_lan}`],
+        encrypt,
+        tls: { defaults: { ca_file: files.ca_file, verify_outgoing: true }, internal_rpc },
+        auto_encrypt: { tls: true },
+      })
+      .start();
+    await client.answers("/v1/catalog/nodes");
+    assert.equal((await client.send("PUT", "/v1/kv/a", "x")).text.trim(), "true", runtime);
+    const { Roots } = JSON.parse((await client.send("GET", "/v1/connect/ca/roots")).text) as CaRoots;
+    assert.equal(Roots[0]?.RootCert, root_cert);
+  }
 });
