@@ -297,6 +297,8 @@ export interface HttpProbeAnswer {
   body: ReadableStream<Uint8Array> | null;
   /** The Location header, for a caller that follows redirects itself. */
   location?: string | null;
+  /** The Retry-After header. */
+  retryAfter?: string | undefined;
 }
 
 /** Brotli (RFC 7932). */

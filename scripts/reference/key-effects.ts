@@ -190,6 +190,7 @@ export const keyEffects: Record<string, Record<string, string>> = {
     "telemetry.dogstatsd_tags": "Tags added to every DogStatsD metric, such as `env:prod`.",
     "telemetry.otlp_endpoint": "Sends metrics to this OpenTelemetry URL. The default path is `/v1/metrics`.",
     "telemetry.otlp_headers": "HTTP headers for that URL, such as an API key.",
+    "telemetry.otlp_units": "Sends each metric's unit. Prometheus then adds the unit to the metric's name.",
     "telemetry.retry_failed_connection": "Starts the agent even if the name in `dogstatsd_addr` does not resolve.",
     "telemetry.enable_host_metrics": "Reports the machine's CPU, memory and disk usage.",
     "telemetry.certificate.enabled": "Reports when certificates expire, in metrics and in the log.",

@@ -198,7 +198,7 @@ export interface TelemetryConfig {
   prometheusRetentionMs: number;
   statsdSinks: StatsdSink[];
   dogstatsdTags: string[];
-  otlp: { url: string; headers: UserMap } | null;
+  otlp: { url: string; headers: UserMap; hasUnits?: boolean } | null;
   retryFailedConnection: boolean;
   enableHostMetrics: boolean;
   certificate: {

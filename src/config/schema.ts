@@ -278,6 +278,7 @@ add("accepted", "telemetry.", "string", {
 });
 add("supported", "telemetry.", "string", names("statsd_address statsite_address dogstatsd_addr otlp_endpoint"));
 add("supported", "telemetry.", "string-map", { otlp_headers: {} });
+add("supported", "telemetry.", "bool", names("otlp_units"));
 
 // ---- User interface
 add("supported", "ui_config.", "bool", { enabled: { default: false, dev: true }, read_only: {} });

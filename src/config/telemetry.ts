@@ -79,5 +79,9 @@ function otlpOf(reader: SettingReader): TelemetryConfig["otlp"] {
     reader.errors.push("telemetry.otlp_endpoint must be http[s]://host[:port][/path]; put credentials in otlp_headers");
   if (Object.entries(headers).some(([name, value]) => !/^[\w.-]+$/.test(name) || /[^ -~]/.test(value)))
     reader.errors.push("telemetry.otlp_headers must map header names to printable ASCII");
-  return { url: `${origin}${path === "/" ? "/v1/metrics" : path}`, headers };
+  return {
+    url: `${origin}${path === "/" ? "/v1/metrics" : path}`,
+    headers,
+    hasUnits: reader.bool("telemetry.otlp_units"),
+  };
 }

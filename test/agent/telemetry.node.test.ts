@@ -120,6 +120,32 @@ test("OTLP gets cumulative totals, and a refusal is logged without the credentia
   );
 });
 
+test("OTLP pauses as long as Retry-After says, but no longer than ten minutes", async (t) => {
+  const waits = ["25", "Tue, 01 Jan 2030 00:01:15 GMT", "soon", "86400"];
+  const times: number[] = [];
+  const fetch = async (request: Request) => {
+    const wait = waits[times.length];
+    times.push(Number(/"timeUnixNano":"(\d{10})/.exec(await request.text())?.[1]) % 86_400);
+    return wait === undefined ? Response.json({}) : new Response("", { status: 429, headers: { "Retry-After": wait } });
+  };
+  const { server } = await start(t, { otlp_endpoint: "http://otel:4318" }, { fetch });
+  for (let i = 0; i < 70; i++) await server.advance(10_000);
+  assert.deepEqual(times, [10, 40, 80, 90, 690, 700]);
+});
+
+test("OTLP names units only if otlp_units is set", async (t) => {
+  for (const otlp_units of [false, true]) {
+    let body = "";
+    const fetch = async (request: Request) => ((body = await request.text()), Response.json({}));
+    const { server } = await start(t, { otlp_endpoint: "http://otel:4318", otlp_units }, { fetch });
+    await server.fetch("GET", "/v1/health/service/web");
+    await server.advance(10_000);
+    const metrics: { name: string; unit?: string }[] = JSON.parse(body).resourceMetrics[0].scopeMetrics[0].metrics;
+    const units = ["api.http", "state.nodes"].map((name) => metrics.find((each) => each.name.endsWith(name))!.unit);
+    assert.deepEqual(units, [otlp_units ? "ms" : undefined, undefined]);
+  }
+});
+
 test("bad sink settings", async (t) => {
   const config = (telemetry: object) => testConfig({ settings: { telemetry } }).telemetry;
   for (const address of ["host", "host:0", "unix:///a"])

@@ -26,7 +26,13 @@ async function answered(
   const answer = await send(asked, environment, tlsOptions);
   const { statusCode = 0, statusMessage = "", headers } = answer;
   const body = Readable.toWeb(answer) as ReadableStream<Uint8Array>;
-  return { status: statusCode, reason: statusMessage, body, location: headers.location ?? null };
+  return {
+    status: statusCode,
+    reason: statusMessage,
+    body,
+    location: headers.location ?? null,
+    retryAfter: headers["retry-after"],
+  };
 }
 
 async function send(

@@ -14,6 +14,8 @@ export interface Exchange {
   reason: string;
   /** The first bytes of the body. */
   body: Uint8Array;
+  /** The Retry-After header. */
+  retryAfter?: string | undefined;
 }
 
 /** Dependencies of `exchange`. */
@@ -33,8 +35,8 @@ export async function exchange(
   signal: AbortSignal,
 ): Promise<Exchange> {
   return inTime(means.timers, timeoutMs, signal, async (inner) => {
-    const { status, reason, body } = await send({ ...asked, signal: inner }, means.platform);
-    return { status, reason, body: await readHead(body, bodyBytesMax, inner) };
+    const { status, reason, body, retryAfter } = await send({ ...asked, signal: inner }, means.platform);
+    return { status, reason, retryAfter, body: await readHead(body, bodyBytesMax, inner) };
   });
 }
 
@@ -53,7 +55,8 @@ function send(asked: HttpProbeRequest, platform: ExchangeMeans["platform"]): Pro
   return unlessAborted(platform.fetch(request), signal).then((response) => {
     // With `redirect: "manual"`, browsers hide the redirect's status.
     if (response.type === "opaqueredirect") throw new Error("redirected, and redirects are disabled");
-    return { status: response.status, reason: response.statusText, body: response.body };
+    const retryAfter = response.headers.get("retry-after") ?? undefined;
+    return { status: response.status, reason: response.statusText, body: response.body, retryAfter };
   });
 }
 

@@ -8,6 +8,15 @@ import type { GaugeReading, Metrics } from "../metrics.ts";
 const CUMULATIVE = 2;
 const FIELDS = { gauge: {}, sum: { aggregationTemporality: CUMULATIVE, isMonotonic: true }, summary: {} };
 
+/** A metric's unit, in UCUM, by its name and description. The first match counts, and plain counts have none. */
+const UNITS = Object.entries({
+  "%": /percent/i,
+  ns: /_ns /,
+  s: / Seconds /,
+  By: /bytes/i,
+  ms: /_ms |[Mm]illiseconds|(?: Time|trip time|loop delay)\b/,
+});
+
 /** The sender of an export, and the time that its totals cover, in epoch milliseconds. */
 export interface OtlpScope {
   readonly resource: Labels;
@@ -16,7 +25,12 @@ export interface OtlpScope {
 }
 
 /** Returns the body of the request. */
-export function otlpBody(metrics: Metrics, gauges: readonly GaugeReading[], scope: OtlpScope): string {
+export function otlpBody(
+  metrics: Metrics,
+  gauges: readonly GaugeReading[],
+  scope: OtlpScope,
+  hasUnits = false,
+): string {
   const times = { startTimeUnixNano: nanoseconds(scope.startMs), timeUnixNano: nanoseconds(scope.endMs) };
   const all: object[] = [];
   const pointsByName = new Map<string, object[]>();
@@ -24,7 +38,8 @@ export function otlpBody(metrics: Metrics, gauges: readonly GaugeReading[], scop
     let dataPoints = pointsByName.get(name);
     if (dataPoints === undefined) {
       pointsByName.set(name, (dataPoints = []));
-      all.push({ name: metrics.prefixed(name), description: help, [type]: { ...FIELDS[type], dataPoints } });
+      const unit = hasUnits ? UNITS.find(([, pattern]) => pattern.test(`${name} ${help}`))?.[0] : undefined;
+      all.push({ name: metrics.prefixed(name), description: help, unit, [type]: { ...FIELDS[type], dataPoints } });
     }
     dataPoints.push({ attributes: attributes(labels), ...times, ...point });
   };

@@ -17,6 +17,8 @@ const TIMEOUT_MS = 8000;
 /** How long a stopping agent waits for its last push. */
 const LAST_TIMEOUT_MS = 500;
 const REPLY_BYTES_MAX = 1024;
+/** A wrong Retry-After must not stop the metrics for longer. */
+const PAUSE_MS_MAX = 600_000;
 
 type Send = (interval: Interval, signal: AbortSignal) => Promise<void>;
 
@@ -100,13 +102,21 @@ function otlpSender(agent: TelemetryAgent, otlp: NonNullable<TelemetryConfig["ot
   const request = { url: otlp.url, method: "POST", headers, followRedirects: false };
   const tls = { tlsServerName: "", tlsSkipVerify: false, withoutAgentTls: true };
   const limits = { timeoutMs: TIMEOUT_MS, bodyBytesMax: REPLY_BYTES_MAX };
+  let resumeMs = 0;
   return async ({ gauges }, signal) => {
-    const body = otlpBody(metrics, gauges, { resource, startMs, endMs: platform.wall() });
+    if (platform.now() < resumeMs) throw new Error(`${otlp.url} asked for a pause`);
+    const body = otlpBody(metrics, gauges, { resource, startMs, endMs: platform.wall() }, otlp.hasUnits);
     const reply = await exchange({ ...request, ...tls, body }, limits, agent, signal);
+    if (reply.status >= 429) resumeMs = platform.now() + pauseMs(platform.wall(), reply.retryAfter);
     // The reply's body is not logged, because it may quote a credential.
     const hint = reply.status === 404 && !otlp.url.endsWith("/v1/metrics") ? ": add /v1/metrics to otlp_endpoint" : "";
     if (reply.status >= 300) throw new Error(`${otlp.url} replied with status ${reply.status}${hint}`);
     const rejected = /"rejectedDataPoints":\s*"?([1-9]\d*)/.exec(text(reply.body))?.[1];
     if (rejected !== undefined) throw new Error(`${otlp.url} rejected ${rejected} data points: see its log`);
   };
+}
+
+/** Retry-After holds seconds or a date (RFC 9110, section 10.2.3). */
+function pauseMs(wallMs: number, header = ""): number {
+  return Math.min(PAUSE_MS_MAX, (/^\d+$/.test(header) ? Number(header) * 1000 : Date.parse(header) - wallMs) || 0);
 }
