@@ -6,9 +6,8 @@ import { kvPrefixTopic } from "../state/topic.ts";
 
 /** Gives the list of a prefix the index that its clients expect. */
 export function listed<T>(state: StateStore, prefix: string, read: Read<readonly T[]>): Read<readonly T[]> {
-  // On storage, finding that index would read every row, and each is billed.
-  if (read.value.length > 0 || state.isStored) return read;
+  if (read.value.length > 0) return read;
   const folder = prefix.slice(0, prefix.slice(0, -1).lastIndexOf("/") + 1);
   const beside = { all: kvPrefixTopic(""), near: folder === "" ? null : kvPrefixTopic(folder) };
-  return { ...read, index: Math.max(read.index, state.kvTouched("")), beside };
+  return { ...read, index: Math.max(read.index, state.kvLatest()), beside };
 }

@@ -223,7 +223,8 @@ export const historyUndo: CommandEndpoint<UndoArgs, boolean> = {
     checkForm(undoForm(args) ?? (args.writes.every(({ key }) => inRange(args, key)) ? null : "writes"));
     const { index } = args.recurse ? state.kvPrefixSnapshot(args.key) : state.kvGet(args.key);
     // A read of an empty folder has a later index than the folder's last change.
-    const isEmpty = args.recurse && !state.isStored && state.kvCountInMemory(args.key, 1) === 0;
+    let isEmpty = args.recurse;
+    if (isEmpty) state.visitKeys(args.key, args.key, () => (isEmpty = false));
     if (args.cas < index || args.cas > (isEmpty ? state.lastIndex : index)) return { answer: false };
     if (args.writes.length === 0) return { answer: true };
     // Each operation compares again, because other entries may be on their way through the log.

@@ -73,7 +73,7 @@ export class StateStore extends AclReads {
     this.tables.hash.load(mark.hash);
     this.tables.level = readableLevel(mark.level ?? 1, "the stored state");
     this.#writes.load(mark.writes ?? []);
-    this.appliedIndex = mark.index;
+    this.appliedIndex = this.keysChangedBy = mark.index;
   }
 
   /** The metadata that must be written to storage with every change. */
@@ -168,7 +168,10 @@ export class StateStore extends AclReads {
         continue;
       }
       const change = changes[at++]!;
-      if (change.table === "kv") this.tables.kv.settle(change.key, change.before, change.after, index);
+      if (change.table === "kv") {
+        this.tables.kv.settle(change.key, change.before, change.after, index);
+        this.keysChangedBy = index;
+      }
       if (trees.length > 0) singles.push(change);
     }
     const topics = topicsOfAll(trees.length > 0 ? singles : changes);

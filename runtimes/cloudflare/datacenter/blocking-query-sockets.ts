@@ -16,6 +16,8 @@ interface KeptPoll extends SocketClient {
   readonly target: string;
   /** The Worker has received the current answer. */
   readonly isHeld: boolean;
+  /** That answer is an empty list of keys. */
+  readonly isEmpty?: boolean;
   /** Identifies the rights that this answer was filtered for. */
   readonly fingerprint?: string | undefined;
 }
@@ -53,8 +55,9 @@ async function poll(socket: ObjectSocket, running: RunningAgent): Promise<void> 
   const kept = attachmentOf<KeptPoll>(socket);
   const { target, token, isHeld } = kept;
   const { agent } = running;
-  const readNow = (): Reply | Promise<Reply> =>
-    running.handle(new SocketRequest(withoutIndex(target), kept, over.signal));
+  const ask = (query: string, signal: AbortSignal): Reply | Promise<Reply> =>
+    running.handle(new SocketRequest(query, kept, signal));
+  const readNow = (): Reply | Promise<Reply> => ask(withoutIndex(target), over.signal);
   try {
     const rights = agent.gate.isOn ? await rightsOf(agent, token) : null;
     const fingerprint = rights?.fingerprint;
@@ -62,7 +65,10 @@ async function poll(socket: ObjectSocket, running: RunningAgent): Promise<void> 
     const asked = whileRightsLast(rights, over.signal, (signal) => {
       // The rights may have changed while the object slept. That changes no index, so the query would not notice.
       if (isHeld && fingerprint !== kept.fingerprint) return null;
-      const reply = running.handle(new SocketRequest(target, kept, signal));
+      let reply = ask(target, signal);
+      // A query that already waits on an empty prefix goes on waiting, although its index has risen.
+      if (kept.isEmpty && !(reply instanceof Promise) && isEmptyList(target, reply))
+        reply = ask(target.replace(/([?&]index=)\d+/, `$1${indexOf(reply)}`), signal);
       if (!(reply instanceof Promise)) return reply;
       isWaiting = true;
       return reply.finally(() => (isWaiting = false));
@@ -72,7 +78,7 @@ async function poll(socket: ObjectSocket, running: RunningAgent): Promise<void> 
       // Errors are left for the final answer to report.
       if (now.status < 500 && isWaiting) {
         await send(socket, now, leaseOf(agent, rights));
-        attach(socket, { ...kept, isHeld: true, fingerprint } satisfies KeptPoll);
+        attach(socket, { ...kept, isHeld: true, isEmpty: isEmptyList(target, now), fingerprint } satisfies KeptPoll);
       }
     }
     const reply = await asked;
@@ -82,6 +88,16 @@ async function poll(socket: ObjectSocket, running: RunningAgent): Promise<void> 
   } catch (error) {
     hangUp(socket, 1011, String(error));
   }
+}
+
+/** True for a prefix without keys, whose index rises with writes elsewhere (`src/endpoint/empty-prefix.ts`). */
+export const isEmptyList = (target: string, { status }: Reply): boolean =>
+  status === 404 && /^\/v1\/kv\/.*[?&](?:recurse|keys)\b/.test(target);
+
+/** Returns the index to block on, or 0 if the reply is an error or has no index. */
+export function indexOf({ status, headers }: Reply): number {
+  if (status !== 200 && status !== 404) return 0;
+  return Number(headers[headers.indexOf("X-Consul-Index") + 1]) || 0;
 }
 
 /** Returns the non-blocking form of a query. */

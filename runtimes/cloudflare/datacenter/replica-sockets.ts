@@ -14,7 +14,7 @@ import {
 } from "../replica/replica-protocol.ts";
 import { limitedBody } from "../limited-body.ts";
 import type { ObjectSocket } from "../object-state.ts";
-import { FRAME_BYTES, framesOf } from "./blocking-query-sockets.ts";
+import { FRAME_BYTES, framesOf, indexOf, isEmptyList } from "./blocking-query-sockets.ts";
 import { SocketRequest } from "./socket-request.ts";
 import { hangUp, type SocketPurpose } from "./sockets.ts";
 import { equal } from "../../../src/util/bytes.ts";
@@ -104,7 +104,10 @@ async function tell(
     if (bytes === null || bytes.length > ANSWER_BYTES_MAX)
       return say(socket, { ...NOTHING, ID: id, Status: ASK_DIRECTLY });
     // After a restore, the same index may refer to different data.
-    const now = `${index}.${crc32c(bytes)}${rights === null ? "" : `.${rights.fingerprint}`}`;
+    // A prefix that stays empty keeps its version, or each wake-up would answer all who wait at the replica.
+    const emptySince = isEmptyList(target, reply) ? /^(\d+)\.0\b/.exec(version)?.[1] : undefined;
+    const first = Math.min(index, Number(emptySince ?? index));
+    const now = `${first}.${crc32c(bytes)}${rights === null ? "" : `.${rights.fingerprint}`}`;
     const lease = leaseOf(agent, rights);
     if (now !== version) {
       const told = { ...lease, ID: id, Status: reply.status, Version: now, Index: index, Headers: reply.headers };
@@ -118,12 +121,6 @@ async function tell(
     if (seen === 0) say(socket, { ...NOTHING, ...lease, ID: id, Status: AS_IT_WAS });
     seen = index;
   }
-}
-
-/** Returns the index to block on, or 0 if the reply is an error or has no index. */
-function indexOf({ status, headers }: Reply): number {
-  if (status !== 200 && status !== 404) return 0;
-  return Number(headers[headers.indexOf("X-Consul-Index") + 1]) || 0;
 }
 
 /** Null if it is a stream that is too long for a replica. */

@@ -101,4 +101,8 @@ export class KVReads extends BaseReads {
   kvTouched(prefix: string): number {
     return this.#kv.touched(prefix);
   }
+  /** The index of the last change to any key. On storage it may be later, because finding it would read every row. */
+  kvLatest(): number {
+    return this.#kv.isStored ? this.keysChangedBy : this.#kv.touched("");
+  }
 }

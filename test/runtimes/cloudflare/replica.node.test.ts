@@ -66,6 +66,20 @@ test("a stale read is answered by the replica as the datacenter would, and follo
   await until("/v1/kv/none?stale&raw", "some");
 });
 
+test("a stale query on an empty prefix waits for its own keys, also over a wake-up", async () => {
+  const path = "/v1/kv/empty/?recurse&stale";
+  const waiting = ask(`${path}&index=${(await ask(path)).index}&wait=60s`);
+  await worker.put("/v1/kv/elsewhere", "1");
+  await until("/v1/kv/elsewhere?stale&raw", "1");
+  await worker.evict();
+  await worker.put("/v1/kv/elsewhere", "2");
+  await until("/v1/kv/elsewhere?stale&raw", "2");
+  await worker.put("/v1/kv/empty/first", "1");
+  assert.equal((await waiting).status, 200);
+  await worker.fetch("/v1/kv/empty/first", { method: "DELETE" });
+  await until(path, "");
+});
+
 test("datacenters are told apart; what has a fault, or is too large to keep, the datacenter answers", async () => {
   await worker.put("/v1/kv/where", "dc1");
   await worker.put("/v1/kv/where?dc=dc2", "dc2");

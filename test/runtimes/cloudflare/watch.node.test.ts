@@ -74,6 +74,9 @@ test("asleep with who watches by a stream, a WebSocket and a blocking query: a w
   socket.send("next");
   const index = (await worker.fetch("/v1/kv/app/a")).headers.get("x-consul-index");
   const poll = worker.fetch(`/v1/kv/app/a?index=${index}&wait=60s`);
+  // A query on an empty prefix must outlast the writes to other keys, and the wake-ups.
+  const emptyIndex = (await worker.fetch("/v1/kv/empty/?recurse")).headers.get("x-consul-index");
+  const empty = worker.fetch(`/v1/kv/empty/?recurse&index=${emptyIndex}&wait=120s`);
   const made = await worker.json<number>("/test/instances");
   let slept = 0;
   // The platform's sleep timing is approximate.
@@ -91,6 +94,8 @@ test("asleep with who watches by a stream, a WebSocket and a blocking query: a w
     // Each sleep creates exactly one new instance.
     slept = (await worker.json<number>("/test/instances")) - made;
   }
+  await worker.put("/v1/kv/empty/first", "1");
+  assert.equal((await empty).status, 200);
   await worker.fetch("/v1/kv/app/a", { method: "DELETE" });
   assert.equal(await events.next(), "change delete app/a");
   assert.equal(shown(JSON.parse(await socket.next())), "change delete app/a");

@@ -32,6 +32,29 @@ describe("the Worker: the API of a datacenter", () => {
     assert.equal(await worker.text("/v1/kv/a/b?raw&consistent"), "two");
   });
 
+  test("an empty prefix's index moves after any write, also over an eviction", async () => {
+    const indexOf = async (path: string) => Number((await worker.fetch(path)).headers.get("x-consul-index"));
+    for (const form of ["recurse", "keys"]) {
+      const path = `/v1/kv/empty/?${form}`;
+      const before = await indexOf(path);
+      await worker.put("/v1/kv/elsewhere", form);
+      const written = await indexOf("/v1/kv/elsewhere");
+      assert.equal(await indexOf(`${path}&index=${before}&wait=5s`), written);
+      await worker.evict();
+      assert.ok((await indexOf(path)) >= written);
+    }
+  });
+
+  test("a deleted folder can be undone while other keys change", async () => {
+    await worker.put("/v1/kv/undone/a", "1");
+    const [{ ModifyIndex }] = await worker.json<[{ ModifyIndex: number }]>("/v1/kv/undone/a");
+    await worker.fetch("/v1/kv/undone/?recurse", { method: "DELETE" });
+    await worker.put("/v1/kv/elsewhere", "later");
+    const cas = (await worker.fetch("/v1/kv/undone/?recurse")).headers.get("x-consul-index");
+    const undone = await worker.put(`/v1/history/undo/kv/undone/?recurse&to=${ModifyIndex}&cas=${cas}`, "");
+    assert.equal(await undone.text(), "true");
+  });
+
   test("a value put to a doubled slash is written where the redirect leads", async () => {
     const put = await worker.put("/v1/kv/joined//key", "value");
     assert.deepEqual([put.redirected, await put.text()], [true, "true"]);
