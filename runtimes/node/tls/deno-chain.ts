@@ -28,7 +28,7 @@ export const mayBeUnusual = (code: unknown): boolean =>
       )
     : code === "INVALID_PURPOSE";
 
-/** The peer's certificate, then its issuers. @throws if one cannot be parsed, or Deno has not checked the peer's key. */
+/** The peer's certificate, then its issuers. @throws if one cannot be parsed, or is unsafe on Deno. */
 export function sentChain(peer: DetailedPeerCertificate): X509Certificate[] {
   if (IS_DENO && !isPlainVersion3(peer.raw)) throw new Error(NOT_SIGNED);
   const chain: X509Certificate[] = [];
