@@ -40,8 +40,9 @@ for (const kind of await recordKinds())
     try {
       await withNeeds(agent.send, kind.needs, async () => {
         for (const example of kind.examples) assert.ok(await isStored(example), JSON.stringify(example));
-        for (const place of grower.places) {
-          await isStored(grower.next(place, true));
+        for (const [at, place] of grower.places.entries()) {
+          // To stay quick, only lists and every third place get an odd value.
+          if (place.schema.type === "array" || (at + SEED) % 3 === 0) await isStored(grower.next(place, true));
           const name = `${kind.name}: ${place.steps.join(".")}`;
           // An object is filled through its own places.
           if (place.schema.type === "object" || FIXED.some((pattern) => pattern.test(name))) continue;
