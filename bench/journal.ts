@@ -3,6 +3,7 @@
 //   node bench/journal.ts [--rounds 10] [--seconds 5] [--keys 100000] [--bytes 100] [--off TOOL]
 //
 // `--off` runs another build's command as the baseline. The load needs `wrk`.
+import type { Journal } from "../src/server/journal/journal.ts";
 import { randomBytes } from "node:crypto";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { parseArgs } from "node:util";
@@ -94,7 +95,8 @@ async function measureReads(): Promise<void> {
     platform: { compression },
     settings: { journal: { max_size: "1GB" } },
   });
-  const { journal, writes, state } = agent.agent.server;
+  const { store, writes, state } = agent.agent.server;
+  const journal = store.recorder as Journal;
   const fill = async (count: number): Promise<void> => {
     for (let at = 0; at < count; at++)
       await writes.propose({

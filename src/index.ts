@@ -1,10 +1,10 @@
 // Proconsul's public API: an agent for a custom platform, and its types. Ready-made platforms are in `proconsul/node`,
 // `proconsul/bun` and `proconsul/deno`. The typed client is `proconsul/client`.
-import type { AgentOptions } from "./agent/agent.ts";
 import { poolConstructors } from "./agent/pool/pool-constructors.ts";
+import { type AgentOptions, features } from "./features/all.ts";
 import { type RunningAgent, startAgent } from "./http/running-agent.ts";
 
-export type { AgentOptions } from "./agent/agent.ts";
+export type { AgentOptions } from "./features/all.ts";
 export type { AgentConfig } from "./config/config-types.ts";
 export type * from "./platform.ts";
 export { OperationalError } from "./types/error.ts";
@@ -16,5 +16,5 @@ export type { RunningAgent } from "./http/running-agent.ts";
 
 /** Creates and starts an agent. @throws OperationalError that explains the problem and the fix. */
 export function createAgent(options: AgentOptions): Promise<RunningAgent> {
-  return startAgent(options, poolConstructors);
+  return startAgent(options, { pools: poolConstructors, features });
 }

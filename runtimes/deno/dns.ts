@@ -1,18 +1,11 @@
 // The DNS listener on Deno. UDP uses Deno.listenDatagram if `--unstable-net` enables it (60,000 answers per second),
 // and node:dgram otherwise (3,000). TCP works as on Node.
 
-import {
-  type DnsHandle,
-  type DnsListener,
-  type DnsListenOptions,
-  listenBoth,
-  listenDnsUdp as listenNodeUdp,
-  udpListenError,
-  UdpAnswers,
-} from "../node/dns.ts";
+import type { DnsHandle, DnsListener, DnsListenOptions } from "../node/dns-tcp.ts";
+import { listenBoth, listenDnsUdp as listenNodeUdp, UdpAnswers, udpListenError } from "../node/dns.ts";
 
 export { recurse } from "../node/dns.ts";
-export type { DnsHandle, DnsListener, DnsListenOptions } from "../node/dns.ts";
+export type { DnsHandle, DnsListener, DnsListenOptions } from "../node/dns-tcp.ts";
 
 interface NetAddress {
   transport: "udp";

@@ -15,7 +15,7 @@ import type { Blobs, LogStore, Peers } from "../../src/platform.ts";
 import type { StateStore } from "../../src/state/store.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import { readIntroToken, settingsFromServers } from "./auto-config.ts";
-import type { CallListenerOptions } from "./call-listener.ts";
+import type { CallListenerOptions, PeerListener } from "./call-listener.ts";
 import { readConfig } from "./config-files.ts";
 import { ConfigWatch, tlsPaths } from "./config-watch.ts";
 import { DescriptorBudget, descriptorLimit } from "./descriptors.ts";
@@ -24,7 +24,7 @@ import { listenGateway } from "./gateway.ts";
 import { listenGossip } from "./gossip.ts";
 import type { Handle, HttpListener, HttpListenerOptions } from "./http.ts";
 import { LogSink } from "./log-output.ts";
-import { listenPeers, type PeerHandle, type PeerListener } from "./peers.ts";
+import { listenPeers, type PeerHandle } from "./peers.ts";
 import { NodePlatform } from "./platform.ts";
 import { serverPortLimit } from "./server-port-limit.ts";
 import { keepSpareDescriptors } from "./spare-descriptors.ts";
@@ -34,7 +34,7 @@ import { acquireDataDir, type DataDirLock } from "./storage/data-dir-lock.ts";
 import { trackLastSeen } from "./storage/last-seen.ts";
 import { openLogStore } from "./storage/log-store.ts";
 import { withNodeId } from "./storage/node-id.ts";
-import { type TextFiles, textFiles } from "./storage/text-files.ts";
+import { textFiles, type TextFiles } from "./storage/text-files.ts";
 import type { NodeTls } from "./tls/agent-tls.ts";
 
 /** The parts that differ between runtimes. */

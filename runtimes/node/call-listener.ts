@@ -2,11 +2,10 @@
 import type { IncomingMessage, Server, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import { CERTIFICATE_REQUIRED } from "../../src/rpc/tls-policy.ts";
+import { apiIsElsewhere, type PeerHandle } from "../peer-handle.ts";
 import { callBodies } from "./call-body.ts";
 import type { DescriptorBudget } from "./descriptors.ts";
-import { apiIsElsewhere, type PeerHandle } from "../peer-handle.ts";
 import { listen, type TlsAcceptor, withoutHandshake } from "./listener.ts";
-import type { PeerListener } from "./peers.ts";
 
 const CONNECTIONS_MAX = 8192;
 const BACKLOG = 1024;
@@ -114,4 +113,11 @@ export async function serveCall(
 export function answerCall(response: ServerResponse, answer: Uint8Array): void {
   response.writeHead(200, { "Content-Type": "application/octet-stream", "Content-Length": answer.length });
   response.end(answer);
+}
+
+/** A listener for calls from other agents. */
+export interface PeerListener {
+  readonly port: number;
+  /** Stops listening and closes all connections. */
+  close(): Promise<void>;
 }

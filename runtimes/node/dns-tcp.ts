@@ -3,9 +3,9 @@
 // dropped, and its memory use is bounded until then.
 
 import { createServer, type Server, type Socket } from "node:net";
+import type { Awaitable, Transport } from "../../src/dns/source.ts";
 import { plainAddress } from "../../src/util/ip-address.ts";
 import type { DescriptorBudget } from "./descriptors.ts";
-import type { DnsHandle, DnsListener } from "./dns.ts";
 import { listen, type TlsAcceptor } from "./listener.ts";
 
 /** A client must complete a message or read its answers at least this often. */
@@ -212,4 +212,13 @@ class Connection {
 
 function ignore(): void {
   // A failed connection is closed, and there is no caller to report to.
+}
+
+/** `DnsService.handle`. The packet's buffer may be reused after the call returns. */
+export type DnsHandle = (packet: Uint8Array, transport: Transport, from: string) => Awaitable<Uint8Array | null>;
+
+export interface DnsListener {
+  readonly port: number;
+  /** Stops listening and closes all connections. */
+  close(): Promise<void>;
 }

@@ -3,23 +3,12 @@
 
 import { createSocket, type Socket } from "node:dgram";
 import { isIPv6 } from "node:net";
-import type { Awaitable, Transport } from "../../src/dns/source.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import { plainAddress } from "../../src/util/ip-address.ts";
-import { type DnsListenOptions, listenDnsTcp } from "./dns-tcp.ts";
+import { type DnsHandle, type DnsListener, type DnsListenOptions, listenDnsTcp } from "./dns-tcp.ts";
 import { listenError } from "./listener.ts";
 
 export { recurse } from "./dns-recurse.ts";
-export type { DnsListenOptions } from "./dns-tcp.ts";
-
-/** `DnsService.handle`. The packet's buffer may be reused after the call returns. */
-export type DnsHandle = (packet: Uint8Array, transport: Transport, from: string) => Awaitable<Uint8Array | null>;
-
-export interface DnsListener {
-  readonly port: number;
-  /** Stops listening and closes all connections. */
-  close(): Promise<void>;
-}
 
 /** The requested receive buffer size. The kernel may cap it. */
 const RECEIVE_BYTES = 4 * 1024 * 1024;

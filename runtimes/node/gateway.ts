@@ -3,8 +3,14 @@
 // proxy in front must terminate TLS and pass on the `Authorization` header.
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { RunningAgent } from "../../src/index.ts";
-import type { PeerListener } from "./peers.ts";
-import { admitCall, type CallListenerOptions, openCallListener, refuseCall, serveCall } from "./call-listener.ts";
+import {
+  admitCall,
+  type CallListenerOptions,
+  openCallListener,
+  type PeerListener,
+  refuseCall,
+  serveCall,
+} from "./call-listener.ts";
 import { httpServer } from "./http-server.ts";
 
 const IDLE_MS = 120_000;

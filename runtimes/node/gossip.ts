@@ -3,16 +3,17 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { BodyBudget } from "../body-budget.ts";
 import { isForeignPage } from "../peer-handle.ts";
-import type { PeerHandle, PeerListener } from "./peers.ts";
 import {
   admitCall,
   answerCall,
   type CallListenerOptions,
   openCallListener,
+  type PeerListener,
   refuseCall,
   refuseOther,
 } from "./call-listener.ts";
 import { httpServer } from "./http-server.ts";
+import type { PeerHandle } from "./peers.ts";
 
 /** Options for `listenGossip`. */
 export interface GossipListenOptions extends CallListenerOptions {

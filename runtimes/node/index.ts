@@ -13,7 +13,7 @@ export { readConfig } from "./config-files.ts";
 export { acquireDataDir } from "./storage/data-dir-lock.ts";
 export type { DataDirLock, DataDirOptions } from "./storage/data-dir-lock.ts";
 export { listenDns, recurse } from "./dns.ts";
-export type { DnsHandle, DnsListener, DnsListenOptions } from "./dns.ts";
+export type { DnsHandle, DnsListener, DnsListenOptions } from "./dns-tcp.ts";
 export { listenGossip } from "./gossip.ts";
 export type { GossipListenOptions } from "./gossip.ts";
 export { listenHttp } from "./http.ts";
@@ -25,7 +25,8 @@ export { withNodeId } from "./storage/node-id.ts";
 export { NodePlatform } from "./platform.ts";
 export type { NodePlatformOptions } from "./platform.ts";
 export { httpPeers, listenPeers } from "./peers.ts";
-export type { PeerHandle, PeerListener } from "./peers.ts";
+export type { PeerListener } from "./call-listener.ts";
+export type { PeerHandle } from "./peers.ts";
 
 refuseOldNode();
 

@@ -1,7 +1,7 @@
 // Calls between agents on Node. Frequent calls use streams (peer-sockets.ts), and the rest are `node:http` POSTs on
 // pooled connections. The server port accepts both. Raft has its own connections, so forwarded requests cannot delay
 // its messages.
-import { Agent, type AgentOptions, request, type IncomingMessage, type ServerResponse } from "node:http";
+import { Agent, type AgentOptions, type IncomingMessage, request, type ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import type { Peers } from "../../src/platform.ts";
 import { CERTIFICATE_REQUIRED } from "../../src/rpc/tls-policy.ts";
@@ -10,26 +10,20 @@ import { text } from "../../src/util/bytes.ts";
 import { isForeignPage, isPeerPath, type PeerHandle } from "../peer-handle.ts";
 import { StreamPeers } from "../peer-streams.ts";
 import { readBody } from "./call-body.ts";
-import { type Dial, splitAddress } from "./dialler.ts";
-import { openPeerSocket, peerSocketOpener, takeStreams } from "./peer-sockets.ts";
 import {
   admitCall,
   type CallListenerOptions,
   openCallListener,
+  type PeerListener,
   refuseCall,
   refuseOther,
   serveCall,
 } from "./call-listener.ts";
+import { type Dial, splitAddress } from "./dialler.ts";
 import { httpServer } from "./http-server.ts";
+import { openPeerSocket, peerSocketOpener, takeStreams } from "./peer-sockets.ts";
 
 export type { PeerHandle } from "../peer-handle.ts";
-
-/** A listener for calls from other agents. */
-export interface PeerListener {
-  readonly port: number;
-  /** Stops listening and closes all connections. */
-  close(): Promise<void>;
-}
 
 /** Longer than the callers' idle timeout, so that a connection is not closed just as it is reused. */
 const LISTENER_IDLE_MS = 120_000;

@@ -1,7 +1,7 @@
 // Builds the OpenAPI document from the table of routes: https://spec.openapis.org/oas/v3.1.0
 import { STATUS_CODES } from "node:http";
 import type { RouteRow } from "../../src/http/route-table.ts";
-import { routes } from "../../src/http/routes.ts";
+import { routes } from "../whole-api.ts";
 import { CONSUL_VERSION, VERSION } from "../../src/version.ts";
 import { isServed, routeFor } from "../reference/served-routes.ts";
 import { parametersOf } from "./parameters.ts";

@@ -1,6 +1,6 @@
 // The HTTP reference, from the route table and the permissions observed in permissions.ts.
 import { PRESENT_PARAMS, type RouteRow } from "../../src/http/route-table.ts";
-import { routes } from "../../src/http/routes.ts";
+import { routes } from "../whole-api.ts";
 import { code, codeList, page, plain, table } from "./markdown.ts";
 import { observePermissions } from "./permissions.ts";
 import { isServed } from "./served-routes.ts";

@@ -1,6 +1,6 @@
 // Lookups in the table of routes.
 import type { RouteRow } from "../../src/http/route-table.ts";
-import { routes } from "../../src/http/routes.ts";
+import { routes } from "../whole-api.ts";
 
 /** False for a route that only says that its feature is missing. */
 export const isServed = ({ summary }: RouteRow): boolean => !summary.endsWith("(not supported)");

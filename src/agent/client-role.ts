@@ -6,37 +6,39 @@ import { ServerList } from "../rpc/server-list.ts";
 import type { Random } from "../util/random.ts";
 import { ClientCluster, type ClusteredAgent } from "./pool/client-cluster-id.ts";
 import { serverTags } from "./pool/member-tags.ts";
+import type { Role } from "./role.ts";
 
 const PING_TIMEOUT_MS = 1000;
 
-/** The dependencies of `ClientRole`. */
-export interface ClientRoleOptions extends ClusteredAgent {
+/** The parts of the agent that the role uses. */
+export interface ClientAgent extends ClusteredAgent {
   readonly random: Random;
-  readonly client: PeerClient;
-  /** Called when a server becomes reachable after a time without any. */
-  serverFound(): void;
+  readonly network: { readonly client: PeerClient };
+  readonly local: { serverUp(): void };
 }
 
 /** The client part of one agent. */
-export class ClientRole {
+export class ClientRole implements Role {
+  readonly server: null = null;
+  readonly wan: null = null;
   readonly upstream: ServerList;
-  readonly #options: ClientRoleOptions;
+  readonly #agent: ClientAgent;
   readonly #cluster: ClientCluster;
 
-  constructor(options: ClientRoleOptions) {
-    const { timers, random, client } = options;
+  constructor(agent: ClientAgent) {
+    const { timers, random } = agent;
+    const { client } = agent.network;
     const ping = (peer: Peer): Promise<unknown> => client.call(peer, PING_PATH, new Uint8Array(0), PING_TIMEOUT_MS);
-    this.#options = options;
+    this.#agent = agent;
     this.upstream = new ServerList({ timers, random, ping });
-    this.#cluster = new ClientCluster(options, () => this.upstream.peers.length > 0);
+    this.#cluster = new ClientCluster(agent, () => this.upstream.peers.length > 0);
   }
 
-  /** Loads the stored cluster id. Returns the member tags if they differ from the configured ones. */
   loadTags(): Promise<Tags | undefined> {
     return this.#cluster.start();
   }
 
-  start(): void {
+  async open(): Promise<void> {
     this.upstream.start();
   }
 
@@ -45,10 +47,9 @@ export class ClientRole {
     this.#cluster.stop();
   }
 
-  /** An anchor has accepted this agent. */
   attached(): void {
-    this.upstream.update(this.#options.lan.servers);
-    this.#options.serverFound();
+    this.upstream.update(this.#agent.lan.servers);
+    this.#agent.local.serverUp();
   }
 
   memberChanged(_event: MemberEventKind, member: MemberView): void {
@@ -56,9 +57,9 @@ export class ClientRole {
     // Most members are client agents, which do not affect the list.
     if (serverTags(member) === null && !servers.has(member.tags.id)) return;
     const before = servers.peers.length;
-    servers.update(this.#options.lan.servers);
+    servers.update(this.#agent.lan.servers);
     this.#cluster.serversChanged();
-    if (before === 0 && servers.peers.length > 0) this.#options.serverFound();
+    if (before === 0 && servers.peers.length > 0) this.#agent.local.serverUp();
     if (before > 0 && servers.peers.length === 0) this.#cluster.lost();
   }
 }

@@ -1,7 +1,7 @@
 // The agent's link to src/migration. That code is loaded only once a migration from Consul needs it.
-import type { QueryOptions } from "../rpc/answer.ts";
-import type { Origin } from "../rpc/request.ts";
-import type { OwnFront } from "../rpc/route.ts";
+import type { Answer, QueryOptions } from "../rpc/answer.ts";
+import type { CommandRequest, Origin, QueryRequest } from "../rpc/request.ts";
+import type { Detour } from "../rpc/route.ts";
 import { MIGRATION_TOPIC } from "../state/tables/migration.ts";
 import { OperationalError } from "../types/error.ts";
 import type { MigrationOutcome, MigrationStatus, MigrationStep } from "../types/migration.ts";
@@ -60,7 +60,7 @@ export interface MigrationServer {
 }
 
 /** What src/migration does on any agent. */
-export interface MigrationCode extends OwnFront {
+export interface MigrationCode extends Detour {
   /** Null on a client agent. */
   readonly server: MigrationServer | null;
   serve<T>(request: FrontRequest<T>): Promise<T>;
@@ -69,8 +69,17 @@ export interface MigrationCode extends OwnFront {
 /** Loads src/migration for an agent. */
 export type MigrationLoader = (agent: Agent) => Promise<MigrationCode>;
 
-/** Loads the migration's code on demand. */
-export class AgentMigration {
+/** By agent. Every agent has an entry. */
+export const migrations: WeakMap<object, AgentMigration> = new WeakMap();
+
+/** An agent's link to its migration. */
+export const migrationOf = (agent: object): AgentMigration => migrations.get(agent)!;
+
+/** True if a migration kept the store from serving a request. */
+export const isMigrating = (error: unknown): boolean => error instanceof OperationalError && error.code === "migrating";
+
+/** Loads the migration's code on demand, and passes requests to it while Consul must serve them. */
+export class AgentMigration implements Detour {
   /** True if Consul served the last request. It saves a call, and may be wrong: the servers decide. */
   isInFront = false;
   readonly #agent: Agent;
@@ -101,6 +110,29 @@ export class AgentMigration {
 
   stop(): void {
     this.#code?.then(({ server }) => server?.stop()).catch(() => {});
+  }
+
+  query<A, R>(request: QueryRequest<A, R>, here: () => Answer<R> | Promise<Answer<R>>): Answer<R> | Promise<Answer<R>> {
+    return this.either(here, async () => (await this.load()).query(request, here));
+  }
+
+  command<A, R>(request: CommandRequest<A, R>, here: () => R | Promise<R>): R | Promise<R> {
+    return this.either(here, async () => (await this.load()).command(request, here));
+  }
+
+  /** Runs `here`, or `there` if the store refuses the request or probably would. */
+  either<T>(here: () => T | Promise<T>, there: () => Promise<T>): T | Promise<T> {
+    if (this.isInFront) return there();
+    const refused = (error: unknown): Promise<T> => {
+      if (isMigrating(error)) return there();
+      throw error;
+    };
+    try {
+      const result = here();
+      return result instanceof Promise ? result.catch(refused) : result;
+    } catch (error) {
+      return refused(error);
+    }
   }
 
   /** @throws OperationalError `unsupported` if the runtime cannot migrate. */

@@ -2,20 +2,19 @@
 import type { AgentConfig } from "../config/config-types.ts";
 import type { Timers } from "../host/timers.ts";
 import type { Platform } from "../platform.ts";
+import type { ActionEndpoint } from "../rpc/action.ts";
 import { CallDrain } from "../rpc/call-drain.ts";
-import { OpenAnswers } from "../rpc/call-pages.ts";
-import { type CallServer, serveAction, serveCalls } from "../rpc/call-server.ts";
+import { serveAction } from "../rpc/call-server.ts";
+import { BACKUP_PART_PATH } from "../rpc/call.ts";
 import { type GatewayCaller, GatewayDoor } from "../rpc/gateway-door.ts";
 import { LEGACY_CALLS } from "../rpc/legacy-calls.ts";
 import { PeerClient, PeerDoor } from "../rpc/peer-door.ts";
 import { RequestIds, RequestOutcomes } from "../rpc/request-ids.ts";
-import { memberMaintenance } from "./actions/maintenance.ts";
-import { callableEndpoints, isAllowedAtGateway } from "./actions/registry.ts";
-import type { Agent } from "./agent.ts";
+import type { Route } from "../rpc/route.ts";
 import { Encryption } from "./keys/encryption.ts";
-import { memberHandler, memberPeers } from "./pool/member-calls.ts";
-import { BACKUP_PART_PATH } from "./serving/backups.ts";
-import { serverAddress } from "./serving/server-role.ts";
+import { memberHandler, memberPeers } from "./keys/member-calls.ts";
+import type { Part } from "./part.ts";
+import { serverAddress } from "./pool/member-address.ts";
 import type { Logger } from "./telemetry/logs.ts";
 import { gatewayPeers } from "./wan/gateway-tokens.ts";
 
@@ -36,7 +35,7 @@ const GATEWAY_PATHS = [
 ];
 
 /** Both directions of one agent's calls. */
-export class PeerNetwork {
+export class PeerNetwork implements Part {
   readonly encryption: Encryption;
   readonly client: PeerClient;
   /** Calls members of the LAN pool at their gossip addresses. */
@@ -45,10 +44,11 @@ export class PeerNetwork {
   readonly door: PeerDoor;
   readonly gateway: GatewayDoor;
   readonly drain: CallDrain;
-  readonly #behindGateway: Record<GatewayCaller, PeerDoor>;
+  readonly behindGateway: Record<GatewayCaller, PeerDoor>;
+  readonly outcomes: RequestOutcomes;
+  /** By path, the handlers of calls from agents that have no gossip key yet. Null leaves a call to the sealed way. */
+  readonly unsealed: Map<string, (bytes: Uint8Array, from: string) => Promise<Uint8Array> | null> = new Map();
   readonly #memberDoor: PeerDoor;
-  readonly #outcomes: RequestOutcomes;
-  readonly #answers: OpenAnswers;
   #config: AgentConfig;
 
   constructor({ config, platform, timers, logger, answerGossip }: PeerNetworkOptions) {
@@ -76,14 +76,13 @@ export class PeerNetwork {
       remoteDatacenters: () => this.#config.remoteDatacenters,
     });
     this.client = new PeerClient(identity, peers, new RequestIds((length) => platform.random(length)));
-    this.#outcomes = new RequestOutcomes(() => platform.now());
-    this.#answers = new OpenAnswers(timers, (length) => platform.random(length), config.nodeId);
+    this.outcomes = new RequestOutcomes(() => platform.now());
     this.drain = new CallDrain(timers);
     const bug = (error: unknown): void => logger.error("a call of another agent failed: this is a bug", { error });
     const refused = (from: string, why: string): void => refusals.note(from, why);
     const newDoor = (): PeerDoor => new PeerDoor(identity, bug, refused);
     this.door = newDoor();
-    this.#behindGateway = { reader: newDoor(), writer: newDoor(), unchecked: newDoor() };
+    this.behindGateway = { reader: newDoor(), writer: newDoor(), unchecked: newDoor() };
     this.#memberDoor = newDoor();
     const answerMember = memberHandler(this.#memberDoor, config.datacenter);
     this.memberClient = new PeerClient(
@@ -92,40 +91,30 @@ export class PeerNetwork {
       this.client.requestIds.forMembers(),
     );
     this.gateway = new GatewayDoor({
-      doors: this.#behindGateway,
+      doors: this.behindGateway,
       token: config.gatewayToken,
       paths: GATEWAY_PATHS,
       refusals,
     });
   }
 
-  /** Starts answering the requests that other agents forward to this one. */
-  serveRequests(agent: Agent): void {
-    serveAction(this.#memberDoor, memberMaintenance, { route: agent.route, outcomes: this.#outcomes });
-    if (!agent.config.server) return;
-    const { route, server, gate, serverRole, datacenter } = agent;
-    const host: CallServer = {
-      route,
-      server,
-      gate,
-      agent,
-      endpoints: callableEndpoints,
-      outcomes: this.#outcomes,
-      drain: this.drain,
-      answers: this.#answers,
-    };
-    serveCalls(this.door, host);
-    serverRole.backups.serve(this.door);
-    const servers = () => agent.lan.servers.filter(({ id }) => id !== this.#config.nodeId);
-    const others = agent.platform.tables === undefined ? { client: this.client, servers } : undefined;
-    for (const [caller, door] of Object.entries(this.#behindGateway)) {
-      const admits: CallServer["admits"] = (request) => {
-        if (caller !== "unchecked") this.gateway.guard?.check(request, caller === "writer");
-        return isAllowedAtGateway(request, datacenter);
-      };
-      serveCalls(door, { ...host, admits, others });
-      serverRole.backups.serve(door);
-    }
+  /** Lets the members of the LAN pool call an action. */
+  serveMembers(action: ActionEndpoint<unknown, void>, route: Route): void {
+    serveAction(this.#memberDoor, action, { route, outcomes: this.outcomes });
+  }
+
+  /** Answers a call from another agent. `from` is its IP address. Errors become replies, so it never rejects. */
+  peer(path: string, bytes: Uint8Array, from: string): Promise<Uint8Array> {
+    return this.unsealed.get(path)?.(bytes, from) ?? this.encryption.peer(path, bytes, from);
+  }
+
+  load(): Promise<void> {
+    return this.encryption.start();
+  }
+
+  /** Finishes the writes that other agents have forwarded, and refuses their further requests. */
+  handOver(): Promise<void> {
+    return this.drain.start();
   }
 
   reload(config: AgentConfig): void {

@@ -1,6 +1,6 @@
 // Reads the HCL and JSON files named on the command line, through `CliIo`.
+import type { ConfigFormat } from "../config/agent-flags.ts";
 import { type ConfigFiles, type FileAnswer, type FileQuestion, readConfigPaths } from "../config/config-paths.ts";
-import type { ConfigFormat } from "../config/merge.ts";
 import { CliError } from "./command.ts";
 import type { CliIo } from "./io.ts";
 

@@ -1,7 +1,8 @@
 // Locks built on keys and sessions. They use the same recipe as Consul's clients, so both can contend for one key:
 // https://developer.hashicorp.com/consul/tutorials/developer-configuration/application-leader-elections
+import type { KvArea } from "./kv.ts";
+import type { SessionArea } from "./session.ts";
 import type { Uint64 } from "../types/records.ts";
-import type { Client } from "./edge.ts";
 import { asyncDispose, either, systemClock, within } from "./clock.ts";
 import type { Timing } from "./held-session.ts";
 import { holdSession } from "./held-session.ts";
@@ -9,6 +10,11 @@ import { LOCK_DELAY_RETRY_MS, LOCK_WAIT_MS } from "./limits.ts";
 import type { Read } from "./transport.ts";
 import type { ClientError } from "./transport.ts";
 import type { KeyValue, TxnOperation } from "./types.ts";
+
+interface LockClient {
+  readonly kv: KvArea;
+  readonly session: SessionArea;
+}
 
 /** The flags that mark a key as a lock; the same in every client. */
 export const lockFlags = 0x2ddccbc058a50c18n;
@@ -74,26 +80,14 @@ interface ReadWait {
 }
 
 /** Waits indefinitely for the lock at `key`. @throws LockConflict, ClientError */
-export function acquireLock(
-  client: Pick<Client, "kv" | "session">,
-  key: string,
-  options?: PatientLockOptions,
-): Promise<Lock>;
+export function acquireLock(client: LockClient, key: string, options?: PatientLockOptions): Promise<Lock>;
 /**
  * Waits for the lock at `key`. Returns null if `tryForMs` elapses or the signal aborts first.
  * @throws LockConflict, ClientError
  */
-export function acquireLock(
-  client: Pick<Client, "kv" | "session">,
-  key: string,
-  options?: LockOptions,
-): Promise<Lock | null>;
+export function acquireLock(client: LockClient, key: string, options?: LockOptions): Promise<Lock | null>;
 /** Implements both overloads. */
-export function acquireLock(
-  client: Pick<Client, "kv" | "session">,
-  key: string,
-  options: LockOptions = {},
-): Promise<Lock | null> {
+export function acquireLock(client: LockClient, key: string, options: LockOptions = {}): Promise<Lock | null> {
   const { kv } = client;
   const { value = "" } = options;
   /** Returns the session that holds the key. */
@@ -125,7 +119,7 @@ export function acquireLock(
 
 /** Acquires and holds a lock using `recipe`. @throws the recipe's errors */
 export async function acquire<E>(
-  client: Pick<Client, "kv" | "session">,
+  client: LockClient,
   given: LockOptions,
   name: string,
   recipe: Recipe<E>,

@@ -1,11 +1,17 @@
 // Self-registration, for programs that have no local agent to check them. The service reports its health in heartbeats,
 // either to a TTL check on the client's agent or directly to the catalog under its own node.
-import type { Client } from "./edge.ts";
+import type { AgentArea } from "./agent.ts";
+import type { CatalogArea } from "./catalog.ts";
 import type { Clock } from "./clock.ts";
 import { asyncDispose, isEdgeRuntime, onAbort, within } from "./clock.ts";
 import { RENEW_RETRY_MS } from "./limits.ts";
 import type { ClientError } from "./transport.ts";
 import type { CheckStatus, ServiceRegistration } from "./types.ts";
+
+interface RegisteringClient {
+  readonly agent: AgentArea;
+  readonly catalog: CatalogArea;
+}
 
 /** The service to register, with Consul's field names. */
 export interface RegisteredService extends Pick<
@@ -58,7 +64,7 @@ export interface Registration extends AsyncDisposable {
 
 /** Registers the service, which is in `open` until it is closed. @throws ClientError when the first heartbeat fails. */
 export async function register(
-  client: Client,
+  client: RegisteringClient,
   { sleep }: Clock,
   open: Set<Pick<Registration, "close">>,
   service: RegisteredService,
@@ -127,7 +133,7 @@ type Place = [
 ];
 
 function atAgent(
-  { agent }: Client,
+  { agent }: RegisteringClient,
   ID: string,
   service: RegisteredService,
   ttlMs: number,
@@ -154,7 +160,7 @@ function atAgent(
 }
 
 function inCatalog(
-  { catalog }: Client,
+  { catalog }: RegisteringClient,
   ID: string,
   { Name, ...service }: RegisteredService,
   { Node, Address, Meta }: NonNullable<RegisterOptions["node"]>,

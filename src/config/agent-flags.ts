@@ -1,7 +1,6 @@
 // The flags of `agent` (https://developer.hashicorp.com/consul/commands/agent). Each sets one configuration key, except
 // for the few that select configuration sources.
 import { type FlagSpec, type FlagType, type FlagValues, parseFlags, usageText } from "./flags.ts";
-import type { ConfigFormat } from "./merge.ts";
 import { configKeys, type KeyType } from "./schema.ts";
 import type { Settings, SettingValue } from "./settings.ts";
 import type { RawObject } from "./syntax/raw-value.ts";
@@ -269,3 +268,5 @@ export function agentUsage(program: string): string {
     agentFlagSpecs,
   );
 }
+
+export type ConfigFormat = "json" | "hcl";

@@ -1,7 +1,8 @@
 // Reads the paths given to `-config-file`, `-config-dir` or `validate` into sources for merge.ts. It is a generator so
 // that synchronous and asynchronous callers can share it.
+import type { ConfigFormat } from "./agent-flags.ts";
 import { fileText } from "./file-text.ts";
-import { type ConfigFormat, configFormat, type ConfigSource, orderConfigDir } from "./merge.ts";
+import { configFormat, type ConfigSource, orderConfigDir } from "./merge.ts";
 
 /** A file system operation for the caller to perform. */
 export interface FileQuestion {

@@ -7,7 +7,6 @@ import type { BackupConfig } from "./backup.ts";
 import type { ConnectConfig } from "./connect.ts";
 import type { CheckDefinition, ServiceDefinition } from "./definitions/service-definition.ts";
 import type { WatchDefinition } from "./definitions/watch-definition.ts";
-import type { EnrolmentConfig } from "./enrolment.ts";
 import type { JournalConfig } from "./journal.ts";
 import type { LogLevel } from "./log-level.ts";
 import type { MigrationConfig } from "./migration.ts";
@@ -427,4 +426,20 @@ export interface AgentConfig {
 
   /** The merged settings behind this configuration. A reload compares them. */
   settings: Settings;
+}
+
+/** The settings of `auto_encrypt` and `auto_config`. */
+export interface EnrolmentConfig {
+  /** How this client agent gets its first certificate. Null if it asks for none. */
+  mode: "auto_encrypt" | "auto_config" | null;
+  /** Additional names for its certificate. */
+  dnsNames: string[];
+  ipAddresses: string[];
+  serverAddresses: string[];
+  introToken: string;
+  introTokenFile: string;
+  /** `auto_encrypt.allow_tls` on a server. */
+  allowsAutoEncrypt: boolean;
+  /** How a server checks intro tokens. `method` is the `Config` of a JWT auth method. Null if it accepts none. */
+  authorization: { method: UserMap<unknown>; assertions: string[] } | null;
 }

@@ -1,26 +1,9 @@
 // The `auto_encrypt` and `auto_config` blocks, by which client agents get certificates and settings from the servers.
 // https://developer.hashicorp.com/consul/docs/reference/agent/configuration-file/auto-config
-import type { UserMap } from "../types/records.ts";
 import { parseIp } from "../util/ip-address.ts";
 import { quote } from "../util/quote.ts";
-import type { AgentConfig } from "./config-types.ts";
+import type { AgentConfig, EnrolmentConfig } from "./config-types.ts";
 import type { SettingReader } from "./setting-reader.ts";
-
-/** The settings of `auto_encrypt` and `auto_config`. */
-export interface EnrolmentConfig {
-  /** How this client agent gets its first certificate. Null if it asks for none. */
-  mode: "auto_encrypt" | "auto_config" | null;
-  /** Additional names for its certificate. */
-  dnsNames: string[];
-  ipAddresses: string[];
-  serverAddresses: string[];
-  introToken: string;
-  introTokenFile: string;
-  /** `auto_encrypt.allow_tls` on a server. */
-  allowsAutoEncrypt: boolean;
-  /** How a server checks intro tokens. `method` is the `Config` of a JWT auth method. Null if it accepts none. */
-  authorization: { method: UserMap<unknown>; assertions: string[] } | null;
-}
 
 /** Reads `auto_encrypt` and `auto_config`. */
 export function enrolmentConfig(reader: SettingReader): EnrolmentConfig {

@@ -2,16 +2,14 @@
 // `-hcl` fragments, which therefore override flags.
 // https://developer.hashicorp.com/consul/docs/reference/agent/configuration-file#config-file-precedence
 import { quote } from "../util/quote.ts";
-import type { AgentFlags } from "./agent-flags.ts";
+import type { AgentFlags, ConfigFormat } from "./agent-flags.ts";
 import { moveDeprecatedKeys } from "./deprecated-keys.ts";
-import { parseHcl } from "./syntax/hcl.ts";
-import { parseJson } from "./syntax/json.ts";
 import { Places } from "./places.ts";
-import { ConfigSyntaxError, type RawDocument, type RawObject } from "./syntax/raw-value.ts";
 import { configKeys } from "./schema.ts";
 import { defaultSettings, mergeSettings, type Settings, settingsOf } from "./settings.ts";
-
-export type ConfigFormat = "json" | "hcl";
+import { parseHcl } from "./syntax/hcl.ts";
+import { parseJson } from "./syntax/json.ts";
+import { ConfigSyntaxError, type RawDocument, type RawObject } from "./syntax/raw-value.ts";
 
 /** The text of one configuration file. */
 export interface ConfigSource {

@@ -1,5 +1,7 @@
 // Reads the roots of the certificate authority. Everything that needs its key is an action: see `agent/actions/ca.ts`.
 // https://developer.hashicorp.com/consul/api-docs/connect/ca
+import type { AgentConfig } from "../config/config-types.ts";
+import { OperationalError } from "../types/error.ts";
 import type { CaRecord, CaRoot, CaRoots, StoredRoot } from "../types/ca.ts";
 import { everything, noToken, type QueryEndpoint } from "./endpoint.ts";
 
@@ -7,6 +9,7 @@ import { everything, noToken, type QueryEndpoint } from "./endpoint.ts";
 export const caRoots: QueryEndpoint<null, CaRoots> = {
   kind: "query",
   name: "ca.roots",
+  ignoresFence: true,
   needs: noToken,
   visible: everything,
   key: () => "ca.roots",
@@ -48,4 +51,9 @@ function shownRoot({ ClusterID, Active, CreateIndex, ModifyIndex }: CaRecord, ro
     CreateIndex,
     ModifyIndex,
   };
+}
+
+/** @throws OperationalError with Consul's text if the authority is off. */
+export function requireAuthority({ connect }: AgentConfig): void {
+  if (!connect.enabled) throw new OperationalError("refused", "Connect must be enabled in order to use this endpoint");
 }

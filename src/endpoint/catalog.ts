@@ -264,6 +264,7 @@ export const catalogNodeByAddress: QueryEndpoint<string, Node | null> = {
 export const catalogServiceByAddress: QueryEndpoint<string, NodeService | null> = {
   kind: "query",
   name: "catalog.service-by-address",
+  ignoresFence: true,
   needs: anyToken,
   visible(first, rights, _address, state) {
     if (first === null || (seesNode(rights, first.Node) && seesService(rights, first.Service))) return first;

@@ -8,7 +8,7 @@ import type { StateStore } from "../state/store.ts";
 import type { Session } from "../types/records.ts";
 import type { Work } from "../util/work.ts";
 import type { AclPlacement, AclView } from "./acl/view.ts";
-import type { FederationView } from "./federation.ts";
+import type { FederationView } from "./federation-view.ts";
 import type { LazyList } from "./lazy-list.ts";
 import type { ServerGroup } from "./server-group.ts";
 import type { WideRead } from "./wide.ts";
@@ -17,6 +17,8 @@ import type { WideRead } from "./wide.ts";
 export interface Guarded<A, R, S> {
   /** Area and verb, such as `kv.get`. */
   readonly name: string;
+  /** The store serves it even while it is fenced: it concerns the servers themselves, or nobody else can answer. */
+  readonly ignoresFence?: true | undefined;
   /** The field of the result that can be a long list, unless the result itself is the list. */
   readonly list?: string;
   /** The permissions that the asker must have, all of them. See also `noToken` and `anyToken`. */

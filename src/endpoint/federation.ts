@@ -5,46 +5,9 @@ import { toRead, toWrite } from "../acl/rights.ts";
 import { OperationalError } from "../types/error.ts";
 import type { Federation, Primary } from "../types/records.ts";
 import { anyToken, type CommandEndpoint, everything, noToken, type Prepared, type QueryEndpoint } from "./endpoint.ts";
+import type { FederationStatus } from "./federation-view.ts";
 
 const refused = (message: string): OperationalError => new OperationalError("refused", message);
-
-/** The status of one replication link from another datacenter. Times are epoch milliseconds, or null for never. */
-export interface LinkStatus {
-  kind: "config-entries" | "acl" | "primary" | "kv";
-  source: string;
-  /** KV links only. */
-  prefix: string;
-  toPrefix: string;
-  mode: string;
-  /** A healthy link is either `comparing` or `following`. */
-  state: "comparing" | "following" | "failing";
-  /** How far behind the copy may be, in milliseconds. Null if it has never caught up. */
-  lagMs: number | null;
-  index: number;
-  batches: number;
-  /** Keys written since the rule took effect. */
-  written: number;
-  deleted: number;
-  conflicts: number;
-  failures: number;
-  lastSuccessMs: number | null;
-  lastErrorMs: number | null;
-  lastError: string;
-  nextAttemptMs: number | null;
-}
-
-/** The federation as this datacenter's leader sees it. */
-export interface FederationStatus {
-  datacenter: string;
-  primary: Primary;
-  /** The value of `primary_datacenter` in this leader's configuration. */
-  configured: string;
-  /** The other known datacenters. */
-  known: string[];
-  links: LinkStatus[];
-  /** Absent while ACLs are off. `hasAllTokens` is false until the first copy of the global tokens is complete. */
-  acl?: { replicatesTokens: boolean; hasReplicationToken: boolean; hasAllTokens: boolean };
-}
 
 /** Why making this datacenter the primary would lose global tokens, or "" if it would not. */
 export function missingTokens({ datacenter, acl }: FederationStatus): string {
@@ -64,18 +27,11 @@ export interface ForPrimary {
   forwarded?: Forwarded;
 }
 
-/** The federation state that the leader exposes to endpoints. */
-export interface FederationView {
-  readonly primary: Primary;
-  readonly status: FederationStatus;
-  /** Returns the status and wakes resting links, whose status may be out of date. */
-  wanted(): FederationStatus;
-}
-
 /** The stored federation record without its rules, or null if none has been written. */
 export const federationGet: QueryEndpoint<null, Federation | null> = {
   kind: "query",
   name: "federation.get",
+  ignoresFence: true,
   needs: noToken,
   visible: everything,
   run(state) {
@@ -90,6 +46,7 @@ export const federationGet: QueryEndpoint<null, Federation | null> = {
 export const federationStatus: CommandEndpoint<null, FederationStatus> = {
   kind: "command",
   name: "federation.status",
+  ignoresFence: true,
   needs: () => [toRead("operator")],
   prepare: ({ federation }) => ({ answer: federation.wanted() }),
 };
@@ -98,6 +55,7 @@ export const federationStatus: CommandEndpoint<null, FederationStatus> = {
 export const federationIdentify: CommandEndpoint<null, string> = {
   kind: "command",
   name: "federation.identify",
+  ignoresFence: true,
   needs: anyToken,
   prepare(context): Prepared<string> {
     const { state, datacenter } = context;
@@ -121,6 +79,7 @@ export interface MoveArgs {
 export const primaryStepDown: CommandEndpoint<MoveArgs, Primary> = {
   kind: "command",
   name: "federation.step-down",
+  ignoresFence: true,
   needs: () => [toWrite("operator")],
   prepare({ federation, datacenter }, { to, epoch }): Prepared<Primary> {
     const { primary } = federation;
@@ -138,6 +97,7 @@ export interface SeizeArgs extends MoveArgs {
 export const primarySeize: CommandEndpoint<SeizeArgs, Primary> = {
   kind: "command",
   name: "federation.seize",
+  ignoresFence: true,
   needs: () => [toWrite("operator")],
   prepare({ federation, datacenter }, { to, epoch, above }): Prepared<Primary> {
     const { primary } = federation;

@@ -169,6 +169,7 @@ export const intentionMatch: QueryEndpoint<{ by: "source" | "destination"; names
 export const intentionAuthorize: QueryEndpoint<ServicePair, Intention | null> = {
   kind: "query",
   name: "intention.authorize",
+  ignoresFence: true,
   needs: ({ destination }, state) => [
     toWrite("service", destination),
     ...storedEntryNeeds(state, INTENTIONS, destination, "read"),

@@ -37,6 +37,7 @@ export interface RaftServer {
 export const raftConfiguration: CommandEndpoint<"addresses" | null, { Servers: RaftServer[]; Index: number }> = {
   kind: "command",
   name: "operator.raft-configuration",
+  ignoresFence: true,
   allowsStale: true,
   needs: (part) => (part === "addresses" ? [] : [toRead("operator")]),
   visible: ({ Servers, Index }, _rights, part) => ({
@@ -62,6 +63,7 @@ export const raftConfiguration: CommandEndpoint<"addresses" | null, { Servers: R
 export const raftRemovePeer: CommandEndpoint<RaftPeer, true> = {
   kind: "command",
   name: "operator.raft-remove-peer",
+  ignoresFence: true,
   needs: () => [toWrite("operator")],
   prepare({ group }, { id, address }): Prepared<true> {
     const server = group.servers.find((known) => (id === null ? known.address === address : known.id === id));
@@ -77,6 +79,7 @@ export const raftRemovePeer: CommandEndpoint<RaftPeer, true> = {
 export const raftTransferLeader: CommandEndpoint<string | null, true> = {
   kind: "command",
   name: "operator.raft-transfer-leader",
+  ignoresFence: true,
   needs: () => [toWrite("operator")],
   prepare({ group }, id): Prepared<true> {
     const others = group.servers.filter(
@@ -98,6 +101,7 @@ export type AutopilotSettings = Unindexed<AutopilotConfig>;
 export const autopilotConfiguration: QueryEndpoint<null, AutopilotConfig | null> = {
   kind: "query",
   name: "operator.autopilot-configuration",
+  ignoresFence: true,
   needs: () => [toRead("operator")],
   visible: everything,
   run: (state) => state.autopilotConfig(),
@@ -108,6 +112,7 @@ export const autopilotConfiguration: QueryEndpoint<null, AutopilotConfig | null>
 export const autopilotSet: CommandEndpoint<{ config: AutopilotSettings; cas: Uint64 | null }, boolean> = {
   kind: "command",
   name: "operator.autopilot-set",
+  ignoresFence: true,
   needs: () => [toWrite("operator")],
   prepare(_context, { config, cas }): Prepared<boolean> {
     return {
@@ -138,6 +143,7 @@ export const autopilotShape = (config: AutopilotConfig): Record<string, unknown>
 export const autopilotHealth: CommandEndpoint<null, GroupHealth> = {
   kind: "command",
   name: "operator.autopilot-health",
+  ignoresFence: true,
   needs: () => [toRead("operator")],
   prepare: ({ group }) => ({ answer: group.health }),
 };
@@ -209,6 +215,7 @@ const second = (epochMs: number): string =>
 export const operatorUsage: QueryEndpoint<null, Usage> = {
   kind: "query",
   name: "operator.usage",
+  ignoresFence: true,
   needs: () => [toRead("operator")],
   visible: everything,
   run: (state) => state.usage(),

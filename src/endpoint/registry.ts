@@ -1,8 +1,6 @@
-// Looks up queries and commands by name for forwarded requests, and converts their results to plain data.
+// Lists the queries and commands that can be forwarded, and converts their results to plain data.
 import type { Usage } from "../state/read.ts";
 import type { CommandEndpoint, QueryEndpoint } from "./endpoint.ts";
-import * as ca from "./ca.ts";
-import * as aclLogin from "./acl/login.ts";
 import * as aclPolicies from "./acl/policies.ts";
 import * as aclReplication from "./acl/replication.ts";
 import * as aclTokenReads from "./acl/token-reads.ts";
@@ -14,11 +12,8 @@ import * as coordinate from "./coordinate.ts";
 import * as federation from "./federation.ts";
 import * as gateways from "./gateways.ts";
 import * as health from "./health.ts";
-import * as history from "./history.ts";
-import * as keptKeys from "./kept-keys.ts";
 import * as intention from "./intention.ts";
 import * as intentionWrite from "./intention-write.ts";
-import * as journal from "./journal.ts";
 import * as mesh from "./mesh.ts";
 import * as kv from "./kv.ts";
 import * as kvFeed from "./kv-feed.ts";
@@ -46,8 +41,6 @@ const isEndpoint = (value: unknown): value is StoreEndpoint =>
   typeof value === "object" && value !== null && "kind" in value && "name" in value;
 
 const areas: readonly object[] = [
-  ca,
-  aclLogin,
   aclPolicies,
   aclReplication,
   aclTokenReads,
@@ -59,11 +52,8 @@ const areas: readonly object[] = [
   federation,
   gateways,
   health,
-  history,
-  keptKeys,
   intention,
   intentionWrite,
-  journal,
   kv,
   kvFeed,
   mesh,
@@ -79,13 +69,12 @@ const areas: readonly object[] = [
   virtualIp,
 ];
 
-/** Every query and command, by name. */
-export const storeEndpoints: ReadonlyMap<string, StoreEndpoint> = new Map(
-  areas
-    .flatMap((area) => Object.values(area) as unknown[])
-    .filter(isEndpoint)
-    .map((endpoint) => [endpoint.name, endpoint]),
-);
+/** The queries and commands that these modules export. */
+export const endpointsIn = (...modules: readonly object[]): StoreEndpoint[] =>
+  modules.flatMap((module) => Object.values(module) as unknown[]).filter(isEndpoint);
+
+/** Those of the core. */
+export const storeEndpoints: readonly StoreEndpoint[] = endpointsIn(...areas);
 
 type Rows = (readonly [string, unknown])[];
 const rows = (map: ReadonlyMap<string, unknown>): Rows => [...map];

@@ -2,12 +2,12 @@
 // replies. Other members do not probe a leaf, so the anchor reports a leaf that goes silent. If the anchor fails, the
 // leaf becomes suspect and must find a new anchor before the suspicion expires.
 import type { GossipCore } from "./core.ts";
-import type { Member } from "./member-table.ts";
-import { isLeaf } from "./member-table.ts";
+import { isLeaf, type Member } from "./member-table.ts";
 import { changeSelf, onSuspect } from "./membership.ts";
 import { LAN_TIMINGS } from "./options.ts";
 import { startPushPull } from "./push-pull.ts";
 import { takeUpdates } from "./spreading.ts";
+import type { Anchoring } from "./under-way.ts";
 
 /** A leaf becomes suspect after this many silent intervals. */
 const SILENT_INTERVALS = 3;
@@ -15,18 +15,6 @@ const SILENT_INTERVALS = 3;
 const LEAF_INTERVAL_MS = LAN_TIMINGS.probeIntervalMs;
 /** A leaf seeks a new anchor after this many consecutive failed calls. */
 const FAILURES_MAX = 2;
-
-/** The state of a leaf's link to its anchor. */
-export interface Anchoring {
-  /** The anchor's name, or null if there is none yet. */
-  anchor: string | null;
-  /** When the next call is due. */
-  atMs: number;
-  /** The sequence number of the last reply. */
-  received: number;
-  failures: number;
-  isCalling: boolean;
-}
 
 // -------------------------------------------------------------------------------------------------------- the anchor
 

@@ -3,22 +3,13 @@
 // loser must stop.
 import type { GossipCore } from "./core.ts";
 import { incarnationAfter } from "./incarnation.ts";
-import type { Member } from "./member-table.ts";
-import { isLeaf, isReachable } from "./member-table.ts";
+import { isLeaf, isReachable, type Member } from "./member-table.ts";
 import { broadcast } from "./spreading.ts";
 import type { GossipAnswer } from "./types.ts";
+import type { Conflict } from "./under-way.ts";
 
 /** The maximum number of members asked to vote. */
 const VOTERS_MAX = 16;
-
-/** A conflict over this member's own name. */
-export interface Conflict {
-  readonly otherAddress: string;
-  readonly incarnation: number;
-  open: number;
-  forSelf: number;
-  forOther: number;
-}
 
 /** Reports that another address claims the name of `known`. Rate-limited per member. */
 export function reportConflict(core: GossipCore, known: Member, otherAddress: string, incarnation = 0): void {

@@ -1,24 +1,17 @@
 // The state of one member, shared by the modules in this folder. `Gossip` (gossip.ts) owns it and is the only entry
 // point. Probing, dissemination, membership and the rest are functions on this state.
 import { Random } from "../util/random.ts";
-import type { Anchoring } from "./anchoring.ts";
 import { Awareness } from "./awareness.ts";
-import type { Conflict } from "./conflict.ts";
 import { CoordinateClient } from "./coordinate.ts";
 import { EventBuffer } from "./event-buffer.ts";
-import type { Intent } from "./recent-intents.ts";
-import type { JoinAttempt } from "./join.ts";
 import { LamportClock } from "./lamport.ts";
-import type { Leaving } from "./leave.ts";
-import type { Member } from "./member-table.ts";
-import { isLeaf, MemberTable, viewOf } from "./member-table.ts";
-import type { Probe } from "./probe.ts";
+import { isLeaf, type Member, MemberTable, viewOf } from "./member-table.ts";
 import { ProbeRing } from "./probe-ring.ts";
 import { retransmitLimit, suspicionTimeoutMs } from "./scaling.ts";
 import type {
   Alive,
-  GossipAnswer,
   DropReason,
+  GossipAnswer,
   GossipEffect,
   GossipOptions,
   GossipTimings,
@@ -26,8 +19,8 @@ import type {
   MemberRecord,
   Request,
 } from "./types.ts";
-import type { QueuedUpdate } from "./update-queue.ts";
-import { UpdateQueue } from "./update-queue.ts";
+import type { Anchoring, Conflict, Intent, JoinAttempt, Leaving, Probe } from "./under-way.ts";
+import { type QueuedUpdate, UpdateQueue } from "./update-queue.ts";
 
 /** The purpose of a call, which determines how its reply is handled. */
 export type Purpose =

@@ -3,15 +3,7 @@ import type { GossipCore } from "./core.ts";
 import { announceJoin } from "./intents.ts";
 import { startPushPull } from "./push-pull.ts";
 import type { JoinFailure } from "./types.ts";
-
-/** A `join` in progress. */
-export interface JoinAttempt {
-  readonly ref: number;
-  readonly ignoreOld: boolean;
-  open: number;
-  contacted: number;
-  readonly failures: JoinFailure[];
-}
+import type { JoinAttempt } from "./under-way.ts";
 
 /** Calls all addresses in parallel, except this member's own. */
 export function onJoin(core: GossipCore, ref: number, addresses: readonly string[], ignoreOld: boolean): void {

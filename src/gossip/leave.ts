@@ -2,16 +2,7 @@
 // then the leave itself. It waits for enough acknowledgements of each, and then for the leave to propagate.
 import type { GossipCore } from "./core.ts";
 import { broadcast } from "./spreading.ts";
-import type { QueuedUpdate } from "./update-queue.ts";
-
-/** A leave in progress. `phase` names what it is waiting for. */
-export interface Leaving {
-  phase: "intent" | "leave" | "propagate" | "left";
-  /** The update that must be acknowledged in this phase. */
-  waitsFor: QueuedUpdate | null;
-  /** When this phase times out. */
-  deadlineMs: number;
-}
+import type { Leaving } from "./under-way.ts";
 
 /** Handles the `leave` input. */
 export function onLeave(core: GossipCore): void {

@@ -1,30 +1,14 @@
 // The failure detector (SWIM §3.1 with Lifeguard's LHA-Probe). Each interval, one member is probed, first directly and
 // then through helpers. The result also measures local health, since a working helper sends at least a nack.
 import type { GossipCore } from "./core.ts";
-import type { Member } from "./member-table.ts";
 import { isLeaf } from "./member-table.ts";
 import { onSuspect } from "./membership.ts";
 import { takeUpdates } from "./spreading.ts";
-import type { GossipAnswer, FailureReason } from "./types.ts";
+import type { FailureReason, GossipAnswer } from "./types.ts";
+import type { Probe } from "./under-way.ts";
 
 /** A helper gets this fraction of the remaining time, so that its nack arrives before the deadline. */
 const HELPER_SHARE = 0.8;
-
-/** A probe in progress. There is at most one. */
-export interface Probe {
-  readonly member: Member;
-  readonly incarnation: number;
-  /** When to ask the helpers. Infinity once they have been asked. */
-  helpAtMs: number;
-  /** When the probe times out. */
-  deadlineMs: number;
-  /** The direct call is still pending. Its reply counts until the deadline, since over TCP it may just be late. */
-  isDirectOpen: boolean;
-  /** Helpers that have not answered yet. */
-  helpersOpen: number;
-  nacksExpected: number;
-  nacks: number;
-}
 
 /** Probes the next member in the ring, unless the previous probe is still running. */
 export function onProbeTimeout(core: GossipCore): void {

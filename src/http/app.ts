@@ -1,20 +1,16 @@
 // The HTTP API: a Hono app built from the route table. `handle` maps a plain request to a plain reply, and is
 // synchronous unless it has to wait. `fetch` does the same for a web `Request`.
 import { Hono } from "hono";
-import { isRelayedPath } from "../agent/actions/migration.ts";
 import type { Agent } from "../agent/agent.ts";
 import { turnsOf } from "../host/turns.ts";
-import { isMigrating } from "../rpc/errors.ts";
 import { OperationalError } from "../types/error.ts";
 import { AuditLog } from "./audit-log.ts";
 import { Context } from "./context.ts";
 import { Cors } from "./cors.ts";
 import { errorReply } from "./errors.ts";
+import type { FeaturePart } from "./feature.ts";
 import { Guard } from "./guard.ts";
 import { acceptsGzip, gzipped, isLarge } from "./gzip.ts";
-import { frontReply } from "./migration.ts";
-import { isPagePath, pageReply } from "./page.ts";
-import { handleAt } from "./past.ts";
 import { QueryString } from "./query-string.ts";
 import { HttpReplyCache, type KeptReply } from "./reply-cache.ts";
 import {
@@ -49,10 +45,12 @@ export class HttpApp {
   readonly #deniesByDefault: boolean;
   readonly #audit: AuditLog | null;
   readonly #cors: Cors;
+  readonly #answering: readonly FeaturePart[];
   readonly #dressed = new WeakMap<Reply, Reply>();
 
-  constructor(agent: Agent, rows: readonly RouteRow[]) {
+  constructor(agent: Agent, rows: readonly RouteRow[], parts: readonly FeaturePart[]) {
     this.#agent = agent;
+    this.#answering = parts.filter((part) => part.answer !== undefined);
     this.#cache = new HttpReplyCache(agent);
     this.#audit = agent.config.auditSinks.length === 0 ? null : new AuditLog(agent);
     this.#guard = new Guard(agent.config);
@@ -65,7 +63,10 @@ export class HttpApp {
       ...(agent.config.translateWanAddrs ? ["X-Consul-Translate-Addresses", "true"] : []),
     ];
     this.#hono = new Hono({ getPath: (request) => pathOf((request as unknown as HttpRequest).target) });
-    for (const [path, servers] of this.#groups(rows)) {
+    const wrapped = rows.map((row) =>
+      parts.reduce((inner, part) => ({ ...inner, handle: part.wrap?.(inner) ?? inner.handle }), row),
+    );
+    for (const [path, servers] of this.#groups(wrapped)) {
       const serve =
         servers.length === 1
           ? (servers[0] as PathServer).serve
@@ -144,11 +145,10 @@ export class HttpApp {
     const path = pathOf(target);
     const refusal = this.#guard.refusal(asked, path) ?? this.#overLimit(asked);
     if (refusal !== null) return this.#dress(refusal);
-    const { config, platform } = this.#agent;
-    if (isPagePath(config.uiConfig, path))
-      return pageReply(config.uiConfig, platform, asked, path)
-        .catch((error) => errorReply(error, () => {}))
-        .then((file) => this.#dress(file));
+    for (const part of this.#answering) {
+      const answer = part.answer?.(asked, path);
+      if (answer) return answer.catch((error) => errorReply(error, () => {})).then((late) => this.#dress(late));
+    }
     // Consul's routes do not allow HEAD, but Hono would treat it as a GET.
     if (method === "HEAD") return this.#dress(textReply(405, "method HEAD not allowed"));
     return this.#hono.fetch(asked as unknown as Request) as unknown as Reply | Promise<Reply>;
@@ -186,9 +186,8 @@ export class HttpApp {
         { row, metrics: metricsOf(row), name: `${method} ${path}` },
       ]),
     );
-    const { platform, resolver, migration } = this.#agent;
+    const { platform, resolver } = this.#agent;
     const turns = turnsOf(this.#agent.timers);
-    const isRelayed = isRelayedPath(path);
     return (request) => {
       const found = served.get(request.method);
       if (found === undefined) {
@@ -201,7 +200,6 @@ export class HttpApp {
       const { target } = request;
       const question = target.indexOf("?");
       const rawPath = question < 0 ? target : target.slice(0, question);
-      let relayable: Context | null = null;
       try {
         const tail = wildcard ? decodeTail(rawPath.slice(tailAt)) : "";
         const context = new Context(
@@ -210,38 +208,20 @@ export class HttpApp {
           new QueryString(question < 0 ? "" : target.slice(question + 1)),
           tail,
         );
+        context.startedMs = startedMs;
         refuseEnterprise(context);
         if (resolver !== null && question >= 0 && context.query.has("token")) resolver.warnings.tokenInQuery();
-        // Consul would ignore `?at=` and answer for the present, so such a request is never relayed.
-        const isPast = question >= 0 && context.query.has("at");
-        if (isRelayed && !isPast && migration.isInFront) return this.#fromConsul(context, found, startedMs);
-        if (isRelayed && !isPast) relayable = context;
-        const answer = turns.timed(name, () => (isPast ? handleAt(row, context) : row.handle(context)));
+        const answer = turns.timed(name, () => row.handle(context));
         if (answer instanceof Promise)
           return answer.then(
             (late) => this.#answered(context, late, metrics, startedMs),
-            (error) =>
-              relayable !== null && isMigrating(error)
-                ? this.#fromConsul(context, found, startedMs)
-                : this.#failed(request, error, metrics, startedMs),
+            (error) => this.#failed(request, error, metrics, startedMs),
           );
         return this.#answered(context, answer, metrics, startedMs);
       } catch (error) {
-        if (relayable !== null && isMigrating(error)) return this.#fromConsul(relayable, found, startedMs);
         return this.#failed(request, error, metrics, startedMs);
       }
     };
-  }
-
-  #fromConsul(
-    context: Context,
-    { row, metrics }: { row: RouteRow; metrics: RouteMetrics },
-    startedMs: number,
-  ): Promise<Reply> {
-    return frontReply(this.#agent, context, row, startedMs).then(
-      (answer) => this.#answered(context, answer, metrics, startedMs),
-      (error) => this.#failed(context.request, error, metrics, startedMs),
-    );
   }
 
   #answered(context: Context, answer: Reply, metrics: RouteMetrics, startedMs: number): Reply | Promise<Reply> {

@@ -4,7 +4,6 @@ import type { Asker } from "../acl/rights.ts";
 import { isSameSecret } from "../agent/acl/secret-cache.ts";
 import type { Agent } from "../agent/agent.ts";
 import type { CommandEndpoint, QueryEndpoint } from "../endpoint/endpoint.ts";
-import { noPast } from "../endpoint/past.ts";
 import { turnsOf } from "../host/turns.ts";
 import type { Platform } from "../platform.ts";
 import type { ActionEndpoint } from "../rpc/action.ts";
@@ -19,6 +18,7 @@ import {
   wholeAnswer,
 } from "../rpc/answer.ts";
 import { newRequest, type Origin, type Source } from "../rpc/request.ts";
+import type { Route } from "../rpc/route.ts";
 import { OperationalError } from "../types/error.ts";
 import { andThen } from "../util/and-then.ts";
 import { text } from "../util/bytes.ts";
@@ -31,7 +31,6 @@ import { HttpError } from "./errors.ts";
 import { decodeBody, decodeLongBody, isLong, stepOf } from "./json-body.ts";
 import { asIs, type Encoding } from "./json-encoding.ts";
 import { LongList } from "./long-list.ts";
-import type { PastRequest } from "./past.ts";
 import type { QueryString } from "./query-string.ts";
 import { readOptionsOf } from "./read-options.ts";
 import {
@@ -56,7 +55,7 @@ const BLOCKING = /[?&](?:index|wait|token)=[^&]*/g;
 /** What a handler may use of the agent. It holds no data, so a route cannot bypass the endpoints' permissions. */
 export type HandlerAgent = Pick<
   Agent,
-  "config" | "datacenter" | "defaultQuery" | "log" | "random" | "route" | "timers"
+  "config" | "datacenter" | "defaultQuery" | "endpoints" | "log" | "random" | "route" | "timers"
 > & {
   readonly platform: Pick<Platform, "anchor" | "random"> & { readonly tables?: unknown };
 };
@@ -73,12 +72,14 @@ export class Context implements Origin {
   readonly query: QueryString;
   /** The rest of the path after a row's `/*`, percent-decoded; "" for other rows. */
   readonly tail: string;
+  /** When the request arrived, on the monotonic clock. */
+  startedMs = 0;
   /** Set by a read whose reply the app may cache by target. Each reuse must satisfy `consistency`. */
   kept: { readonly shared: SharedRead<unknown>; readonly consistency: Consistency } | null = null;
-  /** Set if the request has `?at=`. */
-  past: PastRequest | null = null;
+  /** Takes the request's queries and commands. A feature may put another in the place of the agent's route. */
+  target: Pick<Route, "query" | "command">;
   readonly #tokens: Agent["tokens"];
-  /** Kept because a migration can make a request run twice. */
+  /** Kept because a feature can make a request run twice. */
   #body: Promise<Uint8Array> | null = null;
   /** True if the body has too many values for one turn. */
   #isLong = false;
@@ -87,6 +88,7 @@ export class Context implements Origin {
   constructor(agent: Agent, request: HttpRequest, query: QueryString, tail: string) {
     query.checkLength();
     this.agent = agent;
+    this.target = agent.route;
     this.#tokens = agent.tokens;
     this.asker = tokenOf(request, query) || agent.tokens.default;
     this.request = request;
@@ -225,8 +227,7 @@ export class Context implements Origin {
     args: A,
     read: QueryOptions = this.queryOptions(),
   ): Answer<R> | Promise<Answer<R>> {
-    const request = newRequest(endpoint, args, this, read);
-    return this.past === null ? this.agent.route.query(request) : this.past.query(this.agent.route, request);
+    return this.target.query(newRequest(endpoint, args, this, read));
   }
 
   /** Runs an action. */
@@ -252,8 +253,7 @@ export class Context implements Origin {
 
   /** Runs a command. */
   command<A, R>(endpoint: CommandEndpoint<A, R>, args: A, read?: QueryOptions): R | Promise<R> {
-    if (this.past !== null) throw noPast();
-    return this.agent.route.command(newRequest(endpoint, args, this, read));
+    return this.target.command(newRequest(endpoint, args, this, read));
   }
 
   /** Like `command`, but a non-empty `datacenter` from the body overrides the query string. */

@@ -1,8 +1,9 @@
 // /v1/operator/replication and /v1/operator/primary, which Consul does not have. The first is modelled on
 // /v1/acl/replication: https://developer.hashicorp.com/consul/api-docs/acl#check-acl-replication.
+import { newestPrimary, type PrimaryPlan, type SeenDatacenter } from "../agent/actions/primary-move.ts";
 import { primaryMove, primaryPlan, primarySurvey } from "../agent/actions/primary.ts";
-import { newestPrimary, type PrimaryPlan, type SeenDatacenter } from "../agent/serving/primary-move.ts";
-import { federationStatus, type FederationStatus, type LinkStatus } from "../endpoint/federation.ts";
+import type { FederationStatus, LinkStatus } from "../endpoint/federation-view.ts";
+import { federationStatus } from "../endpoint/federation.ts";
 import { OperationalError } from "../types/error.ts";
 import type { Context } from "./context.ts";
 import type { Reply } from "./reply.ts";

@@ -1,7 +1,6 @@
 // /v1/internal: the undocumented API that Consul's web UI and tools use.
 import { toRead } from "../acl/rights.ts";
 import { authorize } from "../agent/actions/action.ts";
-import { callableEndpoints } from "../agent/actions/registry.ts";
 import {
   type GatewayServices,
   type ServiceTopology,
@@ -99,7 +98,7 @@ export const internalRoutes: readonly RouteRow[] = [
     path: "/v1/internal/rpc/methods",
     params: [],
     summary: "Lists the endpoints that agents can call on servers",
-    handle: (c) => forOperators(c, [...callableEndpoints.keys()].sort()),
+    handle: (c) => forOperators(c, [...c.agent.endpoints.keys()].sort()),
   },
   {
     method: "GET",

@@ -1,7 +1,7 @@
 // /v1/operator/migration, which Consul does not have, and the handler that passes other routes to Consul.
-import { migrationStatus, migrationStep } from "../agent/actions/migration.ts";
+import { isRelayedPath, migrationStatus, migrationStep } from "../agent/actions/migration.ts";
 import type { Agent } from "../agent/agent.ts";
-import { type ConsulReply, HOLD_MAX_MS } from "../agent/migration.ts";
+import { type ConsulReply, HOLD_MAX_MS, migrationOf } from "../agent/migration.ts";
 import { OperationalError } from "../types/error.ts";
 import { MIGRATION_CHECKS, MIGRATION_STEPS, type MigrationStep } from "../types/migration.ts";
 import { nsPerMs, parseDuration } from "../util/duration.ts";
@@ -68,12 +68,26 @@ function holdMsOf({ query }: Context): number {
 /** Consul applies its own, lower limits. */
 const BODY_BYTES_MAX = 8 * 1024 * 1024;
 
+/** Returns the handler that passes a route to Consul while the store refuses it. */
+export function relaying(agent: Agent, row: RouteRow): RouteRow["handle"] {
+  if (!isRelayedPath(row.path)) return row.handle;
+  const link = migrationOf(agent);
+  return (c) => {
+    // Consul would ignore `?at=` and answer for the present, so such a request is never relayed.
+    if (c.query.text !== "" && c.query.has("at")) return row.handle(c);
+    return link.either(
+      () => row.handle(c),
+      () => frontReply(agent, c, row),
+    );
+  };
+}
+
 /** Serves a request from Consul, or from the store if that is the source of truth by now. */
-export async function frontReply(agent: Agent, c: Context, row: RouteRow, startedMs: number): Promise<Reply> {
-  const { request, asker, datacenter } = c;
+async function frontReply(agent: Agent, c: Context, row: RouteRow): Promise<Reply> {
+  const { request, asker, datacenter, startedMs } = c;
   const { method, target } = request;
   const body = method === "GET" ? undefined : await c.body(BODY_BYTES_MAX);
-  return (await agent.migration.load()).serve({
+  return (await migrationOf(agent).load()).serve({
     asker,
     datacenter,
     call: { method, target, body },

@@ -1,6 +1,5 @@
 // /v1/operator: https://developer.hashicorp.com/consul/api-docs/operator.
 import { autopilotAllow } from "../agent/actions/autopilot.ts";
-import { backupStatus } from "../agent/actions/backup.ts";
 import { keyringChange, keyringList } from "../agent/actions/keyring.ts";
 import { recoveryPlan, recoveryRun } from "../agent/actions/recovery.ts";
 import type { KeyringOperation } from "../agent/keys/keyring-pool.ts";
@@ -98,13 +97,6 @@ export const operatorRoutes: readonly RouteRow[] = [
     params: [],
     summary: "Reports each server's health and role",
     handle: async (c) => c.reply(stateShape(await c.command(autopilotHealth, null))),
-  },
-  {
-    method: "GET",
-    path: "/v1/operator/backup",
-    params: [],
-    summary: "Reports on continuous backups; returns 429 if they are behind or failed their proof",
-    handle: getBackup,
   },
   {
     method: "GET",
@@ -245,11 +237,6 @@ function casOf(value: string): number | bigint {
   }
 }
 
-async function getBackup(c: Context): Promise<Reply> {
-  const status = await c.act(backupStatus, null);
-  return c.reply(status, status.Healthy ? 200 : 429);
-}
-
 async function getHealth(c: Context): Promise<Reply> {
   const health = await c.command(autopilotHealth, null);
   return c.reply(healthShape(health), health.healthy ? 200 : 429);
@@ -262,7 +249,7 @@ function getUsage(c: Context): Reply | Promise<Reply> {
   const datacenter = c.datacenter === "" ? c.agent.datacenter : c.datacenter;
   const effective = { effectiveConsistency: true };
   if (!c.query.has("global")) return c.read(operatorUsage, null, usage([[datacenter]], c.pretty), effective);
-  if (c.past !== null)
+  if (c.query.has("at"))
     throw new OperationalError("invalid-request", "Cannot specify ?at with ?global: ask each datacenter");
   const counts: Counts[] = [[datacenter]];
   return c.readFrom(

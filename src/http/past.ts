@@ -16,23 +16,29 @@ import type { RouteRow } from "./route-table.ts";
 const AT_HEADER = "X-Proconsul-At";
 
 /** The moment of one HTTP request. */
-export class PastRequest {
+class PastRequest {
   /** The index of the first answer. Later queries of the same request use it too. */
   index: number | null = null;
+  readonly #route: Route;
   readonly #moment: string;
   readonly #blocked: readonly string[];
 
-  constructor(moment: string, blocked: readonly string[]) {
+  constructor(route: Route, moment: string, blocked: readonly string[]) {
+    this.#route = route;
     this.#blocked = blocked;
     this.#moment = moment;
   }
 
-  async query<A, R>(route: Route, request: QueryRequest<A, R>): Promise<Answer<R>> {
+  command(): never {
+    throw noPast();
+  }
+
+  async query<A, R>(request: QueryRequest<A, R>): Promise<Answer<R>> {
     // A folder or a transaction can contain a key whose history is blocked.
     for (const { key, recurse } of pastReadOf(request.endpoint, request.args).keys)
       refuseBlocked(this.#blocked, `/v1/kv/${key}`, recurse);
     const { cache: _cache, ...read } = request.read;
-    const answer = await route.query({ ...request, read: { ...read, at: String(this.index ?? this.#moment) } });
+    const answer = await this.#route.query({ ...request, read: { ...read, at: String(this.index ?? this.#moment) } });
     this.index = answer.index;
     return answer;
   }
@@ -48,7 +54,7 @@ export async function handleAt(row: RouteRow, c: Context): Promise<Reply> {
   parseMoment(moment, 0);
   const blocked = blockedHistories(c);
   refuseBlocked(blocked, row.path.replace("*", "") + c.tail, false);
-  const past = (c.past = new PastRequest(moment, blocked));
+  const past = (c.target = new PastRequest(c.agent.route, moment, blocked));
   try {
     const { status, headers, body } = await row.handle(c);
     if (past.index === null && (status < 400 || status === 404)) throw noPast();

@@ -154,7 +154,7 @@ function execute(c: Context, idOrName: string): Reply | Promise<Reply> {
   // Each reply is shuffled, so only the instances are cached, not the reply.
   return c.readFrom(
     (options) =>
-      c.past !== null
+      c.query.has("at")
         ? executeAt(c, args, options)
         : executeQuery(c.agent.route, newRequest(queryExecute, args, c, options), clientAddress(c)),
     withWanAddresses<QueryExecution>(

@@ -1,15 +1,22 @@
 // The parameters of a read: `index`, `wait` and the consistency mode.
 // https://developer.hashicorp.com/consul/api-docs/features/blocking
+import type { Agent } from "../agent/agent.ts";
 import type { QueryOptions } from "../rpc/answer.ts";
 import { READ_NOW } from "../rpc/request.ts";
 import { OperationalError } from "../types/error.ts";
 import { nsPerMs, parseDuration } from "../util/duration.ts";
-import type { Context } from "./context.ts";
+import type { HttpRequest } from "./request.ts";
 import type { QueryString } from "./query-string.ts";
 import { parseWait } from "./wait-limit.ts";
 
+interface Asked {
+  readonly agent: Pick<Agent, "config" | "defaultQuery">;
+  readonly request: HttpRequest;
+  readonly query: QueryString;
+}
+
 /** The read options of a request. @throws OperationalError with Consul's texts. */
-export function readOptionsOf({ agent, request, query }: Context): QueryOptions {
+export function readOptionsOf({ agent, request, query }: Asked): QueryOptions {
   const { config } = agent;
   const isDiscovery = config.discoveryMaxStaleMs > 0 && /^\/v1\/(?:catalog|health)/.test(request.target);
   if (query.text === "" && !isDiscovery) return agent.defaultQuery;
@@ -22,7 +29,7 @@ export function readOptionsOf({ agent, request, query }: Context): QueryOptions 
 }
 
 /** The options of a blocking read of the agent's own data, which has no ordered index and no consistency modes. */
-export function localWaitOf({ agent, request, query }: Context): QueryOptions {
+export function localWaitOf({ agent, request, query }: Asked): QueryOptions {
   return { ...READ_NOW, waitMs: parseWait(query.get("wait"), agent.config), onGone: (gone) => request.onGone(gone) };
 }
 

@@ -1,16 +1,22 @@
 // Combines an agent with its HTTP API and exposes the entry points that a runtime calls.
-import { Agent, type AgentOptions } from "../agent/agent.ts";
+import { memberMaintenance } from "../agent/actions/maintenance.ts";
+import { coreEndpoints } from "../agent/actions/registry.ts";
+import type { CoreOptions } from "../agent/agent-options.ts";
+import { Agent } from "../agent/agent.ts";
+import { ClientRole } from "../agent/client-role.ts";
 import type { PoolConstructors } from "../agent/pool/pool-constructors.ts";
-import { bootstrapEntries } from "../agent/serving/bootstrap-config-entries.ts";
+import type { Role } from "../agent/role.ts";
 import { refuseUnsupported } from "../agent/unsupported-settings.ts";
+import { ConfiguredWatches } from "../agent/watch/watches.ts";
 import type { AgentConfig } from "../config/agent-config.ts";
-import { READ_ONLY } from "../server/writes.ts";
+import type { GatewayDoor } from "../rpc/gateway-door.ts";
+import { lazy } from "../util/lazy.ts";
 import { HttpApp } from "./app.ts";
+import type { Feature, FeaturePart } from "./feature.ts";
 import { gatewayGuard } from "./gateway-guard.ts";
-import { type Reply, textReply } from "./reply.ts";
+import type { Reply } from "./reply.ts";
 import type { HttpRequest } from "./request.ts";
-import type { RouteRow } from "./route-table.ts";
-import { routes } from "./routes.ts";
+import { coreRoutes } from "./routes.ts";
 
 /** A started agent, as a runtime sees it. */
 export interface RunningAgent {
@@ -27,7 +33,7 @@ export interface RunningAgent {
    */
   peer(path: string, bytes: Uint8Array, from: string): Promise<Uint8Array>;
   /** Authorises and handles calls from datacenters that reach this one through a single address. */
-  readonly gateway: Agent["gateway"];
+  readonly gateway: GatewayDoor;
   /** Called when the platform's timer fires. */
   wake(): void;
   /** Applies the reloadable settings. @throws OperationalError for an invalid definition. */
@@ -43,26 +49,62 @@ export interface RunningAgent {
   stop(): Promise<void>;
 }
 
-/**
- * Creates and starts an agent.
- * @param pools the gossip pool constructors, or null if the agent's only links are the sockets its platform holds.
- * @throws OperationalError that explains the problem and how to fix it.
- */
-export async function startAgent(options: AgentOptions, pools: PoolConstructors | null): Promise<RunningAgent> {
+/** What an entry point builds its agents from. */
+export interface AgentBuild<O> {
+  /** Null if the agent's only links are the sockets that its platform holds. */
+  readonly pools: PoolConstructors | null;
+  readonly features: readonly Feature<O>[];
+}
+
+/** A client agent never loads Raft or the store. */
+const loadServerRole = lazy(() => import("../agent/serving/server-role.ts"));
+
+async function roleMaker(
+  { config, bootstrap }: CoreOptions,
+  pools: PoolConstructors | null,
+): Promise<(agent: Agent) => Role> {
+  if (!config.server) return (agent) => new ClientRole(agent);
+  const { ServerRole } = await loadServerRole();
+  return (agent) => new ServerRole(agent, { bootstrap, pools });
+}
+
+/** Creates and starts an agent. @throws OperationalError that explains the problem and how to fix it. */
+export async function startAgent<O>(
+  options: CoreOptions & O,
+  { pools, features }: AgentBuild<O>,
+): Promise<RunningAgent> {
   refuseUnsupported(options.config, options.platform);
-  // Only servers write these entries, but client agents validate them too.
-  if (!options.config.server) bootstrapEntries(options.config);
-  const agent = new Agent(options, pools);
-  agent.gateway.guard = gatewayGuard(agent.config);
-  const app = new HttpApp(agent, options.backupStore === undefined ? routes : routes.map(readOnly));
-  await (options.backupStore === undefined ? agent.start() : agent.startReadOnly(options.backupStore));
+  const agent = new Agent(options, pools, await roleMaker(options, pools));
+  const { network, config, platform, timers, route, tokens, log: logger } = agent;
+  // These use the agent's actions, so the agent cannot know them.
+  network.serveMembers(memberMaintenance, route);
+  agent.add(
+    new ConfiguredWatches({
+      config,
+      platform,
+      timers,
+      logger,
+      source: { route, tokens, waitMs: config.defaultQueryTimeMs },
+    }),
+  );
+  network.gateway.guard = gatewayGuard(config);
+  for (const endpoint of [...coreEndpoints, ...features.flatMap(({ endpoints = [] }) => endpoints)])
+    agent.endpoints.set(endpoint.name, endpoint);
+  const parts: FeaturePart[] = [];
+  for (const feature of features) {
+    const part = await feature.attach?.(agent, options);
+    if (part) parts.push(part);
+  }
+  for (const part of parts) agent.add(part);
+  const app = new HttpApp(agent, [...coreRoutes, ...features.flatMap(({ routes = [] }) => routes)], parts);
+  await agent.start();
   return {
     agent,
     handle: (request) => app.handle(request),
     fetch: (request, remoteAddress) => app.fetch(request, remoteAddress),
-    dns: (packet, transport, from) => agent.dns(packet, transport, from),
-    peer: (path, bytes, from) => agent.peer(path, bytes, from),
-    gateway: agent.gateway,
+    dns: (packet, transport, from) => agent.dns.handle(packet, transport, from),
+    peer: (path, bytes, from) => network.peer(path, bytes, from),
+    gateway: network.gateway,
     wake: () => agent.wake(),
     reload: (config) => {
       refuseUnsupported(config, options.platform);
@@ -75,10 +117,4 @@ export async function startAgent(options: AgentOptions, pools: PoolConstructors 
       app.close();
     },
   };
-}
-
-/** A transaction may only read, so the server decides on it. A snapshot would reveal the secrets of tokens. */
-function readOnly(route: RouteRow): RouteRow {
-  const isAllowed = route.method === "GET" ? route.path !== "/v1/snapshot" : route.path === "/v1/txn";
-  return isAllowed ? route : { ...route, handle: () => textReply(403, READ_ONLY) };
 }

@@ -1,8 +1,14 @@
 // An agent's side of the front: it sends a request to the store or to Consul, until one of them serves it.
 import { migrationRead, migrationWrite } from "../agent/actions/migration.ts";
 import type { Agent } from "../agent/agent.ts";
-import { type ConsulCall, type ConsulReply, type FrontRequest, HOLD_MAX_MS } from "../agent/migration.ts";
-import { isMigrating } from "../rpc/errors.ts";
+import {
+  type ConsulCall,
+  type ConsulReply,
+  type FrontRequest,
+  HOLD_MAX_MS,
+  isMigrating,
+  migrationOf,
+} from "../agent/migration.ts";
 import { newRequest, type Origin } from "../rpc/request.ts";
 import { OperationalError } from "../types/error.ts";
 import { indexOf } from "./consul.ts";
@@ -49,7 +55,8 @@ class Passage<T> {
   }
 
   async run(): Promise<T> {
-    const { migration, timers } = this.#agent;
+    const { timers } = this.#agent;
+    const migration = migrationOf(this.#agent);
     const request = this.#request;
     const isLocal = request.datacenter === "" || request.datacenter === this.#agent.datacenter;
     const limitMs = (this.#untilMs ?? request.startedMs) + HOLD_MAX_MS;

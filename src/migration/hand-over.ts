@@ -11,7 +11,8 @@ const PROBE_MS = 3000;
 
 /** Does nothing if this server reaches Consul, or if no other does. */
 export async function handOverIfCutOff(agent: Agent, link: ConsulLink): Promise<void> {
-  const { server, timers, peerClient: client, config, log } = agent;
+  const { server, timers, config, log } = agent;
+  const { client } = agent.network;
   if ((await link.send(PROBE, "", PROBE_MS).catch(() => null)) !== null) return;
   for (const peer of server.raft.configuration.servers) {
     if (peer.id === config.nodeId || !peer.voter || peer.witness === true) continue;

@@ -1,7 +1,7 @@
 // Translates the agent's own requests to Consul's HTTP API: those of DNS, anti-entropy, watches and alias checks. Each
 // keeps its token, so Consul decides what it may do.
 import type { Agent } from "../agent/agent.ts";
-import type { ConsulCall, ConsulReply } from "../agent/migration.ts";
+import { type ConsulCall, type ConsulReply, isMigrating } from "../agent/migration.ts";
 import * as catalog from "../endpoint/catalog.ts";
 import { coordinateNode, coordinateUpdate } from "../endpoint/coordinate.ts";
 import type { QueryEndpoint } from "../endpoint/endpoint.ts";
@@ -10,7 +10,6 @@ import { healthChecks, healthNode, healthService, healthState } from "../endpoin
 import { kvGet, kvList } from "../endpoint/kv.ts";
 import { queryExecute, type QueryExecution } from "../endpoint/query.ts";
 import { type Answer, currentAnswer, unshared } from "../rpc/answer.ts";
-import { isMigrating } from "../rpc/errors.ts";
 import type { CommandRequest, QueryRequest } from "../rpc/request.ts";
 import { SERF_HEALTH } from "../server/leader/reconcile.ts";
 import type { CatalogDeregister, CatalogRegister } from "../state/command.ts";

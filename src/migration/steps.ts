@@ -139,7 +139,7 @@ export class Step {
       )
     )
       return;
-    await task.agent.serverRole.reachLevel(MIGRATION_LEVEL, "the migration");
+    await task.agent.serverRole.forming.reachLevel(MIGRATION_LEVEL, "the migration");
     await task.set({ ...NO_MIGRATION, Phase: "copy" });
     await writeCopy(task, this.#host.acls, survey, await planCopy(task, survey));
   }
@@ -257,7 +257,7 @@ export class Step {
     let isRestoring: boolean | null = null;
     if (record.Restorer === agent.config.nodeId) ({ isRestoring } = this.#host);
     else if (peer !== undefined) {
-      const target = { client: agent.peerClient, peer, leaderOnly: false, holdMs: 0 };
+      const target = { client: agent.network.client, peer, leaderOnly: false, holdMs: 0 };
       isRestoring = await callAction(target, newRequest(migrationRestoring, null, askedBy(""))).catch(
         // A refused connection means that the process has ended.
         (error: unknown) => (error instanceof OperationalError && error.isRefused ? false : null),

@@ -3,12 +3,11 @@
 import { assert } from "../util/assert.ts";
 import { Random } from "../util/random.ts";
 import { ConfigurationHistory, isVoter, NO_SERVERS } from "./configuration.ts";
+import { ForwardedReads } from "./forwarded-reads.ts";
 import type { Leadership } from "./leadership.ts";
 import { Log } from "./log.ts";
 import { Persistence } from "./persistence.ts";
 import type { VoteTally } from "./quorum.ts";
-import { ForwardedReads } from "./forwarded-reads.ts";
-import type { Transfer } from "./transfer.ts";
 import type {
   Configuration,
   DropReason,
@@ -177,4 +176,12 @@ export class RaftCore {
   emitConfiguration(): void {
     this.emit({ type: "configuration", configuration: this.members.current, index: this.members.index });
   }
+}
+
+export interface Transfer {
+  readonly ref: number;
+  readonly target: string;
+  /** The term in which the transfer began. */
+  readonly term: number;
+  readonly deadlineMs: number;
 }

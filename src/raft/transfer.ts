@@ -8,14 +8,6 @@ import { becomeFollower } from "./role.ts";
 import { sendEntries } from "./sending.ts";
 import type { RejectReason } from "./types.ts";
 
-export interface Transfer {
-  readonly ref: number;
-  readonly target: string;
-  /** The term in which the transfer began. */
-  readonly term: number;
-  readonly deadlineMs: number;
-}
-
 /** Handles the `transfer` input. */
 export function onTransfer(core: RaftCore, ref: number, to: string | null): void {
   const lead = core.leadership;

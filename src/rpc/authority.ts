@@ -50,15 +50,17 @@ export interface Authority {
     /** Whether the store here can answer a read of this consistency. It may ask the leader. Never rejects. */
     isCurrent(consistency: Consistency): boolean | Promise<boolean>;
   };
-  /**
-   * Answers from this server's store. Unless the read is stale, the answer includes every acknowledged write.
-   * @throws OperationalError `not-leader`, `no-leader` or a call's error if that is not certain. A retry is safe.
-   */
-  query<A, R>(request: QueryRequest<A, R>): Answer<R> | Promise<Answer<R>>;
-  /** Counts a query that a cache has answered with an earlier result of this server. */
-  reused(shared: SharedRead<unknown>): void;
-  /** @throws OperationalError `not-leader` if nothing was done, `outcome-unknown` if it may still be applied. */
-  command<A, R>(request: CommandRequest<A, R>): R | Promise<R>;
+  readonly requests: {
+    /**
+     * Answers from this server's store. Unless the read is stale, the answer includes every acknowledged write.
+     * @throws OperationalError `not-leader`, `no-leader` or a call's error if that is not certain. A retry is safe.
+     */
+    query<A, R>(request: QueryRequest<A, R>): Answer<R> | Promise<Answer<R>>;
+    /** Counts a query that a cache has answered with an earlier result of this server. */
+    reused(shared: SharedRead<unknown>): void;
+    /** @throws OperationalError `not-leader` if nothing was done, `outcome-unknown` if it may still be applied. */
+    command<A, R>(request: CommandRequest<A, R>): R | Promise<R>;
+  };
 }
 
 /** The datacenters that this agent knows. */

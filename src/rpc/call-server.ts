@@ -137,7 +137,7 @@ function answerBatch(door: PeerDoor, host: CallServer, { id, args: items }: Wire
       loading?.catch(() => {});
       if (loading !== null) return null;
       host.route.limits.admit(request);
-      return { value: await server.command(request as CommandRequest<unknown, unknown>) };
+      return { value: await server.requests.command(request as CommandRequest<unknown, unknown>) };
     } catch (error) {
       return door.errorReply(error);
     }
@@ -176,7 +176,7 @@ async function answerCall(
   const { route, server, outcomes, drain } = host;
   const { name, id } = call;
   if (call.leaderOnly === true && !server.leading) throw notLeader();
-  const answerer: Answerer = call.leaderOnly === true ? server : route;
+  const answerer: Answerer = call.leaderOnly === true ? server.requests : route;
   const request = requestOf(host, call);
   const { endpoint } = request;
   const admitted = (): AnyRequest => {

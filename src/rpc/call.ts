@@ -249,3 +249,6 @@ const timeoutOf = ({ timeoutMs = 0, holdMs }: CallTarget, usualMs: number): numb
 function send({ client, peer }: CallTarget, call: WireRequest, timeoutMs: number): Promise<Uint8Array> {
   return client.call(peer, FORWARD_PATH, encode(call), timeoutMs);
 }
+
+/** The path on which agents pull the next part of a backup. */
+export const BACKUP_PART_PATH = "/rpc/1/backup-part";

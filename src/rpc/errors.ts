@@ -26,6 +26,3 @@ export const noServers = (): OperationalError =>
 
 /** The requested datacenter is unknown. */
 export const noPath = (): OperationalError => new OperationalError("no-path-to-datacenter", "No path to datacenter");
-
-/** True if a migration from Consul kept the store from serving a request. */
-export const isMigrating = (error: unknown): boolean => error instanceof OperationalError && error.code === "migrating";

@@ -15,7 +15,6 @@ import type { Authority, Topology } from "./authority.ts";
 import { untilCaughtUp } from "./before-catch-up.ts";
 import { callAction, callCommand, callQuery, type CallTarget } from "./call.ts";
 import type { DatacenterRouter } from "./datacenter-router.ts";
-import { isMigrating } from "./errors.ts";
 import type { Gate } from "./gate.ts";
 import { isSilence, type Question } from "./kept-answer.ts";
 import type { Peer, PeerClient } from "./peer-door.ts";
@@ -52,14 +51,12 @@ export interface RouteOptions extends UpstreamHost {
   now(): number;
   /** How long a request may wait for a leader (`rpc_hold_timeout`). */
   readonly holdMs: number;
-  /** Passes the agent's own requests to Consul during a migration. */
-  readonly front?: { readonly isInFront: boolean; load(): Promise<OwnFront> } | undefined;
 }
 
-/** Serves a request from Consul, or with `here` if the store is the source of truth by now. */
-export interface OwnFront {
-  query<A, R>(request: QueryRequest<A, R>, here: () => Answer<R> | Promise<Answer<R>>): Promise<Answer<R>>;
-  command<A, R>(request: CommandRequest<A, R>, here: () => R | Promise<R>): Promise<R>;
+/** Takes the agent's own requests, and may serve them from elsewhere. `here` sends them the usual way. */
+export interface Detour {
+  query<A, R>(request: QueryRequest<A, R>, here: () => Answer<R> | Promise<Answer<R>>): Answer<R> | Promise<Answer<R>>;
+  command<A, R>(request: CommandRequest<A, R>, here: () => R | Promise<R>): R | Promise<R>;
 }
 
 /**
@@ -86,6 +83,8 @@ interface Handling<Q, T> {
 
 /** Routes the requests of one agent. A result that is available immediately is returned without a promise. */
 export class Route {
+  /** Set by a feature. */
+  detour: Detour | null = null;
   readonly #options: RouteOptions;
   readonly #server: Authority | null;
   readonly #cache: AnswerCache;
@@ -129,7 +128,11 @@ export class Route {
   /** Counts a query that the HTTP or DNS reply cache has answered. */
   reused(shared: SharedRead<unknown>): void {
     this.#options.requests?.add(1);
-    this.#server?.reused(shared);
+    this.#server?.requests.reused(shared);
+  }
+
+  reload(config: Parameters<RequestLimits["reload"]>[0]): void {
+    this.limits.reload(config);
   }
 
   stop(): void {
@@ -148,7 +151,7 @@ export class Route {
     this.#count(request);
     if (request.source !== undefined) return this.#turns.timed(endpoint.name, () => this.#freshEnough(request));
     const here = (): Answer<R> | Promise<Answer<R>> => this.#freshEnough(request);
-    return this.#orFront(here, (front) => front.query(request, here));
+    return this.detour === null ? here() : this.detour.query(request, here);
   }
 
   #freshEnough<A, R>(request: QueryRequest<A, R>): Answer<R> | Promise<Answer<R>> {
@@ -191,8 +194,9 @@ export class Route {
     const { consistency, index } = request.read;
     if (server !== null && !this.#isRemote(request)) {
       if (consistency === "stale")
-        return server.reads.catchUp.isDone ? server.query(request) : this.#beforeCatchUp(server, request);
-      if (server.readable && (server.alone || (index === 0 && consistency === "default"))) return server.query(request);
+        return server.reads.catchUp.isDone ? server.requests.query(request) : this.#beforeCatchUp(server, request);
+      if (server.readable && (server.alone || (index === 0 && consistency === "default")))
+        return server.requests.query(request);
     }
     return index > 0 ? this.#inSlices(request) : this.#read(request);
   }
@@ -210,7 +214,7 @@ export class Route {
       if (endpoint.acl === undefined) catchUp.served(answer.index);
       if (!catchUp.isDone) return answer;
     }
-    return await server.query(afterHold(request, now() - startedMs));
+    return await server.requests.query(afterHold(request, now() - startedMs));
   }
 
   #unlessTooStale<A, R>(request: QueryRequest<A, R>, answer: Answer<R>): Answer<R> | Promise<Answer<R>> {
@@ -246,7 +250,11 @@ export class Route {
   }
 
   #read<A, R>(request: QueryRequest<A, R>): Promise<Answer<R>> {
-    return this.#deliver(request, { isWrite: false, here: (server) => server.query(request), call: callQuery<A, R> });
+    return this.#deliver(request, {
+      isWrite: false,
+      here: (server) => server.requests.query(request),
+      call: callQuery<A, R>,
+    });
   }
 
   // ------------------------------------------------------------------------------------------ commands and actions
@@ -256,13 +264,13 @@ export class Route {
     this.#count(request);
     if (request.source !== undefined) return this.#turns.timed(request.endpoint.name, () => this.#command(request));
     const here = (): R | Promise<R> => this.#command(request);
-    return this.#orFront(here, (front) => front.command(request, here));
+    return this.detour === null ? here() : this.detour.command(request, here);
   }
 
   #command<A, R>(request: CommandRequest<A, R>): R | Promise<R> {
     const server = this.#isRemote(request) ? null : this.#server;
     if (request.read.consistency === "stale") {
-      const here = (own: Authority): R | Promise<R> => own.command(request);
+      const here = (own: Authority): R | Promise<R> => own.requests.command(request);
       return server === null
         ? this.#deliver({ ...request, write: null }, { isWrite: false, here, call: callCommand<A, R> })
         : here(server);
@@ -270,7 +278,7 @@ export class Route {
     if (server === null) return this.#write(request);
     if (request.endpoint.isForPrimary === true && (request.args as ForPrimary).forwarded === undefined)
       return this.#writeForPrimary(server, request);
-    return server.readable && server.alone ? server.command(request) : this.#write(request);
+    return server.readable && server.alone ? server.requests.command(request) : this.#write(request);
   }
 
   /** @throws OperationalError as `command`. */
@@ -303,7 +311,7 @@ export class Route {
     try {
       return await this.#deliver(request, {
         isWrite: true,
-        here: (leader) => leader.command(write === request.write ? request : { ...request, write }),
+        here: (leader) => leader.requests.command(write === request.write ? request : { ...request, write }),
         call: (target, sent) => {
           const named = { ...sent, source: this.#sourceOf(sent), write: (write ??= requestIds.nameWrite()) };
           return target.leaderOnly ? this.#batcher.send(target, named) : callCommand(target, named);
@@ -341,23 +349,6 @@ export class Route {
 
   #count({ isReceived }: Pick<AnyRequest, "isReceived">): void {
     if (isReceived !== true) this.#options.requests?.add(1);
-  }
-
-  /** Runs one of the agent's own requests. The HTTP API does the same for those of clients. */
-  #orFront<T>(here: () => T | Promise<T>, there: (front: OwnFront) => Promise<T>): T | Promise<T> {
-    const { front } = this.#options;
-    if (front === undefined) return here();
-    if (front.isInFront) return front.load().then(there);
-    const refused = (error: unknown): Promise<T> => {
-      if (isMigrating(error)) return front.load().then(there);
-      throw error;
-    };
-    try {
-      const result = here();
-      return result instanceof Promise ? result.catch(refused) : result;
-    } catch (error) {
-      return refused(error);
-    }
   }
 
   #isRemote({ datacenter }: Origin): boolean {

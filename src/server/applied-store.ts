@@ -5,10 +5,12 @@ import { reconcileLog } from "../raft/options.ts";
 import type { Entry, SnapshotPoint } from "../raft/types.ts";
 import type { Change } from "../state/change.ts";
 import type { Command, CommandResult } from "../state/command.ts";
+import { fenceMove } from "../state/migration.ts";
 import { StateStore } from "../state/store.ts";
 import type { PendingWrite } from "./consensus/pending-write.ts";
 import { refused } from "./consensus/proposal-errors.ts";
-import type { Journal } from "./journal/journal.ts";
+import type { ServerPart } from "./part.ts";
+import type { Recorder } from "./recorder.ts";
 import type { ServerInstruments } from "./server-metrics.ts";
 import {
   isStagedRestore,
@@ -20,10 +22,10 @@ import { type NextStore, startingState, StoredState } from "./stored-state.ts";
 
 /**
  * A server counts as away after this long without contact with a leader. It is longer than an ordinary election, so
- * that an election does not cost the server its journal.
+ * that an election does not leave a gap in the recorded past.
  */
 const AWAY_MS = 15_000;
-/** On table storage, the journal reaches past a restore only if the old store fits in this much memory. */
+/** On table storage, the recorded past reaches behind a restore only if the old store fits in this much memory. */
 const COPIED_BYTES_MAX = 4 * 1024 * 1024;
 
 /** A write of this server that waits for its entry to be applied. */
@@ -33,24 +35,16 @@ export type OwnWrite = PendingWrite<LoggedCommand, CommandResult>;
 export interface AppliedStoreHost {
   readonly platform: Platform;
   readonly instruments: ServerInstruments;
-  readonly journal: Journal;
-  pointAt(logIndex: number): SnapshotPoint;
-  /** A command has changed rows. `index` is the store's index. */
-  changed(changes: readonly Change[], topics: readonly string[], index: number): void;
-  /** An entry has been applied without replacing the store. */
-  applied(logIndex: number): void;
-  /** A command of this size has been applied and answered. */
-  commandDone(bytes: number): void;
-  /** Any other entry has been applied and answered. */
+  readonly parts: readonly ServerPart[];
+  consensus(): { pointAt(logIndex: number): SnapshotPoint };
+  /** An entry that is not a command has been applied and answered. */
   otherDone(): void;
-  /** Another store has taken the place of the old one. */
-  replaced(logIndex: number): void;
-  /** An operator has restored the store from a backup. */
-  restored(): void;
 }
 
 /** The applied state of one server. */
 export class AppliedStore {
+  /** Set before the start by the feature that keeps the store's past. */
+  recorder: Recorder | null = null;
   readonly #host: AppliedStoreHost;
   readonly #restoring = new RestoreReader();
   /** Null if the store lives in memory only. */
@@ -97,13 +91,13 @@ export class AppliedStore {
     damaged: Parameters<typeof startingState>[2],
   ): Promise<{ loaded: LoadedLog; snapshot: SnapshotPoint | null }> {
     const { log, blobs } = this.#host.platform;
-    const { point, store, journal } = await startingState(this.#stored, blobs, damaged);
+    const { point, store, recorderMark } = await startingState(this.#stored, blobs, damaged);
     const stored = await log.load();
     const { base, entries, reset } = reconcileLog(stored, point);
     if (reset) await log.reset(base.index, base.term);
     if (point === null) this.#state = store;
     else this.#replace(store, point.index);
-    this.#host.journal.start(journal);
+    this.recorder?.start(recorderMark);
     this.#lateUntil = base.index + entries.length;
     return { loaded: { hardState: stored.hardState, base, entries: [...entries] }, snapshot: point };
   }
@@ -125,25 +119,23 @@ export class AppliedStore {
   install(store: StateStore, point: SnapshotPoint): void {
     this.#atomically(() => {
       this.#replace(this.#stored?.fill(store) ?? store, point.index);
-      this.#host.journal.restart();
+      this.recorder?.restart();
     }, point);
   }
 
   /** @param point the log position after the change. The default is the last applied entry. */
   #atomically(change: () => void, point?: SnapshotPoint): void {
-    const { journal } = this.#host;
     if (this.#stored === null) change();
     else
       this.#stored.apply(change, () => ({
         store: this.#state,
-        point: point ?? this.#host.pointAt(this.#applied),
-        journal: journal.isOn ? journal.mark : undefined,
+        point: point ?? this.#host.consensus().pointAt(this.#applied),
+        recorderMark: this.recorder?.isOn === true ? this.recorder.mark : undefined,
       }));
   }
 
   #applyEntry(entry: Entry, pending: OwnWrite | null): void {
-    const host = this.#host;
-    const { platform, instruments } = host;
+    const { platform, instruments, parts } = this.#host;
     this.#applied = entry.index;
     this.#restoring.passed(entry);
     const command = entry.kind === "command" ? ((pending?.command ?? decode(entry.data)) as LoggedCommand) : null;
@@ -161,21 +153,23 @@ export class AppliedStore {
       pending.sample?.add(appliedMs - pending.startedMs);
     }
     if (changes.length > 0 || command.forget !== undefined) this.#record(index, command, changes, previousIndex);
-    host.applied(entry.index);
-    if (topics.length > 0) host.changed(changes, topics, index);
+    for (const part of parts) part.applied?.(entry.index);
+    const move = fenceMove(changes);
+    if (move !== null) for (const part of parts) part.fenceMoved?.(move.hasFrozenOrThawed);
+    if (topics.length > 0) for (const part of parts) part.changed?.(changes, topics, index);
     if (result.ok || (result.error.code !== "outcome-unknown" && result.error.code !== "migrating"))
       pending?.settle(result);
     else pending?.failed(refused(result.error));
-    host.commandDone(entry.data.length);
+    for (const part of parts) part.commandDone?.(entry.data.length);
   }
 
   /** An entry from version 0.1.0 has no time. This server's clock is used instead, unless it is applied late. */
   #record(index: number, command: Command, changes: readonly Change[], previousIndex: number): void {
-    const { journal, platform } = this.#host;
-    if (command.atMs === undefined && this.#applied <= this.#lateUntil) return journal.restart();
+    const { platform } = this.#host;
+    if (command.atMs === undefined && this.#applied <= this.#lateUntil) return this.recorder?.restart();
     const atMs = command.atMs ?? platform.wall();
     this.#state.statusTimes.note(changes, atMs);
-    journal.record(index, atMs, command, changes, previousIndex);
+    this.recorder?.record(index, atMs, command, changes, previousIndex);
   }
 
   /** Applies a part of a restore, or one of Raft's own entries. */
@@ -184,7 +178,7 @@ export class AppliedStore {
     const taken = part === null || this.#take(entry, part);
     if (typeof taken === "boolean") {
       this.#state.skip(index);
-      this.#host.applied(entry.index);
+      for (const each of this.#host.parts) each.applied?.(entry.index);
     } else this.#restore(taken, entry.index, part as RestorePart);
     pending?.settle({ ok: true, value: taken !== false });
     this.#host.otherDone();
@@ -197,24 +191,27 @@ export class AppliedStore {
     if (isStagedRestore(part)) return this.#stored?.takeStaged() ?? false;
     return typeof taken === "boolean"
       ? taken
-      : { fitsJournal: true, install: () => this.#stored?.fill(taken) ?? taken };
+      : { fitsRecorder: true, install: () => this.#stored?.fill(taken) ?? taken };
   }
 
-  #restore({ fitsJournal, install }: NextStore, logIndex: number, { atMs, by }: RestorePart): void {
-    const { journal, platform } = this.#host;
+  #restore({ fitsRecorder, install }: NextStore, logIndex: number, { atMs, by }: RestorePart): void {
+    const { platform, parts, consensus } = this.#host;
+    const { recorder } = this;
     const lasting = this.#state.lasting();
-    journal.cut();
+    recorder?.cut();
     let replaced =
-      journal.isOn && fitsJournal && (atMs !== undefined || logIndex > this.#lateUntil) ? this.#state : null;
+      recorder?.isOn === true && fitsRecorder && (atMs !== undefined || logIndex > this.#lateUntil)
+        ? this.#state
+        : null;
     // Table storage is about to be overwritten.
     if (replaced !== null && this.#stored !== null) replaced = this.#stored.copy(replaced, COPIED_BYTES_MAX);
     const store = install();
     // The index never goes back. The restored store gets this entry's index, or keeps its own if that is higher.
     store.restored(logIndex + this.#indexOffset, lasting);
     this.#replace(store, logIndex);
-    if (replaced === null) journal.restart();
-    else journal.restored(replaced, this.#host.pointAt(logIndex), atMs ?? platform.wall(), by);
-    this.#host.restored();
+    if (replaced === null) recorder?.restart();
+    else recorder?.restored(replaced, consensus().pointAt(logIndex), atMs ?? platform.wall(), by);
+    for (const part of parts) part.restored?.();
   }
 
   #replace(store: StateStore, logIndex: number): void {
@@ -222,6 +219,6 @@ export class AppliedStore {
     this.#restoring.forget();
     this.#applied = logIndex;
     this.#indexOffset = store.lastIndex - logIndex;
-    this.#host.replaced(logIndex);
+    for (const part of this.#host.parts) part.replaced?.(logIndex);
   }
 }

@@ -3,18 +3,20 @@
 import type { Raft } from "../raft/raft.ts";
 import type { Role } from "../raft/types.ts";
 import { ChangeSignal } from "../rpc/change-signal.ts";
+import type { ServerPart } from "./part.ts";
 import type { ServerInstruments } from "./server-metrics.ts";
 import type { ServerOptions } from "./server-options.ts";
 
 /** The server whose leadership is tracked. */
-export interface LeadershipHost extends Pick<ServerOptions, "timers" | "log" | "leadership"> {
-  readonly server: { readonly raft: Omit<Raft, "step">; readonly appliedIndex: number };
+export interface LeadershipHost extends Pick<ServerOptions, "timers" | "log"> {
+  readonly server: {
+    readonly raft: Omit<Raft, "step">;
+    readonly appliedIndex: number;
+    readonly reads: { readonly catchUp: { check(): void } };
+    readonly writes: { readonly isReadOnly: boolean };
+  };
+  readonly parts: readonly ServerPart[];
   readonly instruments: ServerInstruments;
-  /** This server has started to lead. */
-  gained(): void;
-  lost(): void;
-  /** The role, the term or the leader has changed. */
-  leaderChanged(isKnown: boolean): void;
 }
 
 /** The leadership as one server sees it. */
@@ -53,31 +55,27 @@ export class ServerLeadership {
     if (role === "leader") this.establish();
     else this.end();
     if (!hasChanged) return;
-    host.leaderChanged(leader !== null);
-    this.#announce();
+    for (const part of host.parts) part.leaderChanged?.(leader !== null);
+    this.changes.tell();
   }
 
   /** Starts to lead if this server is elected and has caught up. */
   establish(): void {
     if (this.#role !== "leader" || this.#isLeading) return;
-    const { raft, appliedIndex } = this.#host.server;
+    const { raft, appliedIndex, reads, writes } = this.#host.server;
     if (raft.commitIndex > appliedIndex || raft.termAt(appliedIndex) !== raft.term) return;
     this.#isLeading = true;
     this.#host.instruments.established();
-    this.#host.gained();
-    this.#announce();
+    reads.catchUp.check();
+    if (!writes.isReadOnly) for (const part of this.#host.parts) part.led?.();
+    this.changes.tell();
   }
 
   /** Stops leading. */
   end(): void {
     if (!this.#isLeading) return;
     this.#isLeading = false;
-    this.#host.lost();
-    this.#announce();
-  }
-
-  #announce(): void {
-    this.#host.leadership({ leading: this.#isLeading, leader: this.#leader });
+    for (const part of this.#host.parts) part.lost?.();
     this.changes.tell();
   }
 }

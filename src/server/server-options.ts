@@ -1,22 +1,19 @@
 // The options of a server.
 import type { Asker } from "../acl/rights.ts";
 import type { AclConfig } from "../config/config-types.ts";
-import type { JournalConfig } from "../config/journal.ts";
 import type { Timers } from "../host/timers.ts";
 import type { Platform } from "../platform.ts";
 import type { Configuration, RaftTimings } from "../raft/types.ts";
 import type { Gate } from "../rpc/gate.ts";
-import type { PeerClient } from "../rpc/peer-door.ts";
+import type { PeerClient, PeerDoor } from "../rpc/peer-door.ts";
 import type { KVRuleInput } from "../types/records.ts";
 import type { Meter } from "../util/instrument.ts";
 import type { Remote } from "./federation/datacenter-link.ts";
 import type { CareSettings } from "./group/autopilot.ts";
 import type { HealthThresholds, ServerMember } from "./group/server-health.ts";
 
-/** A server's settings and dependencies. The caller supplies group membership and addresses. */
-export interface ServerOptions {
-  platform: Platform;
-  timers: Timers;
+/** What the configuration says about a server. */
+export interface ServerSettings {
   id: string;
   nodeName: string;
   /** The `host:port` where it accepts calls. */
@@ -26,22 +23,11 @@ export interface ServerOptions {
   primaryDatacenter: string;
   /** `kv_replication`. */
   kvReplication: readonly KVRuleInput[];
-  /** Sends replication requests to other datacenters. Used only by the leader. */
-  remote(): Remote;
   /** The configuration for the first run. Null if the server joins a group or is bootstrapped later. */
   bootstrap: Configuration | null;
-  /** Makes calls to other servers. */
-  client: PeerClient;
-  /** Returns a server's current address, or null to use the one in the Raft configuration. */
-  address(id: string): string | null;
   timings: RaftTimings;
   sessionTtlMinMs: number;
   acl: AclConfig;
-  journal: JournalConfig;
-  /** Authorizes requests. */
-  gate: Gate;
-  /** The token with which this server reads from other datacenters. */
-  replicationToken(): Asker;
   /** Entries after which a snapshot is due, if the last one is `snapshotIntervalMs` old. */
   snapshotThreshold: number;
   snapshotIntervalMs: number;
@@ -50,13 +36,29 @@ export interface ServerOptions {
   healthThresholds: HealthThresholds;
   /** Likewise, the settings for promoting and removing servers. */
   care: CareSettings;
+}
+
+/** A server's settings and dependencies. The caller supplies group membership and addresses. */
+export interface ServerOptions extends ServerSettings {
+  platform: Platform;
+  timers: Timers;
+  /** Sends replication requests to other datacenters. Used only by the leader. */
+  remote(): Remote;
+  /** Makes calls to other servers. */
+  client: PeerClient;
+  /** Takes their calls. */
+  door: PeerDoor;
+  /** Returns a server's current address, or null to use the one in the Raft configuration. */
+  address(id: string): string | null;
+  /** Authorizes requests. */
+  gate: Gate;
+  /** The token with which this server reads from other datacenters. */
+  replicationToken(): Asker;
   /** The member of the LAN pool that has a server's id, or null. */
   member(id: string): ServerMember | null;
   /** Where the server's metrics go. */
   meter: Meter;
   log(level: "debug" | "info" | "warn" | "error", message: string, fields?: Record<string, unknown>): void;
-  /** Called when the leader changes. `leading` is true only once all entries from earlier terms are applied. */
-  leadership(status: { leading: boolean; leader: string | null }): void;
   /** Called when the server has stopped on a fatal error. */
   failed(error: unknown): void;
 }

@@ -4,18 +4,12 @@ import { decode, encode } from "../codec/value.ts";
 import type { Timers } from "../host/timers.ts";
 import type { Blobs, Platform } from "../platform.ts";
 import type { SnapshotPoint } from "../raft/types.ts";
+import { STATE_TABLES } from "../state/schema.ts";
 import type { StateMark } from "../state/store-metadata.ts";
 import { StateRestorer, StateStore } from "../state/store.ts";
-import {
-  type StagedTables,
-  STATE_TABLES,
-  type StateStorage,
-  type StoredTable,
-  type TableStorage,
-} from "../state/stored-tables.ts";
+import type { StagedTables, StateStorage, StoredTable, TableStorage } from "../state/stored-tables.ts";
 import { assert } from "../util/assert.ts";
 import type { Chunks } from "../util/chunks.ts";
-import type { TailMark } from "./journal/tail.ts";
 import { type StreamedStore, streamIntoTables } from "./snapshots/restore-into-tables.ts";
 import { loadSnapshot, sizeOf } from "./snapshots/snapshot-store.ts";
 
@@ -25,19 +19,20 @@ const MARK = "mark";
 interface Mark {
   point: SnapshotPoint;
   state: StateMark;
-  /** Absent if the last entry was applied without a journal, which then has a gap. */
-  journal?: TailMark | undefined;
+  /** The recorder's mark. Absent if the last entry was applied without a recorder, which then has a gap. */
+  journal?: unknown;
 }
 
-interface StartingState extends Pick<Mark, "journal"> {
+interface StartingState {
+  recorderMark?: unknown;
   point: SnapshotPoint | null;
   store: StateStore;
 }
 
 /** A store that a restore has brought, and that is not in use yet. */
 export interface NextStore {
-  /** False if the journal has no memory for its difference from the present store. */
-  readonly fitsJournal: boolean;
+  /** False if the recorder has no memory for its difference from the present store. */
+  readonly fitsRecorder: boolean;
   /** Returns the store. On table storage, this overwrites the present one. */
   install(): StateStore;
 }
@@ -66,7 +61,7 @@ export class StoredState {
     const bytes = this.#marks.get(MARK);
     if (bytes === undefined) return null;
     const { point, state, journal } = decode(bytes) as Mark;
-    return { point, journal, store: new StateStore(this.#storage, state) };
+    return { point, recorderMark: journal, store: new StateStore(this.#storage, state) };
   }
 
   /** An empty store. */
@@ -75,10 +70,10 @@ export class StoredState {
   }
 
   /** Applies a change atomically. `after` returns the resulting store and log position. */
-  apply(change: () => void, after: () => { store: StateStore } & Omit<Mark, "state">): void {
+  apply(change: () => void, after: () => StartingState & { point: SnapshotPoint }): void {
     this.#tables.transaction(() => {
       change();
-      const { store, point, journal } = after();
+      const { store, point, recorderMark: journal } = after();
       this.#marks.set(MARK, encode({ point, state: store.mark(), journal } satisfies Mark), 0);
     });
   }
@@ -124,7 +119,7 @@ export class StoredState {
       staged.tables.commit(STATE_TABLES);
       return new StateStore(this.#storage, staged.mark);
     };
-    return { fitsJournal: staged.fitsJournal, install };
+    return { fitsRecorder: staged.fitsRecorder, install };
   }
 
   /** Replaces all stored records with those of another store. */

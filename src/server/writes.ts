@@ -11,7 +11,7 @@ import { notLeader } from "../rpc/errors.ts";
 import type { CommandRequest } from "../rpc/request.ts";
 import { checkCommand } from "../state/command-form.ts";
 import type { Author, CommandResult } from "../state/command.ts";
-import { isFrozen, MIGRATING } from "../state/migration.ts";
+import { FENCED } from "../state/migration.ts";
 import { OperationalError } from "../types/error.ts";
 import { andThen } from "../util/and-then.ts";
 import { uuid } from "../util/bytes.ts";
@@ -30,7 +30,7 @@ import type { LoggedCommand } from "./snapshots/restore-through-log.ts";
 /** The server that writes. */
 export interface WritesHost extends Pick<
   ServerOptions,
-  "platform" | "timers" | "nodeName" | "journal" | "datacenter" | "sessionTtlMinMs"
+  "platform" | "timers" | "nodeName" | "datacenter" | "sessionTtlMinMs"
 > {
   readonly store: AppliedStore;
   readonly group: RaftMembers;
@@ -46,7 +46,7 @@ export const READ_ONLY = "This agent shows a backup and is read-only";
 
 const NOTHING = new Uint8Array(0);
 
-/** The writes of one server. Nothing here checks permissions: requests arrive through `Server.command`. */
+/** The writes of one server. Nothing here checks permissions: requests arrive through `requests.ts`. */
 export class Writes {
   /** Refuses every write. */
   isReadOnly = false;
@@ -87,12 +87,14 @@ export class Writes {
     accessor = "",
   ): R | Promise<R> {
     const { endpoint, args, asker, write, source } = request;
-    const { platform, instruments, federation, journal, nodeName } = this.#host;
+    const { platform, instruments, federation, store, nodeName } = this.#host;
     const sample = instruments.commands.get(endpoint.name) ?? null;
     const startedMs = platform.now();
     if (endpoint.isForPrimary === true) federation.admit(args as ForPrimary);
     const by: Author | undefined =
-      journal.keepMs === 0 ? undefined : [accessor, source?.remoteAddress ?? "", source?.agentName ?? nodeName];
+      store.recorder?.isOn === true
+        ? [accessor, source?.remoteAddress ?? "", source?.agentName ?? nodeName]
+        : undefined;
     const prepared = endpoint.prepare(this.#context, args, { asker, write, by });
     if ("answer" in prepared) {
       sample?.add(platform.now() - startedMs);
@@ -124,7 +126,7 @@ export class Writes {
     if (this.isReadOnly) throw new OperationalError("permission-denied", READ_ONLY);
     // Parts of the command may have come from another agent or datacenter.
     if (command.type !== "server.restore") checkCommand(command, state.level);
-    else if (isFrozen(state.migration) && (command.data.length > 0 || command.isLast)) throw refused(MIGRATING);
+    else if (state.isFrozen && (command.data.length > 0 || command.isLast)) throw refused(FENCED);
     const logged = this.#stamped(command, by);
     const pending: OwnWrite = new PendingWrite(encode(logged), logged, startedMs, sample);
     instruments.proposals.add(1);

@@ -12,7 +12,7 @@ import type { IndexTable } from "./index-table.ts";
 import { kvForget, kvReplicate } from "./kv-replicate.ts";
 import { stampWrites } from "./kv-version-stamp.ts";
 import { kvCas, kvDelete, kvDeleteCas, kvDeleteTree, kvLock, kvSet, kvUnlock } from "./kv.ts";
-import { ignoresFreeze, isFrozen, MIGRATING, migrationCopy, migrationSet } from "./migration.ts";
+import { ignoresFreeze, isFrozen, FENCED, migrationCopy, migrationSet } from "./migration.ts";
 import { queryDelete, querySet } from "./prepared-query.ts";
 import { endSessions, sessionCreate, sessionDestroy } from "./session.ts";
 import { timelineStart } from "./timeline.ts";
@@ -22,7 +22,7 @@ import { settleVirtualIps, virtualIpAssign, virtualIpStart } from "./virtual-ip.
 
 /** Applies a command; a refusal or a failed transaction leaves no change. */
 export function applyCommand(tx: Transaction, topics: IndexTable, command: Command): CommandResult {
-  if (isFrozen(tx.tables.migration.record) && !ignoresFreeze(command)) return { ok: false, error: MIGRATING };
+  if (isFrozen(tx.tables.migration.record) && !ignoresFreeze(command)) return { ok: false, error: FENCED };
   const result = dispatch(tx, topics, command);
   if (result.ok) {
     endSessions(tx);

@@ -1,13 +1,12 @@
 // Holds the index of the last change to each topic, except KV topics. When a topic's subject is deleted, its entry
 // remains as a tombstone until it is reaped.
 
-import { createOrderedMap } from "./ordered-map.ts";
+import { createOrderedMap } from "./bplus-tree.ts";
 import type { OrderedMap, OrderedMapSnapshot } from "./ordered-map.ts";
 import { StoredQueue } from "./stored-indexes.ts";
 import { StoredMap } from "./stored-map.ts";
 import type { StateStorage } from "./stored-tables.ts";
-import { ReapQueue } from "./tombstone.ts";
-import type { Floor, Queue } from "./tombstone.ts";
+import { type Floor, type Queue, ReapQueue } from "./tombstone.ts";
 
 /** Topics and their indexes. */
 export class IndexTable {

@@ -33,8 +33,14 @@ export const COPIED_TABLES: readonly TableName[] = [
 export const isFrozen = (migration: Migration | null): boolean =>
   migration !== null && migration.Phase !== "lead" && migration.Phase !== "done";
 
+/** Says whether these changes move the fence. The record is the first row that such a command writes. */
+export function fenceMove(changes: readonly Change[]): { hasFrozenOrThawed: boolean } | null {
+  const first = changes[0];
+  return first?.table === "migration" ? { hasFrozenOrThawed: isFrozen(first.before) !== isFrozen(first.after) } : null;
+}
+
 /** The refusal of a request that the store may not serve in this phase. */
-export const MIGRATING: Refusal = {
+export const FENCED: Refusal = {
   code: "migrating",
   message: 'This request is not available in this phase of the migration from Consul: see "proconsul migrate status"',
 };

@@ -2,7 +2,6 @@
 // Keys are ordered by UTF-16 code unit, as `<` orders strings on every engine. Consul orders by UTF-8 bytes, which
 // differs only between U+E000..U+FFFF and the higher planes.
 
-import { BPlusTree } from "./bplus-tree.ts";
 import { prefixEnd } from "./key.ts";
 
 const KEYS_A_PAGE = 64;
@@ -44,11 +43,6 @@ export interface OrderedMap<V> extends OrderedMapView<V> {
   delete(key: string): V | undefined;
   /** Takes constant time. Later writes copy what they change. */
   snapshot(): OrderedMapSnapshot<V>;
-}
-
-/** Creates an in-memory map. `weigh` returns a value's weight, which must be constant and at least 0. */
-export function createOrderedMap<V>(weigh?: (value: V) => number): OrderedMap<V> {
-  return new BPlusTree<V>(weigh);
 }
 
 /** The values whose key begins with the prefix, in order. */

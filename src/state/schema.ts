@@ -1,10 +1,6 @@
 // The types and lookups that are derived from the list of tables in tables/index.ts.
 
-import type { Change } from "./change.ts";
 import type { Table, TableDescriptor } from "./table-descriptor.ts";
-import { kv } from "./tables/kv.ts";
-import { SERVICES_TOPIC } from "./tables/services.ts";
-import { kvTopic } from "./topic.ts";
 import * as descriptors from "./tables/index.ts";
 
 type Descriptors = typeof descriptors;
@@ -31,29 +27,9 @@ export const TABLES: readonly ListedTable[] = Object.entries<object>(descriptors
 /** All tables, by name. */
 export const TABLE_BY_NAME: ReadonlyMap<string, ListedTable> = new Map(TABLES.map((table) => [table.name, table]));
 
-/** The distinct topics that a change touches. KV prefixes are not included, because they follow from the key. */
-export function topicsOf(change: Change): string[] {
-  // KV writes are the hot path, so they skip the lookup.
-  if (change.table === "kv") return kv.topics(change);
-  if (change.table === "service-names") return [SERVICES_TOPIC];
-  return TABLE_BY_NAME.get(change.table)!.topics(change);
-}
-
-/** The distinct topics that the changes of one apply touch. */
-export function topicsOfAll(changes: readonly Change[]): string[] {
-  if (changes.length === 1) return topicsOf(changes[0]!);
-  // A tree is deleted in key order, so its topics are distinct already.
-  if (changes.every(({ table, key }, at) => table === "kv" && (at === 0 || changes[at - 1]!.key < key)))
-    return changes.map(({ key }) => kvTopic(key));
-  const topics = new Set<string>();
-  let known: readonly string[] | null = null;
-  for (let change of changes) {
-    if (change.table === "checks") {
-      // The checks of a node share one list, which has a topic for each service on the node.
-      if (change.concerns === known) change = { ...change, concerns: [] };
-      else if (change.concerns.length > 2) known = change.concerns;
-    }
-    for (const topic of topicsOf(change)) topics.add(topic);
-  }
-  return [...topics];
-}
+/** The names of all stored tables that a store uses. */
+export const STATE_TABLES: readonly string[] = [
+  ...TABLES.flatMap((table) => table.ownStorage ?? [table.name]),
+  "topics",
+  "topic-queue",
+];

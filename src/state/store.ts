@@ -15,15 +15,15 @@ import { assert } from "../util/assert.ts";
 import { readableLevel } from "../version.ts";
 import { AppliedWrites } from "./applied-writes.ts";
 import { applyCommand } from "./apply.ts";
-import type { Change } from "./change.ts";
+import { type Change, topicsOfAll } from "./change.ts";
 import type { Command, CommandResult, CommandValues, TxnOperation, TxnOutcome, WriteName } from "./command.ts";
 import { federationRestored } from "./federation.ts";
 import { fold } from "./key.ts";
-import { indexAfterJump } from "./migration.ts";
+import { indexAfterJump, isFrozen } from "./migration.ts";
 import type { OrderedMapSnapshot } from "./ordered-map.ts";
 import type { Read, ResolvedQuery, Usage } from "./read.ts";
 import { AclReads } from "./reads/acl.ts";
-import { TABLE_BY_NAME, type TableName, topicsOfAll } from "./schema.ts";
+import { TABLE_BY_NAME, type TableName } from "./schema.ts";
 import { SnapshotLoader, type SnapshotRecord, type StateSnapshot, takeSnapshot } from "./snapshot.ts";
 import { StatusTimes } from "./status-times.ts";
 import type { Lasting, StateMark } from "./store-metadata.ts";
@@ -114,6 +114,22 @@ export class StateStore extends AclReads {
   /** Null if no migration from Consul was ever started. */
   get migration(): Migration | null {
     return this.tables.migration.record;
+  }
+
+  /** True while the store takes only the servers' own writes. */
+  get isFrozen(): boolean {
+    return isFrozen(this.migration);
+  }
+
+  /** True while it does not answer reads either. */
+  get isClosed(): boolean {
+    const phase = this.migration?.Phase;
+    return phase === "front" || phase === "switching";
+  }
+
+  /** Makes a store that belongs to no cluster answer for itself. */
+  liftFence(): void {
+    if (this.migration !== null) this.restored(this.lastIndex, { ...this.lasting(), migration: null });
   }
   /** This datacenter's identity in backup archives. */
   get timeline(): Timeline | null {

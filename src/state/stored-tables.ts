@@ -1,8 +1,6 @@
 // The synchronous interface to tables on stable storage. The platform provides the tables (platform.ts), and the host
 // provides the encoding of rows. See "On storage" in DESIGN.md.
 
-import { TABLES } from "./schema.ts";
-
 /** The rows of one table, in the order of their keys: by UTF-16 code unit, as in memory. */
 export interface StoredTable {
   readonly size: number;
@@ -51,13 +49,6 @@ export interface StagedTables extends Pick<TableStorage, "table"> {
   /** Deletes the staged rows. It does nothing after `commit`. */
   discard(): void;
 }
-
-/** The names of all stored tables that a store uses. */
-export const STATE_TABLES: readonly string[] = [
-  ...TABLES.flatMap((table) => table.ownStorage ?? [table.name]),
-  "topics",
-  "topic-queue",
-];
 
 /** The storage of a store, with the encoding of its rows. */
 export interface StateStorage {

@@ -1,4 +1,5 @@
 // The distance between two network coordinates (Dabek et al., "Vivaldi", 2004, with heights and Serf's adjustments).
+import type { Coordinate } from "../types/records.ts";
 
 /** All values are in seconds. */
 interface Point {
@@ -16,3 +17,8 @@ export function distance(a: Point, b: Point): number {
   const adjusted = raw + a.Adjustment + b.Adjustment;
   return adjusted > 0 ? adjusted : raw;
 }
+
+/** Serf's minimum height. */
+export const HEIGHT_MIN = 1e-5;
+/** Serf's default coordinate, used before any measurement or without a WAN pool. */
+export const ORIGIN: Coordinate = { Vec: [0, 0, 0, 0, 0, 0, 0, 0], Error: 1.5, Adjustment: 0, Height: HEIGHT_MIN };

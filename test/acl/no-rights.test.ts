@@ -2,9 +2,8 @@
 // endpoint registry, so a new route or endpoint fails here until it is refused, filtered or listed as public.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { callableEndpoints } from "../../src/agent/actions/registry.ts";
 import type { RouteRow } from "../../src/http/route-table.ts";
-import { routes } from "../../src/http/routes.ts";
+import { callableEndpoints, routes } from "../../scripts/whole-api.ts";
 import { FORWARD_PATH } from "../../src/rpc/call.ts";
 import { notLeader } from "../../src/rpc/errors.ts";
 import { LEGACY_CALLS, LEGACY_LEADER_PATH } from "../../src/rpc/legacy-calls.ts";

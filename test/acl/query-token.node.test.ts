@@ -1,7 +1,7 @@
 // Requests that a client agent sends on to another datacenter, by askers that may not see that datacenter's catalog.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { queryFailover } from "../../src/agent/actions/query-failover.ts";
+import { queryFailover } from "../../src/agent/serving/failover-call.ts";
 import { askedBy, newRequest } from "../../src/rpc/request.ts";
 import { Cluster } from "../server/cluster.ts";
 import { type TestBody, testConfig, type TestReply } from "../support/agent.ts";

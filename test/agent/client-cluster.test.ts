@@ -1,7 +1,7 @@
 // A client belongs to the cluster of its servers, also when another one has the same datacenter name.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { routes } from "../../src/http/routes.ts";
+import { routes } from "../../scripts/whole-api.ts";
 import { Cluster, type Node } from "../server/cluster.ts";
 
 /** Two single-server clusters that are both named dc1, and a client agent of the first. */

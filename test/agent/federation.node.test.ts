@@ -41,7 +41,7 @@ test("federation: one server of each datacenter joins, and every server knows al
       "s2",
       "s3",
     ]);
-    const { wanPool } = { wanPool: cluster.serversOf("dc3")[0]?.running?.agent.statistics()["serf_wan"] };
+    const wanPool = cluster.serversOf("dc3")[0]?.running?.agent.wan?.statistics(false);
     assert.equal(wanPool?.["members"], "9");
   });
 });

@@ -35,11 +35,7 @@ const ID = "00000001-1111-1111-1111-111111111111";
 /** Sends the agent gossip updates from another member. */
 async function tell({ running }: TestAgent, ...updates: Update[]): Promise<void> {
   const message = encodeRequest({ type: "rumours", from: "c2", updates });
-  await running.agent.peer(
-    "/gossip/1/lan",
-    concat([requestHead({ kind: "lan", datacenter: "dc1" }), message]),
-    "10.0.0.2",
-  );
+  await running.peer("/gossip/1/lan", concat([requestHead({ kind: "lan", datacenter: "dc1" }), message]), "10.0.0.2");
 }
 
 const alive = (incarnation: number): Update => ({

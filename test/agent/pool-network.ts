@@ -2,20 +2,20 @@
 // same seed gives the same run. They share a virtual clock, which moves only in `advance`, `until` and `run`.
 import assert from "node:assert/strict";
 import { setImmediate } from "node:timers/promises";
-import { Logs } from "../../src/agent/telemetry/logs.ts";
-import { unreadMeter } from "../support/meter.ts";
+import type { PoolKind } from "../../src/agent/pool/datacenter-label.ts";
 import { GossipPool, type PoolEvent } from "../../src/agent/pool/gossip-pool.ts";
-import { type PoolKind, poolSettings } from "../../src/agent/pool/gossip-settings.ts";
+import { poolSettings } from "../../src/agent/pool/gossip-settings.ts";
+import { formatText, Logs } from "../../src/agent/telemetry/logs.ts";
 import type { AgentConfig } from "../../src/config/agent-config.ts";
 import type { GossipPoolConfig } from "../../src/config/config-types.ts";
 import type { MemberEventKind, MemberStatus, MemberView } from "../../src/gossip/types.ts";
 import { MemoryBlobs } from "../../src/host/memory-store.ts";
 import { Timers } from "../../src/host/timers.ts";
-import { formatText } from "../../src/agent/telemetry/logs.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import { Heap } from "../../src/util/heap.ts";
 import { Random } from "../../src/util/random.ts";
 import { testConfig } from "../support/agent.ts";
+import { unreadMeter } from "../support/meter.ts";
 
 const LATENCY_MS: readonly [number, number] = [1, 3];
 

@@ -6,9 +6,9 @@ import { survey } from "../../src/archive/survey.ts";
 import { runCli } from "../../src/cli/run.ts";
 import type { BackupConfig } from "../../src/config/backup.ts";
 import { createAgent } from "../../src/index.ts";
-import { loadContinuousBackup } from "../../src/server/backup/load.ts";
 import type { BackupStatus } from "../../src/types/backup.ts";
 import { OperationalError } from "../../src/types/error.ts";
+import { continuousBackups } from "../../src/agent/actions/backup.ts";
 import { FakeIo } from "../cli/fake-io.ts";
 import { Cluster, type ClusterOptions, type Node } from "../server/cluster.ts";
 import { startTestAgent, type TestAgentOptions, testConfig, TestPlatform } from "../support/agent.ts";
@@ -16,7 +16,6 @@ import { BACKUP, KEY_A, KEY_B, keysOf, MemoryObjects } from "./support.ts";
 
 const STATUS = "/v1/operator/backup";
 const START_MS = Date.UTC(2030, 0, 1);
-await loadContinuousBackup();
 
 async function serve(
   t: TestContext,
@@ -451,7 +450,7 @@ test("backup: a quiet datacenter and its rehearsal notice each other", async (t)
   await copy.put("a", "copy", 50_000);
   // As for a token that may not read the status.
   const refuse = () => Promise.reject(new OperationalError("refused", "no"));
-  t.mock.method(original.agent.serverRole.continuousBackup!, "status", refuse, { times: 1 });
+  t.mock.method(continuousBackups.get(original.agent)!, "status", refuse, { times: 1 });
   assert.match(await original.cli("restore s3://b"), /^1: .*this datacenter's own[^]*the agent did not say/);
   assert.deepEqual(warnings(), [0, 0], "so far, it may be a rebuild");
   assert.match(await copy.cli("verify -at=0s s3://b"), /^0: [^]*If it is only a rehearsal/);

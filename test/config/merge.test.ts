@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { parseAgentFlags } from "../../src/config/agent-flags.ts";
-import { type ConfigFormat, configFormat, type Merged, mergeSources, orderConfigDir } from "../../src/config/merge.ts";
+import { type ConfigFormat, parseAgentFlags } from "../../src/config/agent-flags.ts";
+import { configFormat, type Merged, mergeSources, orderConfigDir } from "../../src/config/merge.ts";
 
 interface Given {
   json?: string[];

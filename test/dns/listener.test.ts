@@ -3,9 +3,10 @@
 import assert from "node:assert/strict";
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
-import { connect, createServer, type AddressInfo, type Socket } from "node:net";
+import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { test, type TestContext } from "node:test";
-import type { DnsHandle, DnsListener, DnsListenOptions } from "../../runtimes/node/dns.ts";
+import type { DnsHandle, DnsListener } from "../../runtimes/node/dns-tcp.ts";
+import type { DnsListenOptions } from "../../runtimes/node/dns.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import { decode, queryPacket, serviceFor } from "./ask.ts";
 import { MemorySource } from "./memory-source.ts";

@@ -1,5 +1,5 @@
 // Generates requests for every API route, with its parameters and with variations of valid bodies.
-import { routes } from "../../src/http/routes.ts";
+import { routes } from "../../scripts/whole-api.ts";
 import type { Random } from "../../src/util/random.ts";
 import { jsonLike, NAMES, ODD_TEXTS, pick, text } from "./values.ts";
 

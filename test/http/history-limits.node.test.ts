@@ -40,7 +40,7 @@ for (const [blocked, statuses] of [
 
 test("one token cannot take every place in the queue", () =>
   withServer(async (agent) => {
-    const { journal } = agent.agent.server;
+    const journal = agent.agent.server.store.recorder;
     const prepare = journal.prepare.bind(journal);
     let release = (): void => {};
     const held = new Promise<void>((resolve) => (release = resolve));
@@ -59,7 +59,7 @@ test("one token cannot take every place in the queue", () =>
 
 /** Holds each read of the past at its start, until the test lets it go. */
 function holdReads({ agent }: TestAgent): (() => void)[] {
-  const { journal } = agent.server;
+  const journal = agent.server.store.recorder;
   const prepare = journal.prepare.bind(journal);
   const held: (() => void)[] = [];
   journal.prepare = (after) => new Promise<void>((resolve) => held.push(resolve)).then(() => prepare(after));
@@ -109,7 +109,7 @@ test("a search decodes only one of the rows that its asker cannot see", () =>
       await manage(agent, "PUT", `kv/${at}`, "1");
       await manage(agent, "PUT", "catalog/register", { Node: `n-${at}`, Address: "10.0.0.1" });
     }
-    const { journal } = agent.agent.server;
+    const journal = agent.agent.server.store.recorder;
     const view = journal.view.bind(journal);
     let decoded = 0;
     journal.view = (after) => {
@@ -126,7 +126,7 @@ test("streams open the journal's files one at a time", () =>
   withServer(async (agent) => {
     const { server, route } = agent.agent;
     await manage(agent, "PUT", "kv/a", "1");
-    await server.journal.flush();
+    await server.store.recorder.flush();
     const { blobs } = agent.platform;
     const read = blobs.read.bind(blobs);
     let [open, most] = [0, 0];

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { runCli } from "../../src/cli/run.ts";
 import { createClient, type History } from "../../src/client/admin.ts";
-import { routes } from "../../src/http/routes.ts";
+import { routes } from "../../scripts/whole-api.ts";
 import { as, manage, newToken, readKeys, ROOT, statusOf, withServer } from "../agent/acl/fixture.ts";
 import { FakeIo } from "../cli/fake-io.ts";
 import { random } from "../state/fixtures.ts";
@@ -286,7 +286,7 @@ test("undo restore brings back the replaced keys and tokens", () =>
     assert.match(await cli(agent, "undo restore", () => put(agent, "b")), /^1 .*Nothing was written/s);
     assert.match(await cli(agent, "undo -yes restore"), /^0 .*will be lost.*kv b/s);
     assert.deepEqual([await statusOf(agent, "kv/a", secret), await statusOf(agent, "kv/b", ROOT)], [200, 404]);
-    await agent.agent.server.journal.flush();
+    await agent.agent.server.store.recorder.flush();
     const { blobs } = agent.platform;
     for (const name of await blobs.list("journal/"))
       assert.ok(!Buffer.from((await blobs.read(name))!).includes(secret));

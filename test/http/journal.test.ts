@@ -93,7 +93,7 @@ test("the journal holds no token secret, and shows each token only what it may r
     await manage(agent, "PUT", "session/create", {});
     await manage(agent, "PUT", "config", { Kind: "service-defaults", Name: "old" });
     await manage(agent, "PUT", "acl/role", { Name: "r" });
-    await agent.agent.server.journal.flush();
+    await agent.agent.server.store.recorder.flush();
     const { blobs } = agent.platform;
     const held = Buffer.from((await blobs.read((await blobs.list("journal/"))[0]!))!);
     assert.deepEqual(

@@ -1,7 +1,7 @@
 // Bodies that are not JSON, or have the wrong shape for their route.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
-import { routes } from "../../src/http/routes.ts";
+import { routes } from "../../scripts/whole-api.ts";
 import { startTestAgent, type TestAgent } from "../support/agent.ts";
 import { assertRefused, assertSound } from "./oracle.ts";
 

@@ -1,7 +1,7 @@
 // Invalid parameter values must be refused with a message or ignored. They must never cause an internal error.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
-import { routes } from "../../src/http/routes.ts";
+import { routes } from "../../scripts/whole-api.ts";
 import { startTestAgent, type TestAgent } from "../support/agent.ts";
 import { assertRefused, assertSound } from "./oracle.ts";
 

@@ -5,12 +5,9 @@ import { verify } from "../../src/archive/proof.ts";
 import { replay } from "../../src/archive/replay.ts";
 import { survey } from "../../src/archive/survey.ts";
 import { runCli } from "../../src/cli/run.ts";
-import { loadContinuousBackup } from "../../src/server/backup/load.ts";
 import { keysOf, MemoryObjects } from "../archive/support.ts";
 import { FakeIo } from "../cli/fake-io.ts";
 import { World } from "./world.ts";
-
-await loadContinuousBackup();
 
 test("the archive and the journal follow a migration there and back", async (t) => {
   const storage = new MemoryObjects();

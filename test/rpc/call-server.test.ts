@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { localCheckRegister } from "../../src/agent/actions/checks.ts";
 import { recoveryRun } from "../../src/agent/actions/recovery.ts";
-import { callableEndpoints } from "../../src/agent/actions/registry.ts";
+import { callableEndpoints } from "../../scripts/whole-api.ts";
 import { agentLeave, agentSelf } from "../../src/agent/actions/self.ts";
 import { encode } from "../../src/codec/value.ts";
 import { FORWARD_PATH } from "../../src/rpc/call.ts";

@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { NodePlatform } from "../../runtimes/node/platform.ts";
+import type { PeerListener } from "../../runtimes/node/call-listener.ts";
 import { listenGossip } from "../../runtimes/node/gossip.ts";
-import type { PeerListener } from "../../runtimes/node/peers.ts";
+import { NodePlatform } from "../../runtimes/node/platform.ts";
 import { MemoryBlobs, MemoryLogStore } from "../../src/host/memory-store.ts";
 import { createAgent, type RunningAgent } from "../../src/index.ts";
 import type { LogEvent } from "../../src/platform.ts";

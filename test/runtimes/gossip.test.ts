@@ -2,18 +2,19 @@
 import assert from "node:assert/strict";
 import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
 import { test } from "node:test";
+import type { PeerListener } from "../../runtimes/node/call-listener.ts";
 import { GossipPeers } from "../../runtimes/node/gossip-peers.ts";
 import { listenGossip } from "../../runtimes/node/gossip.ts";
-import type { PeerHandle, PeerListener } from "../../runtimes/node/peers.ts";
+import type { PeerHandle } from "../../runtimes/node/peers.ts";
 import { NodePlatform } from "../../runtimes/node/platform.ts";
-import { Logs } from "../../src/agent/telemetry/logs.ts";
-import { unreadMeter } from "../support/meter.ts";
 import { GossipPool } from "../../src/agent/pool/gossip-pool.ts";
 import { poolSettings } from "../../src/agent/pool/gossip-settings.ts";
+import { Logs } from "../../src/agent/telemetry/logs.ts";
 import { MemoryBlobs, MemoryLogStore } from "../../src/host/memory-store.ts";
 import { Timers } from "../../src/host/timers.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import { testConfig } from "../support/agent.ts";
+import { unreadMeter } from "../support/meter.ts";
 
 const TIMEOUT_MS = 5000;
 const PATH = "/gossip/1/lan";

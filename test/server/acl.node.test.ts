@@ -93,7 +93,10 @@ test("a forwarded write that is repeated at the next leader returns its first re
   const write = <A, R>(number: number, endpoint: CommandEndpoint<A, R>, args: A): Promise<R> =>
     cluster.run(
       (async () =>
-        leader.server.command({ ...newRequest(endpoint, args, askedBy(ROOT)), write: ["sender", number, number] }))(),
+        leader.server.requests.command({
+          ...newRequest(endpoint, args, askedBy(ROOT)),
+          write: ["sender", number, number],
+        }))(),
     );
   const writeAll = async (): Promise<unknown> => {
     const root = await write(1, aclTokenBootstrap, { secret: ROOT });

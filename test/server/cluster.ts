@@ -28,7 +28,11 @@ import { makeConfiguration } from "../../src/raft/configuration.ts";
 import type { Configuration } from "../../src/raft/types.ts";
 import { Heap } from "../../src/util/heap.ts";
 import { Random } from "../../src/util/random.ts";
+import { loadAllLazy } from "../../src/util/lazy.ts";
 import { readReply, type TestBody, testConfig, type TestReply, TestRequest } from "../support/agent.ts";
+
+// The module loader takes real time, which a virtual clock does not wait for.
+await loadAllLazy();
 
 export interface ClusterOptions {
   seed?: number;

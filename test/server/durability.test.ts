@@ -157,7 +157,7 @@ test("a restored state takes the store's place, and no index goes back", async (
   const blobs = new MemoryBlobs();
   let agent = await startTestAgent({ flags: SERVER, log, blobs });
   await put(agent, "a", "old");
-  const { chunks } = agent.agent.server.backup();
+  const { chunks } = agent.agent.server.snapshot();
   const parts: Uint8Array[] = [];
   for await (const chunk of chunks()) parts.push(chunk);
   const backup = new Uint8Array(Buffer.concat(parts));
@@ -183,7 +183,7 @@ test("a state restored into a younger group goes on above its own index", async 
   const old = await startTestAgent({ flags: SERVER });
   for (let i = 0; i < 200; i++) await put(old, "a", `v${i}`);
   const parts: Uint8Array[] = [];
-  for await (const chunk of old.agent.server.backup().chunks()) parts.push(chunk);
+  for await (const chunk of old.agent.server.snapshot().chunks()) parts.push(chunk);
   const oldIndex = Number((await old.fetch("GET", "/v1/kv/a")).header("x-consul-index"));
   await old.stop();
   const young = await startTestAgent({ flags: SERVER });

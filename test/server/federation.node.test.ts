@@ -243,7 +243,7 @@ test("a move: what is written while the old primary steps down is in the new one
     const append = old.log.append.bind(old.log);
     old.log.append = (batch) =>
       new Promise<void>((resolve) => cluster.at(cluster.nowMs + 200, () => resolve(append(batch)))) as never;
-    const moving = old.server.command(newRequest(primaryStepDown, { to: "dc2", epoch: 0 }, askedBy("")));
+    const moving = old.server.requests.command(newRequest(primaryStepDown, { to: "dc2", epoch: 0 }, askedBy("")));
     await cluster.advance(1);
     const written = await ask(cluster, old, "PUT", "/v1/config", defaults("a"));
     assert.equal(written.text, "true");
@@ -394,7 +394,7 @@ test("a secondary: after a restore it drops at once what the primary has deleted
     const node = leader(cluster, "dc2");
     await ask(cluster, node, "PUT", "/v1/config", defaults("a"));
     await untilEntries(cluster, "dc2", "a http");
-    const snapshot = concat(await cluster.run(Array.fromAsync(node.server.backup().chunks())));
+    const snapshot = concat(await cluster.run(Array.fromAsync(node.server.snapshot().chunks())));
     await ask(cluster, node, "DELETE", "/v1/config/service-defaults/a");
     await untilEntries(cluster, "dc2", "");
     await cluster.advance(1000);

@@ -12,7 +12,7 @@ const DAY_MS = 86_400_000;
 const START_MS = Date.UTC(2030, 0, 1);
 const MIB = 1024 * 1024;
 const small = { settings: { journal: { max_size: "1MB" } } };
-const upkeep = ({ agent }: TestAgent) => agent.server.journal.upkeep();
+const upkeep = ({ agent }: TestAgent) => agent.server.store.recorder.upkeep();
 const warnings = ({ platform }: TestAgent, about: string) =>
   platform.logs.filter(({ message }) => message.includes(about));
 

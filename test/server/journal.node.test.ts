@@ -42,7 +42,8 @@ for (const [where, optionsOf, seed] of [
       await agent.stop();
       agent = await startTestAgent(options);
     }
-    const { journal, state } = agent.agent.server;
+    const { state } = agent.agent.server;
+    const journal = agent.agent.server.store.recorder;
     await journal.prepare(0);
     assert.equal(journal.view(0).start.index, 0);
     assert.ok(new Set(states.values()).size > 50);
@@ -118,7 +119,7 @@ test("forgotten and newly excluded values leave the files, and a replay of the l
       [await valueAt(agent, "a", index), await valueAt(agent, "ab", index), await valueAt(agent, "x/1", index)],
       [410, "stays", left[1] ?? 410],
     );
-    await agent.agent.server.journal.upkeep();
+    await agent.agent.server.store.recorder.upkeep();
     const files = await stored(options.blobs);
     assert.deepEqual(
       ["hunter2", "stays", "private"].filter((value) => files.includes(value)),
@@ -173,8 +174,8 @@ test("a server fetches what it missed or lost, and learns of a forget that it mi
   await cluster.untilEqual();
   assert.ok(follower.logs.some(({ message }) => message === "installed snapshot"));
   const isWhole = async () => {
-    await cluster.until(() => !follower.server.journal.isSearching, "the journal is fetched");
-    await cluster.run(follower.server.journal.upkeep());
+    await cluster.until(() => !follower.server.store.recorder.isSearching, "the journal is fetched");
+    await cluster.run(follower.server.store.recorder.upkeep());
     assert.deepEqual((await history(api(follower))).Rows, (await history(api(leader))).Rows);
     assert.deepEqual(
       [await valueAt(api(follower), "a", index), await valueAt(api(follower), "a", later)],

@@ -190,7 +190,7 @@ test("a copy: what somebody wrote to it all the same, and a source put back from
     const saved: Uint8Array[] = [];
     await cluster.beside(
       (async () => {
-        for await (const chunk of source.backup().chunks()) saved.push(chunk);
+        for await (const chunk of source.snapshot().chunks()) saved.push(chunk);
       })(),
     );
     await put(cluster, "dc1", "s/a", "2");

@@ -27,18 +27,20 @@ for (const [what, grown, bytes] of [
     const taker = new SnapshotTaker({
       platform: { now: () => clock.now(), blobs },
       timers,
-      options: { snapshotThreshold: 10, snapshotIntervalMs: 30_000, log: () => {} },
+      snapshotThreshold: 10,
+      snapshotIntervalMs: 30_000,
+      log: () => {},
       instruments: {} as ServerInstruments,
-      grown: () => grown,
-      point: () => ({ index: 100, term: 1, configuration: { servers: [] }, configurationIndex: 1 }),
-      state: () => new StateStore(),
-      isStored: false,
-      isRestoring: () => false,
+      store: { state: new StateStore(), appliedIndex: grown, isStored: false, isRestoring: false, recorder: null },
+      consensus: () => ({
+        raft: { snapshotIndex: 0 },
+        pointAt: () => ({ index: 100, term: 1, configuration: { servers: [] }, configurationIndex: 1 }),
+      }),
       taken: () => assert.fail("there was no room"),
     });
-    taker.start();
+    taker.started();
     for (let entry = 0; entry < 10; entry++) {
-      taker.applied(bytes);
+      taker.commandDone(bytes);
       await setImmediate();
     }
     assert.equal(tries, 1);
@@ -50,26 +52,28 @@ for (const [what, grown, bytes] of [
 
 test("no snapshot is taken between the parts of a restore: a store without them could never take the rest", async () => {
   const clock = new VirtualClock();
-  let isRestoring = true;
+  const store = { state: new StateStore(), appliedIndex: 1000, isStored: false, isRestoring: true, recorder: null };
   let tries = 0;
   const taker = new SnapshotTaker({
     platform: { now: () => 0, blobs: new MemoryBlobs() },
     timers: new Timers(clock),
-    options: { snapshotThreshold: 10, snapshotIntervalMs: 30_000, log: () => {} },
+    snapshotThreshold: 10,
+    snapshotIntervalMs: 30_000,
+    log: () => {},
     instruments: {} as ServerInstruments,
-    grown: () => 1000,
-    point: () => {
-      tries += 1;
-      throw new OperationalError("storage-failed", "as far as this test goes");
-    },
-    state: () => new StateStore(),
-    isStored: false,
-    isRestoring: () => isRestoring,
+    store,
+    consensus: () => ({
+      raft: { snapshotIndex: 0 },
+      pointAt: () => {
+        tries += 1;
+        throw new OperationalError("storage-failed", "as far as this test goes");
+      },
+    }),
     taken: () => {},
   });
   await taker.take();
   assert.equal(tries, 0);
-  isRestoring = false;
+  store.isRestoring = false;
   await taker.take();
   assert.equal(tries, 1);
 });

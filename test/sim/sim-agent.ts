@@ -10,6 +10,7 @@ import type { Server } from "../../src/server/server.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import { concat, text, utf8 } from "../../src/util/bytes.ts";
 import type { Random } from "../../src/util/random.ts";
+import { loadAllLazy } from "../../src/util/lazy.ts";
 import type { SimDisk } from "./disk.ts";
 import type { EventQueue } from "./event-queue.ts";
 import { copyOf, type Network, type OpenCall } from "./network.ts";
@@ -18,6 +19,9 @@ import { agentMaker, forReleased } from "./releases.ts";
 import { SimWitness } from "./sim-witness.ts";
 import type { SeamNode, SimReply } from "./types.ts";
 import { MANAGEMENT_TOKEN } from "./acl-settings.ts";
+
+// The module loader takes real time, which a virtual clock does not wait for.
+await loadAllLazy();
 
 /** A machine's dependencies and settings. */
 export interface SimAgentOptions {

@@ -2,7 +2,6 @@
 // pass the checks on its clients' histories. The same scenario always gives the same run.
 import { setImmediate } from "node:timers/promises";
 import { RAFT_DEFAULTS } from "../../src/raft/options.ts";
-import { loadContinuousBackup } from "../../src/server/backup/load.ts";
 import { LEVELS } from "../../src/version.ts";
 import { federationProblem } from "./check/federation.ts";
 import { membersProblem } from "./check/members.ts";
@@ -93,7 +92,6 @@ const EVENTS_PER_BREATH = 50_000;
 export async function simulate(scenario: Scenario, options: SimulateOptions): Promise<Outcome> {
   const startedAt = performance.now();
   if (scenario.upgradeTo !== undefined) await prepareReleased();
-  if (scenario.backup !== undefined) await loadContinuousBackup();
   LEVELS.usual = scenario.upgradeTo ?? 1;
   const run = new Run(scenario, options);
   const violation = await run.toEnd();

@@ -6,7 +6,7 @@ import { getHeapStatistics, setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { type Fixtures, HEADERS, populate, samplesOf, SETTINGS } from "../../scripts/reference/sample-requests.ts";
 import { isServed } from "../../scripts/reference/served-routes.ts";
-import { routes } from "../../src/http/routes.ts";
+import { routes } from "../../scripts/whole-api.ts";
 import { startTestAgent, type TestAgent } from "../support/agent.ts";
 import { bodyLists, operations } from "../support/body-lists.ts";
 import { type Asked, askInTurns, everyRead, fill } from "../support/every-read.ts";

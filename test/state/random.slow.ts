@@ -3,10 +3,9 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Change } from "../../src/state/change.ts";
+import { type Change, topicsOf } from "../../src/state/change.ts";
 import type { Read } from "../../src/state/read.ts";
 import { StateStore } from "../../src/state/store.ts";
-import { topicsOf } from "../../src/state/schema.ts";
 import { Watches } from "../../src/state/watch.ts";
 import type { HealthCheck } from "../../src/types/records.ts";
 import { canonical, freeze, random } from "./fixtures.ts";

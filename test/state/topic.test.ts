@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Change } from "../../src/state/change.ts";
-import { topicsOf } from "../../src/state/schema.ts";
+import { type Change, topicsOf } from "../../src/state/change.ts";
 import { check, node, query, service, session } from "./fixtures.ts";
 
 const at = { CreateIndex: 1, ModifyIndex: 1 };

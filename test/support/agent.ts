@@ -16,6 +16,10 @@ import type { Blobs, LogEvent, LogStore, MetricEvent, Peers, Platform, ReportEve
 import { concat, text, utf8 } from "../../src/util/bytes.ts";
 import { parseJson } from "../../src/util/json.ts";
 import { Random } from "../../src/util/random.ts";
+import { loadAllLazy } from "../../src/util/lazy.ts";
+
+// The module loader takes real time, which a virtual clock does not wait for.
+await loadAllLazy();
 
 export interface TestAgentOptions {
   /** The keys of a configuration file, such as `{ http_config: { block_endpoints: ["/v1/agent"] } }`. */

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { type Fixtures, HEADERS, type Sample, samplesOf } from "../../scripts/reference/sample-requests.ts";
 import { isServed } from "../../scripts/reference/served-routes.ts";
 import { isEndless } from "../../src/http/reply.ts";
-import { routes } from "../../src/http/routes.ts";
+import { routes } from "../../scripts/whole-api.ts";
 import { text } from "../../src/util/bytes.ts";
 import type { TestAgent } from "./agent.ts";
 

@@ -1,7 +1,7 @@
 // A sample path for every route that accepts `?index=`. The list comes from the route table, so new routes are checked
 // against the wire rules automatically.
 import type { TestAgent } from "../support/agent.ts";
-import { routes } from "../../src/http/routes.ts";
+import { routes } from "../../scripts/whole-api.ts";
 
 const NO_SUCH_ID = "00000000-0000-0000-0000-000000000000";
 

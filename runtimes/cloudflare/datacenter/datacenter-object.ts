@@ -1,6 +1,8 @@
 // A datacenter as one Durable Object of the same name. It runs an ordinary agent as the only voter of its group, with
 // the log and the store in SQLite. Cloudflare runs one instance at a time and holds back each reply until its writes
 // are durable. The object sleeps between requests, and its alarm wakes it for scheduled work.
+import { continuousBackups } from "../../../src/agent/actions/backup.ts";
+import { features } from "../../../src/features/all.ts";
 import { WebRequest } from "../../../src/http/web-request.ts";
 import { type Reply, toResponse } from "../../../src/http/reply.ts";
 import { type RunningAgent, startAgent } from "../../../src/http/running-agent.ts";
@@ -202,9 +204,9 @@ export class DatacenterObject {
     const nodeId = settings.nodeId || kept(storage.sql, "node-id", () => uuid(platform.random(16)));
     const config = { ...settings, nodeId };
     const stopped = (): void => this.#state.abort("the agent has stopped: the log says why");
-    running = withTextHeaders(await startAgent({ config, platform, stopped }, null));
+    running = withTextHeaders(await startAgent({ config, platform, stopped }, { pools: null, features }));
     this.#platform = platform;
-    this.#backup = running.agent.serverRole.continuousBackup;
+    this.#backup = continuousBackups.get(running.agent) ?? null;
     // Run any timer that fired while the agent was starting.
     running.wake();
     await this.#resume(running).catch((error: unknown) => {

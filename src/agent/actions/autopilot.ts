@@ -20,7 +20,7 @@ export function commonLevel({ server, lan }: Agent): number {
  */
 export async function allowEnterpriseSettings(agent: Agent): Promise<void> {
   if (commonLevel(agent) >= ENTERPRISE_LEVEL)
-    await agent.serverRole.reachLevel(ENTERPRISE_LEVEL, "storing autopilot's Enterprise settings");
+    await agent.serverRole.forming.reachLevel(ENTERPRISE_LEVEL, "storing autopilot's Enterprise settings");
   else agent.log.warn("autopilot's Enterprise settings are dropped until all servers are upgraded");
 }
 

@@ -1,7 +1,7 @@
 // The requests that need the certificate authority's key, or may have to create it.
 // https://developer.hashicorp.com/consul/api-docs/connect/ca
 import { toWrite } from "../../acl/rights.ts";
-import { caRoots } from "../../endpoint/ca.ts";
+import { caRoots, requireAuthority } from "../../endpoint/ca.ts";
 import { noToken } from "../../endpoint/endpoint.ts";
 import type { Answer, QueryOptions } from "../../rpc/answer.ts";
 import { newRequest, type Origin, READ_NOW } from "../../rpc/request.ts";
@@ -9,7 +9,8 @@ import type { CaConfiguration, CaRoots, LeafCertificate } from "../../types/ca.t
 import { OperationalError } from "../../types/error.ts";
 import type { Agent } from "../agent.ts";
 import type { Introduction, Welcome } from "../ca/enrolment-call.ts";
-import { type CaChange, requireAuthority } from "../ca/server-ca.ts";
+import { caOf, leafCaches } from "../../features/ca/parts.ts";
+import type { CaChange } from "../ca/server-ca.ts";
 import { checkHolder, type Issued, type SigningRequest } from "../ca/signing-request.ts";
 import { type AgentAction, LOCAL_READ } from "./action.ts";
 
@@ -20,7 +21,7 @@ export const caEnsure: AgentAction<null, void> = {
   ...ON_LEADER,
   name: "ca.ensure",
   needs: noToken,
-  run: async ({ certificates }) => void (await certificates.authority.ensure()),
+  run: async (agent) => void (await caOf(agent).authority.ensure()),
 };
 
 /** The trust domain that the authority will have. Unlike `readRoots`, it writes nothing, so the level stays. */
@@ -30,9 +31,9 @@ export const caFirstTrustDomain: AgentAction<null, string> = {
   isWrite: false,
   name: "ca.first-trust-domain",
   needs: noToken,
-  run({ certificates, config }) {
-    requireAuthority(config);
-    const { firstTrustDomain } = certificates.authority;
+  run(agent) {
+    requireAuthority(agent.config);
+    const { firstTrustDomain } = caOf(agent).authority;
     if (firstTrustDomain === "") throw new OperationalError("no-leader", "No cluster leader");
     return firstTrustDomain;
   },
@@ -43,8 +44,8 @@ export const caConfigGet: AgentAction<null, CaConfiguration> = {
   ...ON_LEADER,
   name: "ca.config-get",
   needs: () => [toWrite("operator")],
-  run({ certificates }) {
-    const { Config, CreateIndex, ModifyIndex } = certificates.authority.configuration;
+  run(agent) {
+    const { Config, CreateIndex, ModifyIndex } = caOf(agent).authority.configuration;
     return { Provider: "consul", Config, State: null, ForceWithoutCrossSigning: false, CreateIndex, ModifyIndex };
   },
 };
@@ -55,7 +56,7 @@ export const caConfigSet: AgentAction<CaChange, void> = {
   isWrite: true,
   name: "ca.config-set",
   needs: () => [toWrite("operator")],
-  run: ({ certificates }, change) => certificates.authority.configure(change),
+  run: (agent, change) => caOf(agent).authority.configure(change),
 };
 
 /** Signs a certificate for a service or a client agent. */
@@ -66,13 +67,13 @@ export const caSign: AgentAction<SigningRequest, Issued> = {
     checkHolder(request);
     return [toWrite(request.kind, request.name)];
   },
-  run({ certificates, config }, request) {
-    if (request.kind === "node" && !config.tls.allowsEnrolment)
+  run(agent, request) {
+    if (request.kind === "node" && !agent.config.tls.allowsEnrolment)
       throw new OperationalError(
         "refused",
         "the servers issue no agent certificates: set auto_encrypt.allow_tls on them",
       );
-    return certificates.authority.sign(request);
+    return caOf(agent).authority.sign(request);
   },
 };
 
@@ -81,8 +82,9 @@ export const caIntroduce: AgentAction<Introduction, Welcome> = {
   ...ON_LEADER,
   isWrite: true,
   name: "ca.introduce",
+  isClosedAtGateway: true,
   needs: noToken,
-  run: ({ certificates }, introduction) => certificates.enrolment.welcome(introduction),
+  run: (agent, introduction) => caOf(agent).enrolment.welcome(introduction),
 };
 
 /** Returns a service's certificate and key from this agent's cache. Blocks while their index equals the request's. */
@@ -90,7 +92,7 @@ export const caLeaf: AgentAction<string, { leaf: LeafCertificate; isCached: bool
   ...LOCAL_READ,
   name: "ca.leaf",
   needs: (service) => [toWrite("service", service)],
-  run: ({ certificates }, service, request) => certificates.services.get(service, request, request.read),
+  run: (agent, service, request) => leafCaches.get(agent)!.get(service, request, request.read),
 };
 
 /** Reads the roots. If there is no authority yet, asks the leader to create one first. */

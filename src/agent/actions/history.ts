@@ -1,6 +1,7 @@
 // The action behind `undo restore`.
 import { toWrite } from "../../acl/rights.ts";
 import { malformedCall } from "../../rpc/legacy-calls.ts";
+import type { Journal } from "../../server/journal/journal.ts";
 import { notKept } from "../../state/journal.ts";
 import { CONFIG_TOPIC } from "../../state/tables/config.ts";
 import type { AgentAction } from "./action.ts";
@@ -20,7 +21,7 @@ export const restoreUndo: AgentAction<{ of: number; cas: number }, boolean> = {
   async run({ serverRole }, args, origin) {
     if (!Number.isSafeInteger(args?.of) || !Number.isSafeInteger(args.cas)) throw malformedCall();
     const { server } = serverRole;
-    const snapshot = await server.journal.replacedBy(args.of);
+    const snapshot = await (server.store.recorder as Journal).replacedBy(args.of);
     if (snapshot === null)
       throw notKept(
         `The leader does not have the state from before a restore at index ${args.of}. Servers that applied the last ` +

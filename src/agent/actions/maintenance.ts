@@ -47,7 +47,7 @@ export const nodeMaintenance: AgentAction<Maintenance, void> = {
     if (asker !== "" && usesTls && !verifyGossip && !agent.encryption.enabled)
       throw notPassedOn(node, "the token could travel unencrypted without `encrypt` or `verify_gossip`", 501);
     try {
-      await callAction({ client: agent.memberClient, peer, leaderOnly: false, holdMs: 0 }, request);
+      await callAction({ client: agent.network.memberClient, peer, leaderOnly: false, holdMs: 0 }, request);
     } catch (error) {
       throw error instanceof OperationalError ? explained(node, error) : error;
     }

@@ -3,14 +3,14 @@ import { toRead, toWrite } from "../../acl/rights.ts";
 import { noToken } from "../../endpoint/endpoint.ts";
 import type { MigrationOutcome, MigrationStatus } from "../../types/migration.ts";
 import type { Agent } from "../agent.ts";
-import type { ConsulCall, ConsulReply, MigrationServer, StepArgs } from "../migration.ts";
+import { type ConsulCall, type ConsulReply, migrationOf, type MigrationServer, type StepArgs } from "../migration.ts";
 import type { AgentAction } from "./action.ts";
 
 const STEP_TIMEOUT_MS = 10 * 60_000;
 const RELAY_TIMEOUT_MS = 60_000;
 
-const serverOf = async ({ migration }: Agent): Promise<MigrationServer> =>
-  (await migration.load()).server as MigrationServer;
+const serverOf = async (agent: Agent): Promise<MigrationServer> =>
+  (await migrationOf(agent).load()).server as MigrationServer;
 
 /** Reports the phase and the progress. */
 export const migrationStatus: AgentAction<null, MigrationStatus> = {

@@ -2,6 +2,7 @@
 import { toRead, toWrite } from "../../acl/rights.ts";
 import type { Origin } from "../../rpc/request.ts";
 import type { Agent } from "../agent.ts";
+import { type AgentAction, LOCAL_READ, LOCAL_WRITE } from "./action.ts";
 import {
   movePrimary,
   type Mover,
@@ -10,8 +11,7 @@ import {
   type PrimaryPlan,
   type SeenDatacenter,
   seenDatacenters,
-} from "../serving/primary-move.ts";
-import { type AgentAction, LOCAL_READ, LOCAL_WRITE } from "./action.ts";
+} from "./primary-move.ts";
 
 const mover = ({ route, timers, platform }: Agent, { asker }: Origin): Mover => ({ route, timers, platform, asker });
 

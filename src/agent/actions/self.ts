@@ -9,7 +9,7 @@ import type { Agent } from "../agent.ts";
 import { shownMember } from "../pool/member-tags.ts";
 import type { Logs } from "../telemetry/logs.ts";
 import type { Metrics } from "../telemetry/metrics.ts";
-import { describeAgent } from "../telemetry/self.ts";
+import { describeAgent, statistics } from "../telemetry/self.ts";
 import { tokenKind } from "../tokens.ts";
 import { type AgentAction, type Listing, LOCAL_READ, LOCAL_WRITE, visibleRows } from "./action.ts";
 
@@ -24,7 +24,7 @@ export const agentSelf: AgentAction<null, unknown> = {
   run(agent) {
     const { config, lan } = agent;
     const primary = config.server ? agent.server.federation.primary.Datacenter : config.primaryDatacenter;
-    return describeAgent(config, primary, agent.coordinate, shownMember(lan.pool.self), agent.statistics());
+    return describeAgent(config, primary, lan.coordinate, shownMember(lan.pool.self), statistics(agent));
   },
 };
 

@@ -14,7 +14,7 @@ export const sessionExpiry: AgentAction<null, Expiries> = {
   visible: visibleRows<Expiries>(({ Node }, rights) => rights.allows("session", Node, "read")),
   run: ({ server }) => ({
     rows: server.state.sessions().value.flatMap(({ ID, Node }) => {
-      const LeftMs = server.sessionLeftMs(ID);
+      const LeftMs = server.duties.sessions.leftMs(ID);
       return LeftMs === null ? [] : [{ ID, Node, LeftMs }];
     }),
   }),

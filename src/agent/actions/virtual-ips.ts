@@ -11,7 +11,7 @@ export const virtualIpEnsure: AgentAction<string, void> = {
   needs: (service) => [{ ...toWrite("mesh"), or: toRead("service", service) }],
   async run({ config: { connect, advertiseAddress }, server, serverRole }, service) {
     if (!connect.enabled || !server.state.awaitsVirtualIp(service).value) return;
-    await serverRole.reachLevel(2, "assigning virtual IPs");
+    await serverRole.forming.reachLevel(2, "assigning virtual IPs");
     const cidr = advertiseAddress.includes(":") ? connect.virtualIpCidrV6 : connect.virtualIpCidrV4;
     await server.write({ type: "virtual-ip.start", cidr });
   },

@@ -8,7 +8,6 @@ import type { AgentConfig } from "../../config/config-types.ts";
 import type { Authenticator } from "../../login/authenticator.ts";
 import { encodeAnswer, encodeError } from "../../rpc/envelope.ts";
 import { malformedCall } from "../../rpc/legacy-calls.ts";
-import type { PeerDoor } from "../../rpc/peer-door.ts";
 import { askedBy, newRequest } from "../../rpc/request.ts";
 import { ENROLL_PATH } from "../../rpc/tls-policy.ts";
 import { OperationalError } from "../../types/error.ts";
@@ -18,6 +17,7 @@ import { quote } from "../../util/quote.ts";
 import { flag, record, text } from "../../util/shape-check.ts";
 import { caIntroduce, caSign } from "../actions/ca.ts";
 import type { Agent } from "../agent.ts";
+import type { ServerCa } from "./server-ca.ts";
 import { serverTags } from "../pool/member-tags.ts";
 import type { Introduction, Welcome } from "./enrolment-call.ts";
 import { checkHolder, type Issued, type SigningRequest } from "./signing-request.ts";
@@ -38,13 +38,15 @@ const denied = (why: string): OperationalError =>
 /** Enrolment on one server. */
 export class EnrolmentServer {
   readonly #agent: Agent;
+  readonly #authority: ServerCa;
   #authenticator: Promise<Authenticator> | null = null;
 
   /** @throws OperationalError if the authorization settings are invalid. */
-  constructor(agent: Agent, door: PeerDoor) {
+  constructor(agent: Agent, authority: ServerCa) {
     this.#agent = agent;
+    this.#authority = authority;
     checkAuthorization(agent.config);
-    door.serve(ENROLL_PATH, async (_from, body) => encode(await this.#enrol(decode(body) as Enrolment)));
+    agent.network.door.serve(ENROLL_PATH, async (_from, body) => encode(await this.#enrol(decode(body) as Enrolment)));
   }
 
   /** Passes an introduction on to the leader. Errors become replies, so it never rejects. */
@@ -67,10 +69,10 @@ export class EnrolmentServer {
   /** Checks an introduction and grants it, on the leader. */
   async welcome(introduction: Introduction): Promise<Welcome> {
     if (introductionForm(introduction) !== null) throw malformedCall();
-    const { certificates, log } = this.#agent;
+    const { log } = this.#agent;
     const { node, csr, wantsSettings } = introduction;
     await this.#authorize(introduction);
-    const issued = await certificates.authority.sign({ kind: "node", name: node, csr });
+    const issued = await this.#authority.sign({ kind: "node", name: node, csr });
     const settings = wantsSettings ? this.#settings(await this.#createToken(node)) : null;
     log.info("auto_config: accepted an intro token", { node });
     return { issued, settings };

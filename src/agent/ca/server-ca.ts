@@ -2,8 +2,7 @@
 // roots. Followers only make sure that they could take over. See docs/operating/certificates.md.
 import { sha256 } from "@noble/hashes/sha2.js";
 import { caSettings, type CaSettings, withGeneratedRoot } from "../../config/ca-settings.ts";
-import type { AgentConfig } from "../../config/config-types.ts";
-import { trustDomain, trustedRoots } from "../../endpoint/ca.ts";
+import { requireAuthority, trustDomain, trustedRoots } from "../../endpoint/ca.ts";
 import type { Timer } from "../../host/timers.ts";
 import { type Authority, loadPki } from "../../pki/index.ts";
 import type { Unindexed } from "../../state/command.ts";
@@ -141,7 +140,9 @@ export class ServerCa {
   /** All servers derive the same id. A read can therefore name it without creating the authority. */
   get #derivedId(): string {
     const { config, serverRole } = this.#agent;
-    return serverRole.clusterId && uuid(sha256(utf8(`${config.datacenter} ${serverRole.clusterId}`)));
+    return (
+      serverRole.forming.cluster.value && uuid(sha256(utf8(`${config.datacenter} ${serverRole.forming.cluster.value}`)))
+    );
   }
 
   get #record(): CaRecord | null {
@@ -199,7 +200,7 @@ export class ServerCa {
 
   async #create(settings: CaSettings): Promise<Unindexed<CaRecord>> {
     const { platform, serverRole } = this.#agent;
-    await serverRole.reachLevel(2, "the certificate authority");
+    await serverRole.forming.reachLevel(2, "the certificate authority");
     const ClusterID = settings.clusterId || this.#derivedId || uuid(platform.random(16));
     const { root, key } = await newRoot(platform, ClusterID, settings);
     const Key = await this.#secrets.wrap(root.ID, key, null);
@@ -254,11 +255,6 @@ export class ServerCa {
     }
     if (timer === this.#timer) this.#schedule(delayMs);
   }
-}
-
-/** @throws OperationalError with Consul's text if the authority is off. */
-export function requireAuthority({ connect }: AgentConfig): void {
-  if (!connect.enabled) throw new OperationalError("refused", "Connect must be enabled in order to use this endpoint");
 }
 
 /** The API never shows `PrivateKey`, so settings without it keep the current key. */

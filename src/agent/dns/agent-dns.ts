@@ -1,27 +1,10 @@
 // Connects the DNS service to an agent: its settings, its token, its route and its metrics.
 import type { AgentConfig } from "../../config/config-types.ts";
 import { DnsService } from "../../dns/service.ts";
-import type { Timers } from "../../host/timers.ts";
-import type { Platform } from "../../platform.ts";
 import type { QueryOptions } from "../../rpc/answer.ts";
-import type { Route } from "../../rpc/route.ts";
-import type { Meter } from "../../util/instrument.ts";
-import type { Random } from "../../util/random.ts";
-import type { AgentTokens } from "../tokens.ts";
 import { dnsConfig, dnsQueryOptions } from "./dns-settings.ts";
-import { dnsSource } from "./dns-source.ts";
+import { type DnsAgent, dnsSource } from "./dns-source.ts";
 import { DnsTiming } from "./dns-timing.ts";
-
-/** The parts of the agent that DNS uses. */
-export interface DnsAgent {
-  readonly config: AgentConfig;
-  readonly platform: Platform;
-  readonly timers: Timers;
-  readonly random: Random;
-  readonly metrics: Meter;
-  readonly route: Route;
-  readonly tokens: AgentTokens;
-}
 
 /** The DNS interface of one agent. */
 export class AgentDns {

@@ -1,5 +1,6 @@
 // Implements the DNS interface's lookups as queries through `Route`, using the agent's DNS settings.
 import type { Asker } from "../../acl/rights.ts";
+import type { AgentConfig } from "../../config/config-types.ts";
 import type { DnsSource, InstancesResult, PreparedQueryResult, Result } from "../../dns/source.ts";
 import { catalogNode, catalogNodeByAddress, catalogServiceByAddress } from "../../endpoint/catalog.ts";
 import type { QueryEndpoint } from "../../endpoint/endpoint.ts";
@@ -7,13 +8,18 @@ import { healthIngress } from "../../endpoint/gateways.ts";
 import { healthService } from "../../endpoint/health.ts";
 import { queryExecute, type QueryExecution } from "../../endpoint/query.ts";
 import { virtualIpGet } from "../../endpoint/virtual-ip.ts";
+import type { Timers } from "../../host/timers.ts";
+import type { Platform } from "../../platform.ts";
 import type { Answer, QueryOptions } from "../../rpc/answer.ts";
 import { askedBy, newRequest } from "../../rpc/request.ts";
+import type { Route } from "../../rpc/route.ts";
 import { OperationalError } from "../../types/error.ts";
 import { nsPerMs, parseDuration } from "../../util/duration.ts";
+import type { Meter } from "../../util/instrument.ts";
+import type { Random } from "../../util/random.ts";
 import { virtualIpEnsure } from "../actions/virtual-ips.ts";
 import { executeQuery } from "../serving/prepared-queries.ts";
-import type { DnsAgent } from "./agent-dns.ts";
+import type { AgentTokens } from "../tokens.ts";
 
 const MS_PER_SECOND = 1000;
 /** Resolvers give up after 5 s (resolv.conf(5)). Failing earlier lets them try another server. */
@@ -129,4 +135,15 @@ export function dnsSource(
       ? {}
       : { recurse: (packet, transport, recursor, timeoutMs) => dns.recurse(packet, transport, recursor, timeoutMs) }),
   };
+}
+
+/** The parts of the agent that DNS uses. */
+export interface DnsAgent {
+  readonly config: AgentConfig;
+  readonly platform: Platform;
+  readonly timers: Timers;
+  readonly random: Random;
+  readonly metrics: Meter;
+  readonly route: Route;
+  readonly tokens: AgentTokens;
 }

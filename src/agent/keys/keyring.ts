@@ -10,8 +10,8 @@ import type { Route } from "../../rpc/route.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { Random } from "../../util/random.ts";
 import { toUserMap } from "../../util/user-map.ts";
-import { keyringInAllPools, keyringInLanPool } from "../actions/keyring.ts";
 import { checkedKey, type Encryption } from "./encryption.ts";
+import { keyringInAllPools, keyringInLanPool } from "./keyring-calls.ts";
 import { KeyringPool, type KeyringPoolOptions, type KeyringQuestion, type KeyringReport } from "./keyring-pool.ts";
 
 /** The dependencies of `Keyring`. */

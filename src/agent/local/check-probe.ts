@@ -15,12 +15,12 @@ import {
 import { withoutPasswords } from "../../check/passwords.ts";
 import type { CheckSpec, SystemCheckSpec } from "../../check/spec.ts";
 import type { Timers } from "../../host/timers.ts";
-import type { Platform } from "../../platform.ts";
-import { text } from "../../util/bytes.ts";
-import { unreachable } from "../../util/assert.ts";
-import { reasonOf } from "../../util/reason-of.ts";
-import { exchange } from "./http-exchange.ts";
 import { inTime, unlessAborted } from "../../host/unless-aborted.ts";
+import type { Platform } from "../../platform.ts";
+import { unreachable } from "../../util/assert.ts";
+import { text } from "../../util/bytes.ts";
+import { reasonOf } from "../../util/reason-of.ts";
+import { exchange } from "../http-exchange.ts";
 
 /** The result of one probe. */
 export interface ProbeOutcome extends CheckOutcome {

@@ -6,7 +6,9 @@ import type { Peers, Platform } from "../../platform.ts";
 import type { Peer, PeerClient } from "../../rpc/peer-door.ts";
 import type { PoolNode } from "../../server/leader/reconcile.ts";
 import { OperationalError } from "../../types/error.ts";
+import type { Coordinate } from "../../types/records.ts";
 import type { Meter } from "../../util/instrument.ts";
+import { ORIGIN } from "../../util/vivaldi.ts";
 import type { Logs } from "../telemetry/logs.ts";
 import { AnchorPool } from "./anchor-pool.ts";
 import type { GossipPool, PoolListener, PoolOptions } from "./gossip-pool.ts";
@@ -90,6 +92,11 @@ export class LanPools {
     const strange = found.filter((address) => !seen.has(address));
     const joined = await this.gossip.join(strange, true);
     return { contacted: joined.contacted, failures: [...failures, ...joined.failures] };
+  }
+
+  /** This agent's network coordinate. */
+  get coordinate(): Coordinate {
+    return (this.pool.coordinate as Coordinate | null) ?? ORIGIN;
   }
 
   /** The servers that a client agent can use. */

@@ -1,7 +1,6 @@
 // The header of every gossip message. It starts with a version byte. A request adds a byte for the pool kind and, for
 // the LAN pool, the datacenter name, so that pools never mix.
 import { concat, text, utf8 } from "../../util/bytes.ts";
-import type { PoolKind } from "./gossip-settings.ts";
 
 const VERSION = 1;
 const KINDS: readonly PoolKind[] = ["lan", "wan"];
@@ -82,3 +81,6 @@ export function sealAnswer(answer: Uint8Array): Uint8Array {
 export function openAnswer(bytes: Uint8Array): Uint8Array | null {
   return bytes[0] === VERSION ? bytes.subarray(1) : null;
 }
+
+/** The LAN pool holds one datacenter's agents. The WAN pool holds the servers of all datacenters. */
+export type PoolKind = "lan" | "wan";

@@ -26,7 +26,6 @@ import type { Meter } from "../../util/instrument.ts";
 import { Random, seedOf } from "../../util/random.ts";
 import { toUserMap } from "../../util/user-map.ts";
 import type { Logger, Logs } from "../telemetry/logs.ts";
-import { WanRejoin } from "../wan/wan-rejoin.ts";
 import { openRequest, sealAnswer } from "./datacenter-label.ts";
 import { rejection } from "./errors.ts";
 import { PoolCalls } from "./gossip-calls.ts";
@@ -36,6 +35,7 @@ import { JoinAddresses } from "./join-addresses.ts";
 import { plainIp, splitHostPort } from "./member-address.ts";
 import { Joiner, type JoinResult } from "./retry-join.ts";
 import { type PoolMemory, SavedMembers } from "./saved-members.ts";
+import { WanRejoin } from "./wan-rejoin.ts";
 
 /** A user event. The pool delivers each one once. */
 export interface PoolEvent {

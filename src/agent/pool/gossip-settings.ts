@@ -6,11 +6,8 @@ import type { GossipOptions, GossipTimings, MergeRule } from "../../gossip/types
 import { assert } from "../../util/assert.ts";
 import { joinHostPort } from "../../util/ip-address.ts";
 import { CLUSTER_TAG } from "./cluster-id.ts";
-import { DATACENTER_ADVICE } from "./datacenter-label.ts";
+import { DATACENTER_ADVICE, type PoolKind } from "./datacenter-label.ts";
 import { MEMBER_VERSIONS, memberTags, RECONNECT_TIMEOUT_TAG } from "./member-tags.ts";
-
-/** The LAN pool holds one datacenter's agents. The WAN pool holds the servers of all datacenters. */
-export type PoolKind = "lan" | "wan";
 
 /** The pool settings that come from the configuration. */
 export interface PoolSettings {

@@ -2,7 +2,6 @@
 import { OperationalError } from "../../types/error.ts";
 import type { GossipPool } from "./gossip-pool.ts";
 import { joinError } from "./retry-join.ts";
-import type { Wan } from "../wan/wan.ts";
 
 /** Joins a pool through the agent at `address`. @throws OperationalError if `pool` is null or the join fails. */
 export async function joinThrough(address: string, pool: Pick<GossipPool, "join"> | null): Promise<void> {
@@ -17,7 +16,7 @@ export async function forceLeave(
   node: string,
   prune: boolean,
   lan: Pick<GossipPool, "forceLeave"> | null,
-  wan: Pick<Wan, "forceLeave"> | null,
+  wan: Pick<GossipPool, "forceLeave"> | null,
   datacenter: string,
 ): Promise<void> {
   const suffix = `.${datacenter}`;

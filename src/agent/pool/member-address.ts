@@ -1,4 +1,5 @@
 // Addresses of gossip members: `host:port`, with IPv6 addresses in brackets. User input may omit the port.
+import type { AgentConfig } from "../../config/config-types.ts";
 import { formatIp, joinHostPort, parseIp } from "../../util/ip-address.ts";
 
 /** Splits an address into its host, without brackets, and its port (0 if missing). */
@@ -40,3 +41,7 @@ function toPlainIp(address: string): string {
   const ip = parseIp(bare);
   return ip === null ? bare : formatIp(ip);
 }
+
+/** The `host:port` on which a server accepts calls from other agents. */
+export const serverAddress = ({ advertiseAddress, ports }: AgentConfig): string =>
+  joinHostPort(advertiseAddress, ports.server);

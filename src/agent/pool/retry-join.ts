@@ -11,7 +11,7 @@ import { formatDuration, nsPerMs } from "../../util/duration.ts";
 import type { Random } from "../../util/random.ts";
 import { shuffled } from "../../util/shuffle.ts";
 import type { Logger } from "../telemetry/logs.ts";
-import type { PoolKind } from "./gossip-settings.ts";
+import type { PoolKind } from "./datacenter-label.ts";
 import type { PoolMemory } from "./saved-members.ts";
 
 /** The result of a join. */

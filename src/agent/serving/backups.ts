@@ -1,6 +1,7 @@
 // Backups for operators. A server stages a backup of its store. If the request came from another agent, that agent gets
 // a random id and pulls the backup in parts. Only an authorized request learns the id.
 import { decode, encode } from "../../codec/value.ts";
+import { BACKUP_PART_PATH } from "../../rpc/call.ts";
 import type { Timer, Timers } from "../../host/timers.ts";
 import type { Platform } from "../../platform.ts";
 import type { Callee } from "../../rpc/action.ts";
@@ -28,8 +29,6 @@ export interface BackupOffer extends Omit<OpenBackup, "archive" | "discard"> {
   readonly id: string;
 }
 
-/** The path on which agents pull the next part of a backup. */
-export const BACKUP_PART_PATH = "/rpc/1/backup-part";
 /** How long staging a backup, or pulling one part, may take. */
 export const BACKUP_TIMEOUT_MS: number = 5 * 60_000;
 /** A backup that is not pulled for this long is discarded. */
@@ -67,9 +66,9 @@ export class Backups {
     const { server, platform, holdMs } = this.#options;
     if (!stale && !(await server.reads.untilCurrent(holdMs))) throw noLeader();
     // In front of Consul the store is an old copy, which must not pass for a backup.
-    checkFence(server.state, { name: "snapshot.save" }, false);
+    checkFence(server.state, {}, false);
     const { state } = server;
-    const { point, chunks } = server.backup();
+    const { point, chunks } = server.snapshot();
     const staged: Backup = await stageBackup({
       blobs: platform.tables === undefined ? null : platform.blobs,
       id: uuid(platform.random(16)),

@@ -1,11 +1,9 @@
-// What a new leader writes from its configuration files: `config_entries.bootstrap` and the autopilot settings.
+// A new leader writes the entries of `config_entries.bootstrap`.
 import type { AgentConfig } from "../../config/agent-config.ts";
 import { configEntrySet, judgedConfigEntry, readConfigEntry } from "../../endpoint/config-entry.ts";
 import type { Server } from "../../server/server.ts";
 import type { ConfigEntryInput } from "../../state/command.ts";
-import { isFrozen } from "../../state/migration.ts";
 import { OperationalError } from "../../types/error.ts";
-import { nsPerMs } from "../../util/duration.ts";
 import type { Logger } from "../telemetry/logs.ts";
 
 /** Parses and validates the entries. @throws OperationalError that names the invalid one. */
@@ -30,7 +28,7 @@ export async function writeBootstrapEntries(
   entries: readonly ConfigEntryInput[],
   log: Logger,
 ): Promise<void> {
-  if (isFrozen(server.state.migration)) return;
+  if (server.state.isFrozen) return;
   const { isPrimary, primary } = server.federation;
   if (!isPrimary) {
     if (entries.length > 0)
@@ -47,19 +45,4 @@ export async function writeBootstrapEntries(
       log.error("failed to bootstrap configuration entry", { kind: entry.Kind, name: entry.Name, error });
     }
   }
-}
-
-/** Writes the autopilot settings of the files, unless the store already has some. */
-export function writeFirstAutopilot(server: Server, { autopilot }: AgentConfig, log: Logger): void {
-  if (server.state.autopilotConfig().value !== null) return;
-  const config = {
-    CleanupDeadServers: autopilot.cleanupDeadServers,
-    LastContactThreshold: autopilot.lastContactThresholdMs * nsPerMs,
-    MaxTrailingLogs: autopilot.maxTrailingLogs,
-    MinQuorum: autopilot.minQuorum,
-    ServerStabilizationTime: autopilot.serverStabilizationTimeMs * nsPerMs,
-  };
-  server
-    .write({ type: "autopilot.set", config, cas: null })
-    .catch((error: unknown) => log.error("failed to initialise autopilot", { error }));
 }

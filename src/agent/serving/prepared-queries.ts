@@ -1,9 +1,8 @@
 // Runs prepared queries, with failover. If the requested datacenter has no matching instance, one of its servers tries
 // the query's other datacenters in order. A slow one does not block the next. The first answer with instances wins.
-import type { Asker } from "../../acl/rights.ts";
 import { catalogNodeByAddress } from "../../endpoint/catalog.ts";
 import { keyOf } from "../../endpoint/endpoint.ts";
-import type { FailoverArgs, FailoverResult } from "../../endpoint/failover.ts";
+import type { FailoverResult } from "../../endpoint/failover.ts";
 import { failoverOrder, hasFailover, queryExecuteElsewhere } from "../../endpoint/query-failover.ts";
 import type { ExecuteArgs, QueryExecution } from "../../endpoint/query.ts";
 import type { Timer, Timers } from "../../host/timers.ts";
@@ -13,8 +12,8 @@ import { newRequest, type QueryRequest, READ_NOW, READ_STALE } from "../../rpc/r
 import type { Route } from "../../rpc/route.ts";
 import type { InstanceHealth } from "../../state/read.ts";
 import { andThen } from "../../util/and-then.ts";
-import { queryFailover } from "../actions/query-failover.ts";
 import type { Logger } from "../telemetry/logs.ts";
+import { type Failover, queryFailover } from "./failover-call.ts";
 
 /** How long to wait for a datacenter before also asking the next one. */
 const HEAD_START_MS = 500;
@@ -77,9 +76,6 @@ function withResult(answer: Execution, { nodes, datacenter, failovers }: Failove
   const value: QueryExecution = { ...read.value, nodes, sorted: false, elsewhere: { datacenter, failovers } };
   return { ...answer, shared: unshared({ ...read, value }, isFiltered) };
 }
-
-/** Runs a query in other datacenters. It never rejects: an unreachable datacenter counts as one without instances. */
-export type Failover = (args: FailoverArgs, asker: Asker) => Promise<FailoverResult>;
 
 /** The dependencies of `failoverOf`. */
 export interface FailoverOptions {

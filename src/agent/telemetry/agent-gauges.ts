@@ -67,7 +67,7 @@ function serverGauges(server: Server, datacenter: Labels, gauge: Parameters<Gaug
     "Tracks if the disk of this server has no room for the raft log",
   );
   gauge("rpc.queries_blocking", server.blocked, "Shows the current number of in-flight blocking queries");
-  gauge("session_ttl.active", server.sessionTimers, "Tracks the active number of sessions being tracked");
+  gauge("session_ttl.active", server.duties.sessions.active, "Tracks the active number of sessions being tracked");
   // Only the leader knows the health of the other servers.
   const health = leading ? server.group.health : null;
   gauge(

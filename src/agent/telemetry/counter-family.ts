@@ -1,7 +1,6 @@
 // Counters with labels that clients choose, such as service names. Their number and size are bounded.
 import { text, utf8 } from "../../util/bytes.ts";
-import { Counter, type CounterFamily } from "../../util/instrument.ts";
-import type { Series } from "./metrics.ts";
+import { Counter, type CounterFamily, type Labels, Sample } from "../../util/instrument.ts";
 
 /** The label value of everything that has no series of its own. */
 const OVERFLOW = "_other";
@@ -44,4 +43,15 @@ export class BoundedFamily implements CounterFamily {
     this.#series.set(key, series);
     return series;
   }
+}
+
+/** An instrument and its metadata. `name` excludes the prefix. */
+export interface Series {
+  readonly kind: "counter" | "sample";
+  readonly name: string;
+  readonly help: string;
+  readonly labels: Labels;
+  readonly instrument: Counter | Sample;
+  /** The end of the last non-empty interval, in monotonic milliseconds. */
+  activeAtMs: number;
 }

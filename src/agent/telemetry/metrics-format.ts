@@ -1,10 +1,11 @@
 // Formats metrics as Consul's JSON (one interval) or as Prometheus text (totals since startup).
 // https://prometheus.io/docs/instrumenting/exposition_formats/
+import type { UserMap } from "../../types/records.ts";
 import { assert } from "../../util/assert.ts";
 import type { Figures, Labels, Sample } from "../../util/instrument.ts";
 import { toUserMap } from "../../util/user-map.ts";
-import type { UserMap } from "../../types/records.ts";
-import type { GaugeReading, Interval, Metrics, Series } from "./metrics.ts";
+import type { Series } from "./counter-family.ts";
+import type { GaugeReading, Interval, Metrics } from "./metrics.ts";
 
 /** The interval length, used to compute rates. */
 const INTERVAL_SECONDS = 10;

@@ -14,21 +14,10 @@ import {
   type Meter,
   Sample,
 } from "../../util/instrument.ts";
-import { BoundedFamily } from "./counter-family.ts";
+import { BoundedFamily, type Series } from "./counter-family.ts";
 
 /** The length of an aggregation interval. */
 const INTERVAL_MS = 10_000;
-
-/** An instrument and its metadata. `name` excludes the prefix. */
-export interface Series {
-  readonly kind: "counter" | "sample";
-  readonly name: string;
-  readonly help: string;
-  readonly labels: Labels;
-  readonly instrument: Counter | Sample;
-  /** The end of the last non-empty interval, in monotonic milliseconds. */
-  activeAtMs: number;
-}
 
 /** A gauge's current value, or NaN if it has none. */
 export interface GaugeReading {

@@ -2,6 +2,7 @@
 import type { AgentMember } from "../../client/types.ts";
 import type { AgentConfig } from "../../config/agent-config.ts";
 import { sanitise } from "../../config/sanitise.ts";
+import type { Platform } from "../../platform.ts";
 import type { Server } from "../../server/server.ts";
 import type { UserMap } from "../../types/records.ts";
 import { toUserMap } from "../../util/user-map.ts";
@@ -45,17 +46,41 @@ export function describeAgent(
   };
 }
 
-/** Returns the sections that `info` prints. `server` is null on a client agent. */
-export function statistics(config: AgentConfig, server: Server | null, counts: AgentCounts): UserMap<UserMap> {
-  const { pool } = counts;
+/** The parts of the agent that `statistics` reads. */
+export interface CountedAgent {
+  readonly config: AgentConfig;
+  readonly platform: Platform;
+  readonly encryption: { readonly enabled: boolean };
+  readonly lan: { readonly pool: PoolStatistics; readonly servers: readonly unknown[] };
+  readonly role: { readonly server: Server | null; readonly wan: PoolStatistics<UserMap | null> | null };
+  readonly local: {
+    readonly state: {
+      readonly services: { readonly size: number };
+      readonly checks: ReadonlyMap<string, { readonly spec: { readonly kind: string } | null }>;
+    };
+  };
+  datacenters(): string[];
+}
+
+interface PoolStatistics<T = UserMap> {
+  statistics(isEncrypted: boolean): T;
+}
+
+/** Returns the sections that `info` prints. */
+export function statistics(agent: CountedAgent): UserMap<UserMap> {
+  const { config, platform, encryption, lan } = agent;
+  const { server, wan } = agent.role;
+  const { checks, services } = agent.local.state;
+  const { heapUsed, rss } = platform.host?.memory() ?? { rss: 0, heapUsed: 0 };
+  const wanPool = wan?.statistics(encryption.enabled) ?? null;
   return toUserMap<UserMap>([
     [
       "agent",
       section([
-        ["check_monitors", counts.checks],
-        ["check_ttls", counts.ttls],
-        ["checks", counts.checks],
-        ["services", counts.services],
+        ["check_monitors", checks.size],
+        ["check_ttls", [...checks.values()].filter(({ spec }) => spec?.kind === "ttl").length],
+        ["checks", checks.size],
+        ["services", services.size],
       ]),
     ],
     [
@@ -69,19 +94,24 @@ export function statistics(config: AgentConfig, server: Server | null, counts: A
         ["levels", levelsText()],
       ]),
     ],
-    ["consul", server === null ? clientSection(config, counts) : serverSection(config, server, counts)],
-    ...(server === null ? [] : [["raft", raftSection(server, counts.now)] as const]),
+    [
+      "consul",
+      server === null
+        ? clientSection(config, lan.servers.length)
+        : serverSection(config, server, agent.datacenters().length),
+    ],
+    ...(server === null ? [] : [["raft", raftSection(server, platform.now())] as const]),
     [
       "runtime",
       section([
-        ...Object.entries(counts.runtime),
-        ["heap_used", counts.heapUsed],
-        ["rss", counts.rss],
+        ...Object.entries(platform.host?.runtime?.() ?? {}),
+        ["heap_used", heapUsed],
+        ["rss", rss],
         ["blocked_queries", server?.blocked ?? 0],
       ]),
     ],
-    ["serf_lan", pool],
-    ...(counts.wanPool === null ? [] : [["serf_wan", counts.wanPool] as const]),
+    ["serf_lan", lan.pool.statistics(encryption.enabled)],
+    ...(wanPool === null ? [] : [["serf_wan", wanPool] as const]),
   ]);
 }
 
@@ -89,7 +119,7 @@ function section(entries: readonly (readonly [string, string | number | boolean]
   return toUserMap(entries.map(([key, value]) => [key, String(value)] as const));
 }
 
-function clientSection(config: AgentConfig, { knownServers }: AgentCounts): UserMap {
+function clientSection(config: AgentConfig, knownServers: number): UserMap {
   return section([
     ["acl", config.acl.enabled ? "enabled" : "disabled"],
     ["known_servers", knownServers],
@@ -97,7 +127,7 @@ function clientSection(config: AgentConfig, { knownServers }: AgentCounts): User
   ]);
 }
 
-function serverSection(config: AgentConfig, server: Server, { datacenters }: AgentCounts): UserMap {
+function serverSection(config: AgentConfig, server: Server, datacenters: number): UserMap {
   const leader = server.raft.configuration.servers.find(({ id }) => id === server.leader)?.address ?? "";
   return section([
     ["acl", config.acl.enabled ? "enabled" : "disabled"],
@@ -130,22 +160,4 @@ function raftSection({ raft, leading, appliedIndex }: Server, now: number): User
     ["state", raft.role === "leader" ? "Leader" : raft.role === "follower" ? "Follower" : "Candidate"],
     ["term", raft.term],
   ]);
-}
-
-/** Figures that the caller collects for `statistics`. */
-export interface AgentCounts {
-  now: number;
-  services: number;
-  checks: number;
-  ttls: number;
-  /** The LAN pool's section. */
-  pool: UserMap;
-  /** The WAN pool's section; null without a WAN pool. */
-  wanPool: UserMap | null;
-  /** The number of servers that a client agent can use. */
-  knownServers: number;
-  datacenters: number;
-  heapUsed: number;
-  rss: number;
-  runtime: Record<string, string | number>;
 }

@@ -1,5 +1,5 @@
 // Starts and stops an agent's metric intervals, monitors and sinks. Optional parts are loaded only if configured.
-import type { TelemetryConfig } from "../../config/config-types.ts";
+import type { AgentConfig } from "../../config/config-types.ts";
 import type { EngineFacts } from "../../platform.ts";
 import { nsPerMs } from "../../util/duration.ts";
 import { pollShare } from "../../util/instrument.ts";
@@ -37,8 +37,8 @@ export class Telemetry {
     if (platform.host?.engine !== undefined) this.#unwatchRuntime = watchRuntime(this.#agent, platform.host.engine);
   }
 
-  reload(config: TelemetryConfig): void {
-    this.#agent.metrics.reload(config);
+  reload(config: AgentConfig): void {
+    this.#agent.metrics.reload(config.telemetry);
     this.#expiry.start();
   }
 

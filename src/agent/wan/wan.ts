@@ -15,7 +15,7 @@ import type { Coordinate, UserMap } from "../../types/records.ts";
 import type { Counter, Labels, Meter } from "../../util/instrument.ts";
 import { joinHostPort } from "../../util/ip-address.ts";
 import type { Random } from "../../util/random.ts";
-import { distance } from "../../util/vivaldi.ts";
+import { distance, HEIGHT_MIN, ORIGIN } from "../../util/vivaldi.ts";
 import type { GossipPool } from "../pool/gossip-pool.ts";
 import { poolSettings } from "../pool/gossip-settings.ts";
 import { splitHostPort } from "../pool/member-address.ts";
@@ -60,10 +60,6 @@ const FLOOD_SOON_MS = 1000;
 const MS_PER_SECOND = 1000;
 /** The node name of a gateway in the coordinate list. */
 const GATEWAY_NODE = "gateway";
-/** Serf's minimum height. */
-const HEIGHT_MIN = 1e-5;
-/** Serf's default coordinate, used before any measurement or without a WAN pool. */
-export const ORIGIN: Coordinate = { Vec: [0, 0, 0, 0, 0, 0, 0, 0], Error: 1.5, Adjustment: 0, Height: HEIGHT_MIN };
 
 /** One server's connection to other datacenters. */
 export class Wan {

@@ -7,7 +7,7 @@ import type { Platform } from "../../platform.ts";
 import { OperationalError } from "../../types/error.ts";
 import { text, utf8 } from "../../util/bytes.ts";
 import { TIMER_MS_MAX } from "../../util/duration.ts";
-import { exchange } from "../local/http-exchange.ts";
+import { exchange } from "../http-exchange.ts";
 
 /** Limit on captured output: the last bytes of a program's output, or the first bytes of an HTTP reply. */
 const OUTPUT_BYTES = 4096;

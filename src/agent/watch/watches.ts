@@ -15,6 +15,7 @@ const MS_PER_SECOND = 1000;
 
 /** Dependencies of `ConfiguredWatches`. */
 export interface WatchesOptions extends HandlerMeans {
+  config: { readonly watches: readonly WatchDefinition[] };
   source: WatchSource;
   logger: Logger;
 }
@@ -28,8 +29,12 @@ export class ConfiguredWatches {
     this.#options = options;
   }
 
-  /** Replaces all watches. Every handler is called again, as in a Consul reload. */
-  set(watches: readonly WatchDefinition[]): void {
+  start(): void {
+    this.reload(this.#options.config);
+  }
+
+  /** Replaces all watches. Every handler is called again, as in Consul. */
+  reload({ watches }: WatchesOptions["config"]): void {
     this.stop();
     this.#stop = new AbortController();
     for (const watch of watches) void this.#follow(watch, this.#stop.signal);

@@ -1,11 +1,10 @@
 // `validate`: checks configuration files as the agent would, without starting one.
 import { bootstrapEntries } from "../../agent/serving/bootstrap-config-entries.ts";
-import type { ConfigFormat } from "../../config/merge.ts";
 import { buildConfig } from "../../config/agent-config.ts";
+import type { ConfigFormat } from "../../config/agent-flags.ts";
 import { tlsSettingInUse } from "../../config/tls-config.ts";
 import { OperationalError } from "../../types/error.ts";
-import type { Command, Invocation } from "../command.ts";
-import { CliError, UsageError } from "../command.ts";
+import { CliError, type Command, type Invocation, UsageError } from "../command.ts";
 import { readConfigFiles } from "../config-files.ts";
 import type { MachineInfo } from "../io.ts";
 

@@ -1,5 +1,6 @@
 // Auth methods, binding rules, login and logout: https://developer.hashicorp.com/consul/api-docs/acl/auth-methods
 // Each datacenter has its own methods and rules.
+import { authenticatorOf } from "../../features/login/authenticators.ts";
 import { invalidMethod } from "../../acl/auth-method.ts";
 import { bind, validateBindingRule } from "../../acl/binding.ts";
 import { validateAuthMethodName } from "../../acl/names.ts";
@@ -79,7 +80,7 @@ export const aclMethodSet: CommandEndpoint<MethodDraft, AclAuthMethod> = aclComm
       Config,
     };
     checkLocality(context, method);
-    await context.acl.authenticator.check(method);
+    await (await authenticatorOf(context.acl)).check(method);
     return { type: "acl.auth-method-set", method };
   },
   result: (state, name) => state.aclAuthMethod(name).value,
@@ -154,7 +155,7 @@ export const aclLogin: CommandEndpoint<LoginArgs, AclToken> = aclCommand({
     if (method === null)
       throw new OperationalError("permission-denied", `ACL not found: auth method ${quote(AuthMethod)} not found`);
     checkLocality(context, method);
-    const identity = await context.acl.authenticator.verify(method, BearerToken);
+    const identity = await (await authenticatorOf(context.acl)).verify(method, BearerToken);
     const { state, wallMs, newId, datacenter } = context;
     const grants = bind(method, state.aclBindingRules(method.Name).value, identity, {
       datacenter,

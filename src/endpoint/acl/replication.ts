@@ -11,7 +11,7 @@ import {
 } from "../../state/acl/ranges.ts";
 import type { StateStore } from "../../state/store.ts";
 import { type CommandEndpoint, noToken, type QueryEndpoint } from "../endpoint.ts";
-import type { LinkStatus } from "../federation.ts";
+import type { LinkStatus } from "../federation-view.ts";
 import { aclQuery, invalidAcl } from "./endpoint.ts";
 
 const needs = (hasSecrets: boolean): Need[] => [hasSecrets ? toWrite("acl") : toRead("acl")];

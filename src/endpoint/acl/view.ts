@@ -1,6 +1,4 @@
 // What a server and its ACL endpoints know about each other.
-import type { MethodDefinition } from "../../acl/auth-method.ts";
-import type { LoginIdentity } from "../../acl/binding.ts";
 import type { Asker } from "../../acl/rights.ts";
 import type { Author, Command, CommandResult } from "../../state/command.ts";
 import type { StateStore } from "../../state/store.ts";
@@ -18,10 +16,6 @@ export interface AclPlacement<A> {
 export interface AclView {
   /** True in the primary and in secondaries that replicate tokens. Others have no local tokens or auth methods. */
   readonly hasTokens: boolean;
-  readonly authenticator: {
-    check(method: MethodDefinition): Promise<void>;
-    verify(method: MethodDefinition, bearerToken: string): Promise<LoginIdentity>;
-  };
   /** Returns the number in the bootstrap reset file, or 0 without a file. Deletes the file if it holds `expected`. */
   takeResetIndex(expected: number): Promise<number>;
   propose(command: Command, by?: Author): CommandResult | Promise<CommandResult>;

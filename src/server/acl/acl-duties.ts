@@ -4,9 +4,9 @@ import { managementToken } from "../../endpoint/acl/token-writes.ts";
 import type { Timer } from "../../host/timers.ts";
 import type { Change } from "../../state/change.ts";
 import type { Command } from "../../state/command.ts";
-import { isFrozen } from "../../state/migration.ts";
 import type { StateStore } from "../../state/store.ts";
 import { uuid } from "../../util/bytes.ts";
+import type { ServerPart } from "../part.ts";
 import type { ServerOptions } from "../server-options.ts";
 
 /** The level that introduced ACLs. */
@@ -21,13 +21,14 @@ const WAIT_MAX_MS = 3_600_000;
 interface AclDutiesHost extends Pick<ServerOptions, "acl" | "platform" | "timers" | "log"> {
   readonly server: {
     readonly state: StateStore;
+    readonly leading: boolean;
     readonly federation: { readonly isPrimary: boolean };
     write(command: Command, reason?: string): Promise<unknown>;
   };
 }
 
 /** Runs while this server leads with ACLs on. */
-export class AclDuties {
+export class AclDuties implements ServerPart {
   readonly #host: AclDutiesHost;
   #isActive = false;
   #isSetUpDue = false;
@@ -44,10 +45,9 @@ export class AclDuties {
     return this.#hold?.done ?? null;
   }
 
-  /** Called on becoming leader, and after a restore. */
-  start(): void {
+  led(): void {
     const { acl, timers, server } = this.#host;
-    if (!acl.enabled || isFrozen(server.state.migration)) return;
+    if (!acl.enabled || server.state.isFrozen) return;
     this.#isActive = true;
     this.#isSetUpDue = !this.#isSetUp;
     if (this.#isSetUpDue && this.#hold === null) {
@@ -58,14 +58,24 @@ export class AclDuties {
     this.#next();
   }
 
-  stop(): void {
+  restored(): void {
+    if (this.#host.server.leading) this.led();
+  }
+
+  fenceMoved(hasFrozenOrThawed: boolean): void {
+    if (!hasFrozenOrThawed || !this.#host.server.leading) return;
+    this.lost();
+    this.led();
+  }
+
+  lost(): void {
     this.#isActive = false;
     this.#host.timers.cancel(this.#timer);
     this.#release();
   }
 
-  /** Called after every command, because raising the group's level changes no row that could be watched. */
-  applied(): void {
+  /** Raising the group's level changes no row that could be watched. */
+  commandDone(): void {
     if (this.#isSetUpDue) this.#next();
   }
 
@@ -99,7 +109,7 @@ export class AclDuties {
     const waitMs = (server.state.aclNextExpiry() ?? Infinity) - nowMs;
     if (waitMs <= 0) void this.#write({ type: "acl.token-reap", nowMs, limit: REAPED_AT_ONCE });
     else if (this.#isSetUpDue) void this.#write(this.#initialize(nowMs));
-    // The timer wakes a sleeping server, whose `start` then finds the expired tokens.
+    // The timer wakes a sleeping server, whose `led` then finds the expired tokens.
     else if (waitMs < Infinity) this.#timer = timers.after(Math.min(waitMs, WAIT_MAX_MS), () => this.#next(), true);
   }
 

@@ -1,7 +1,6 @@
 // Admits the requests for ACL endpoints at a server, and sends those about global tokens on to the primary.
 import { aclsDisabled, type AclView } from "../../endpoint/acl/view.ts";
 import type { ForPrimary } from "../../endpoint/federation.ts";
-import { Authenticator } from "../../login/authenticator.ts";
 import type { Answer } from "../../rpc/answer.ts";
 import type { Authority } from "../../rpc/authority.ts";
 import { noLeader, notLeader } from "../../rpc/errors.ts";
@@ -16,8 +15,8 @@ import { ACL_LEVEL } from "./acl-duties.ts";
 
 const RESET_FILE = "acl-bootstrap-reset";
 
-interface AclRequestsHost extends Pick<ServerOptions, "acl" | "platform" | "timers" | "remote"> {
-  readonly server: Pick<Authority, "leading" | "reads" | "query"> & {
+interface AclRequestsHost extends Pick<ServerOptions, "acl" | "platform" | "remote"> {
+  readonly server: Pick<Authority, "leading" | "reads" | "requests"> & {
     readonly state: StateStore;
     readonly federation: Federation;
     readonly writes: Pick<AclView, "propose">;
@@ -26,12 +25,10 @@ interface AclRequestsHost extends Pick<ServerOptions, "acl" | "platform" | "time
 
 /** The ACL services of one server. It checks no permissions. */
 export class AclRequests implements AclView {
-  readonly authenticator: Authenticator;
   readonly #host: AclRequestsHost;
 
   constructor(host: AclRequestsHost) {
     this.#host = host;
-    this.authenticator = new Authenticator(host);
   }
 
   get hasTokens(): boolean {
@@ -81,7 +78,7 @@ export class AclRequests implements AclView {
     const { server } = this.#host;
     if (!(await server.reads.isCurrent(request.read.consistency))) throw noLeader();
     this.#admit();
-    return server.query(request);
+    return server.requests.query(request);
   }
 
   #admit(): void {

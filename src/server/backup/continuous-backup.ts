@@ -11,6 +11,7 @@ import type { BackupStatus } from "../../types/backup.ts";
 import { OperationalError } from "../../types/error.ts";
 import { hex } from "../../util/bytes.ts";
 import type { Counter, Meter } from "../../util/instrument.ts";
+import type { ServerPart } from "../part.ts";
 import { Agreement, serveAgreement } from "./agreement.ts";
 import { type BackupHost, type LeadingHost, messageOf } from "./host.ts";
 import { Prover } from "./prover.ts";
@@ -20,7 +21,6 @@ import { Upkeep } from "./upkeep.ts";
 /** The dependencies of `ContinuousBackup`. */
 export interface ContinuousBackupOptions extends BackupHost {
   readonly datacenter: string;
-  readonly door: PeerDoor;
   readonly meter: Meter;
   /** Raises the group's level. @throws OperationalError if it cannot rise yet. */
   reachLevel(level: number): Promise<void>;
@@ -48,7 +48,7 @@ const DRAIN_MS = 3000;
 const DRAIN_STEP_MS = 20;
 
 /** The continuous backups of one server. */
-export class ContinuousBackup {
+export class ContinuousBackup implements ServerPart {
   readonly #options: ContinuousBackupOptions;
   readonly #place: ArchivePlace;
   readonly #prover: Prover;
@@ -58,16 +58,13 @@ export class ContinuousBackup {
   #tenure: Tenure | null = null;
 
   private constructor(options: ContinuousBackupOptions, place: ArchivePlace) {
-    const { meter, door, config, server, log } = options;
+    const { meter, config, log } = options;
     this.#options = options;
     this.#place = place;
     this.#keys = place.readKeys();
     this.#lagMsMax = Math.max(LAG_MS_MAX, 2 * config.everyMs);
     this.#failures = meter.counter("backup.failures", "Failed writes, proofs and deletions in the backup archive");
     this.#prover = new Prover(options, place);
-    this.#prover.serve(door);
-    serveAgreement(options, door, () => this.#archive());
-    server.onChange(() => this.#leadershipChanged());
     if (this.#keys.length === 0)
       log("warn", "backups have no key: the archive holds every value and token unencrypted");
   }
@@ -92,8 +89,8 @@ export class ContinuousBackup {
     return () => {
       if (keys.map(({ id }) => id).join() === this.#keys.map(({ id }) => id).join()) return;
       this.#keys = keys;
-      this.#end();
-      this.#leadershipChanged();
+      this.lost();
+      if (this.#options.server.leading) this.led();
     };
   }
 
@@ -110,8 +107,20 @@ export class ContinuousBackup {
       await this.#pause(DRAIN_STEP_MS);
   }
 
+  serve(door: PeerDoor): void {
+    this.#prover.serve(door);
+    serveAgreement(this.#options, door, () => this.#archive());
+  }
+
+  applied(logIndex: number): void {
+    this.#tenure?.parts?.shipping.applied(logIndex);
+  }
+
+  replaced(): void {
+    this.#tenure?.parts?.shipping.replaced();
+  }
+
   stop(): void {
-    this.#end();
     this.#prover.stop();
   }
 
@@ -170,11 +179,8 @@ export class ContinuousBackup {
     return nowMs - tenure.safeMs;
   }
 
-  #leadershipChanged(): void {
-    const { server, platform } = this.#options;
-    if (!server.leading) return this.#end();
-    if (this.#tenure !== null) return;
-    const sinceMs = platform.now();
+  led(): void {
+    const sinceMs = this.#options.platform.now();
     this.#tenure = { sinceMs, safeMs: sinceMs, parts: null, error: "", failures: 0, warnAtLagMs: 0, timer: null };
     this.#watch(this.#tenure);
     void this.#lead(this.#tenure);
@@ -227,7 +233,7 @@ export class ContinuousBackup {
     tenure.timer = this.#options.timers.after(WATCH_MS, () => this.#watch(tenure));
   }
 
-  #end(): void {
+  lost(): void {
     const tenure = this.#tenure;
     if (tenure === null) return;
     this.#tenure = null;

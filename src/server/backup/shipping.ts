@@ -102,7 +102,6 @@ export class Shipping {
       perform: (effect) => (effect.type === "capture" ? this.#capture() : void this.#run(effect)),
       failed: (error) => host.log("error", "backups have stopped: this is a bug", { error }),
     });
-    server.logObserver = { applied: (logIndex) => this.#applied(logIndex), replaced: () => this.#replaced() };
     // This sets no alarm yet. Otherwise each wake-up would cause the next.
     this.#driver.dispatch({ type: "timeout" });
   }
@@ -133,7 +132,6 @@ export class Shipping {
   }
 
   stop(): void {
-    this.#host.server.logObserver = null;
     this.#host.timers.cancel(this.#alarm);
     this.#driver.stop();
   }
@@ -150,7 +148,7 @@ export class Shipping {
     this.#alarm = timers.at(atMs, () => this.#dispatch({ type: "timeout" }), true);
   }
 
-  #applied(logIndex: number): void {
+  applied(logIndex: number): void {
     const { raft, state } = this.#host.server;
     const entry = raft.entriesBetween(logIndex, logIndex)[0] as Entry;
     if (entry.kind === "command") this.#lastWrite = logIndex;
@@ -158,7 +156,7 @@ export class Shipping {
     this.#dispatch({ type: "applied", entry: { data: dataOf(entry), after } });
   }
 
-  #replaced(): void {
+  replaced(): void {
     this.#beforeRestore ??= this.#quiet();
     this.#lastWrite = this.#host.server.appliedIndex;
     this.startOver();

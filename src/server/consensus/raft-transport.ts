@@ -194,8 +194,7 @@ export class RaftTransport {
     void this.#tidy(() => (isBehind ? pruneSnapshots(blobs) : deleteSnapshot(blobs, index)));
   }
 
-  /** The group's configuration changed. */
-  changed(): void {
+  groupChanged(): void {
     const servers = this.#options.consensus()?.raft.configuration.servers ?? [];
     this.#sender.keep(servers.map(({ id }) => id));
   }

@@ -1,7 +1,7 @@
 // Runs one replicator on the leader: queries the other datacenter, writes through the Raft log and reports status. A
 // new link is created each time this server becomes leader.
 import type { Asker } from "../../acl/rights.ts";
-import type { LinkStatus } from "../../endpoint/federation.ts";
+import type { LinkStatus } from "../../endpoint/federation-view.ts";
 import { MachineHost } from "../../host/machine-host.ts";
 import type { Timers } from "../../host/timers.ts";
 import type { Platform } from "../../platform.ts";

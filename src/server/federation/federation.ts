@@ -5,15 +5,8 @@
 // step-down first, and the new primary copies all of its entries before taking over.
 import type { AclConfig } from "../../config/config-types.ts";
 import { configEntryList } from "../../endpoint/config-entry.ts";
-import {
-  federationGet,
-  federationIdentify,
-  type FederationStatus,
-  type FederationView,
-  type ForPrimary,
-  type Forwarded,
-  type LinkStatus,
-} from "../../endpoint/federation.ts";
+import type { FederationStatus, FederationView, LinkStatus } from "../../endpoint/federation-view.ts";
+import { federationGet, federationIdentify, type ForPrimary, type Forwarded } from "../../endpoint/federation.ts";
 import { StoredTimes } from "../../host/stored-times.ts";
 import type { Timer } from "../../host/timers.ts";
 import { ConfigEntriesKind, entriesBatch, type EntriesBatch } from "../../replicator/config-entries.ts";
@@ -170,7 +163,7 @@ export class Federation implements FederationView {
   }
 
   /** Called after a restore. The snapshot may be from another datacenter, so store our own name and rules again. */
-  restored(): void {
+  restoreDone(): void {
     const { server, datacenter, log } = this.#host;
     const stored = server.state.federation().value;
     if (stored !== null && stored.Datacenter !== datacenter)
@@ -266,7 +259,7 @@ export class Federation implements FederationView {
     }
   }
 
-  stop(): void {
+  lost(): void {
     this.#leading = false;
     this.#host.timers.cancel(this.#resting);
     this.#resting = null;

@@ -2,23 +2,29 @@
 import type { GroupHealth, ServerGroup } from "../../endpoint/server-group.ts";
 import type { ConfigurationChange, Server as RaftServer } from "../../raft/types.ts";
 import { isWitness } from "../../raft/configuration.ts";
-import { HealthMonitor, type AutopilotHost, WITNESS_NAME } from "./server-health.ts";
-import { type CareSettings, nextChange } from "./autopilot.ts";
-import type { Consensus } from "../consensus/consensus.ts";
+import { HealthMonitor, WITNESS_NAME } from "./server-health.ts";
+import type { PeerDoor } from "../../rpc/peer-door.ts";
+import type { StateStore } from "../../state/store.ts";
+import type { ServerPart } from "../part.ts";
+import type { ServerOptions } from "../server-options.ts";
+import { careSettings, healthThresholds } from "./autopilot-settings.ts";
+import { nextChange } from "./autopilot.ts";
 import { Recovery, type RecoveryHost } from "./quorum-recovery.ts";
 import { StateCheck } from "../consensus/state-hash-check.ts";
 
 /** What `RaftMembers` needs from the server and its options. */
 export interface GroupHost
-  extends Omit<RecoveryHost, "nameOf" | "change">, Pick<AutopilotHost, "timers" | "thresholds" | "member"> {
-  /** @throws OperationalError `no-leader` before the server has started. */
-  consensus(): Consensus;
-  care(): CareSettings;
-  /** Proposes a change; resolves once it is applied. */
-  change(change: ConfigurationChange): Promise<unknown>;
+  extends
+    Omit<RecoveryHost, "nameOf" | "change" | "address">,
+    Pick<ServerOptions, "ownAddress" | "member" | "healthThresholds" | "care" | "timings"> {
+  readonly server: RecoveryHost["server"] & {
+    readonly state: StateStore;
+    readonly writes: { changeGroup(change: ConfigurationChange): unknown };
+  };
 }
 
-export class RaftMembers implements ServerGroup {
+/** The part that looks after the group. */
+export class RaftMembers implements ServerGroup, ServerPart {
   readonly #host: GroupHost;
   readonly #autopilot: HealthMonitor;
   readonly recovery: Recovery;
@@ -36,7 +42,7 @@ export class RaftMembers implements ServerGroup {
       },
       now: () => host.platform.now(),
       wall: () => host.platform.wall(),
-      thresholds: () => host.thresholds(),
+      thresholds: () => healthThresholds(host.server.state, host.healthThresholds, host.timings.heartbeatMs),
       member: (id) => host.member(id),
       diverged: (id) => this.stateCheck.diverged.has(id),
       diskFull: () => this.isDiskFull,
@@ -47,6 +53,7 @@ export class RaftMembers implements ServerGroup {
     this.stateCheck = new StateCheck({ ...host, servers: withState });
     this.recovery = new Recovery({
       ...host,
+      address: host.ownAddress,
       nameOf: (id) => this.nameOf(id),
       change: (change) => this.change(change),
     });
@@ -56,7 +63,7 @@ export class RaftMembers implements ServerGroup {
   async #care(health: GroupHealth): Promise<void> {
     const { server: self, care, log } = this.#host;
     if (this.#caring || !self.leading) return;
-    const change = nextChange(health, care());
+    const change = nextChange(health, careSettings(self.state, care));
     if (change === null) return;
     const server = health.servers.find(({ id }) => id === change.id);
     const fields = { id: change.id, name: server?.name ?? "", address: server?.address ?? "" };
@@ -79,14 +86,31 @@ export class RaftMembers implements ServerGroup {
     }
   }
 
+  serve(door: PeerDoor): void {
+    this.recovery.serve(door);
+    this.stateCheck.serve(door);
+  }
+
+  started(): void {
+    this.groupChanged();
+    this.recovery.start();
+  }
+
+  applied(logIndex: number): void {
+    this.stateCheck.note(logIndex, this.#host.server.state.hash());
+  }
+
+  lost(): void {
+    this.stateCheck.stop();
+  }
+
   stop(): void {
     this.recovery.stop();
     this.stateCheck.stop();
     this.#autopilot.stop();
   }
 
-  /** The group's configuration changed. */
-  changed(): void {
+  groupChanged(): void {
     this.#autopilot.changed();
   }
 
@@ -95,7 +119,6 @@ export class RaftMembers implements ServerGroup {
     this.#autopilot.look();
   }
 
-  /** Called when this server becomes leader. */
   led(): void {
     this.#autopilot.led();
     this.stateCheck.start();
@@ -130,7 +153,7 @@ export class RaftMembers implements ServerGroup {
   }
 
   async change(change: ConfigurationChange): Promise<void> {
-    const pending = this.#host.change(change);
+    const pending = (async () => this.#host.server.writes.changeGroup(change))();
     this.#changes.add(pending);
     try {
       await pending;

@@ -39,7 +39,6 @@ const isFromLeader = <R>(answer: Answer<unknown>): answer is Answer<R> => answer
 /** What `PastReads` needs from the server. */
 export interface PastServer {
   readonly state: StateStore;
-  readonly journal: Journal;
   readonly gate: Gate;
   readonly reads: Reads;
 }
@@ -48,6 +47,7 @@ export interface PastServer {
 export class PastReads {
   readonly #host: JournalHost;
   readonly #server: PastServer;
+  readonly #journal: Journal;
   /** Reads with `at` have their own queue, so that they never wait for a search. */
   readonly #places: { search?: WorkPlaces; at?: WorkPlaces } = {};
   #pages: Promise<unknown> = Promise.resolve();
@@ -55,7 +55,8 @@ export class PastReads {
   #cached: PastStore | null = null;
   #timer: Timer | null = null;
 
-  constructor(host: JournalHost, server: PastServer) {
+  constructor(host: JournalHost, server: PastServer, journal: Journal) {
+    this.#journal = journal;
     this.#host = host;
     this.#server = server;
   }
@@ -66,7 +67,7 @@ export class PastReads {
 
   /** @throws OperationalError as `Authority.query`, or with status 410 if the journal cannot answer. */
   async query<A, R>(request: QueryRequest<A, R>): Promise<Answer<R>> {
-    if (!this.#server.journal.isOn)
+    if (!this.#journal.isOn)
       throw new OperationalError("unsupported", 'The journal is off, because journal.keep is "0" on this server', {
         status: 501,
       });
@@ -82,8 +83,8 @@ export class PastReads {
     if (isFromLeader<R>(answer)) return answer;
     const after = search.after?.(args) ?? 0;
     const run = async (check = (): void => {}): Promise<R> => {
-      await server.journal.prepare(after);
-      const journal = checked(server.journal.view(after), check);
+      await this.#journal.prepare(after);
+      const journal = checked(this.#journal.view(after), check);
       return await search.run(journal, args, server.state, answer.shared.rights ?? ALL_RIGHTS);
     };
     const value = await (search.after === undefined
@@ -168,14 +169,14 @@ export class PastReads {
   async #storeAt(at: string, scope: PastRead, check: () => void): Promise<PastStore> {
     const host = this.#host;
     const server = this.#server;
-    await server.journal.prepare(0);
-    const whole = server.journal.view(0);
+    await this.#journal.prepare(0);
+    const whole = this.#journal.view(0);
     const index = await whole.indexOf(at);
     if (index < whole.start.index) throw beforeJournal(whole.start);
     const isCacheable = scope.keys.length === 0 && scope.tables && host.platform.tables === undefined;
     if (isCacheable && this.#cached?.lastIndex === index) return this.#cached;
     // The store may have moved on, or been replaced, while the moment was looked up.
-    const journal = checked(server.journal.view(index), check);
+    const journal = checked(this.#journal.view(index), check);
     if (index < journal.start.index) throw beforeJournal(journal.start);
     const past = await PastStore.build(
       {
@@ -198,10 +199,12 @@ export class PastReads {
 
   /** Checks the token, and waits until the store is as current as the request demands. */
   async #admit<A, R>(request: QueryRequest<A, R>, needs: QueryEndpoint<A, R>["needs"]): Promise<Answer<unknown>> {
-    const { gate, reads, journal } = this.#server;
+    const { gate, reads } = this.#server;
+    const journal = this.#journal;
     const endpoint: QueryEndpoint<A, unknown> = {
       kind: "query",
       name: request.endpoint.name,
+      ignoresFence: request.endpoint.ignoresFence,
       ...(request.endpoint.search && { search: request.endpoint.search }),
       needs,
       visible: everything,
@@ -215,7 +218,7 @@ export class PastReads {
 
   /** Reads a page of a stream. Pages that may need a file take turns, because each decompresses the whole file. */
   #page<T>(after: number, read: () => Promise<T>): Promise<T> {
-    if (after >= this.#server.journal.mark.from.index) return read();
+    if (after >= this.#journal.mark.from.index) return read();
     const done = this.#pages.then(read);
     const ignore = (): void => {};
     this.#pages = done.then(ignore, ignore);

@@ -1,48 +1,44 @@
-// Connects a server to its journal, to the reads of it, and to the transfer of its files.
-import type { Raft } from "../../raft/raft.ts";
-import type { Peer, PeerDoor } from "../../rpc/peer-door.ts";
-import type { ServerOptions } from "../server-options.ts";
+// Connects a server to its journal, to the reads of it, and to the transfer of its files. A client agent never loads
+// this.
+import type { Agent } from "../../agent/agent.ts";
+import type { Peer } from "../../rpc/peer-door.ts";
+import { JOURNAL_TOPICS } from "../../state/journal.ts";
+import type { JournalHost } from "./host.ts";
 import { Journal } from "./journal.ts";
-import { PastReads, type PastServer } from "./past-reads.ts";
+import { PastReads } from "./past-reads.ts";
 import { JournalTransfer } from "./transfer.ts";
 
-interface HistoryServer extends PastServer {
-  readonly raft: Pick<Raft, "configuration">;
-  readonly leader: string | null;
-}
-
-/** The history of one server. */
-export class ServerHistory {
-  readonly journal: Journal;
-  readonly reads: PastReads;
-  /** Null if there is no journal, or if the store is on table storage and so has no other servers. */
-  readonly #transfer: JournalTransfer | null;
-
-  constructor(options: ServerOptions, server: HistoryServer) {
-    const peers = (): Peer[] =>
-      server.raft.configuration.servers
-        .filter(({ id, witness }) => id !== options.id && witness !== true)
-        .map(({ id, address }) => ({ id, address: options.address(id) ?? address }))
-        .sort((a, b) => Number(b.id === server.leader) - Number(a.id === server.leader));
-    this.journal = new Journal(
-      options,
-      () => server.state,
-      () => this.#transfer,
-    );
-    this.reads = new PastReads(options, server);
-    this.#transfer =
-      this.journal.isOn && options.platform.tables === undefined
-        ? new JournalTransfer({ ...options, peers, index: () => server.state.lastIndex }, this.journal)
-        : null;
-  }
-
-  serve(door: PeerDoor): void {
-    this.#transfer?.serve(door);
-  }
-
-  stop(): void {
-    this.journal.stop();
-    this.reads.stop();
-    this.#transfer?.stop();
-  }
+/** Call it before the server starts. */
+export function attachJournal({ config, platform, timers, logs, network, server, serverRole }: Agent): void {
+  const log: JournalHost["log"] = (level, message, fields) => logs.log(level, "agent.server", message, fields);
+  const host = { platform, timers, log, journal: config.journal };
+  const peers = (): Peer[] =>
+    server.raft.configuration.servers
+      .filter(({ id, witness }) => id !== config.nodeId && witness !== true)
+      .map(({ id, address }) => ({ id, address: serverRole.forming.directory.addressOf(id) ?? address }))
+      .sort((a, b) => Number(b.id === server.leader) - Number(a.id === server.leader));
+  const journal: Journal = new Journal(
+    host,
+    () => server.state,
+    () => transfer,
+  );
+  // A store on table storage has no other servers.
+  const transfer =
+    journal.isOn && platform.tables === undefined
+      ? new JournalTransfer({ ...host, client: network.client, peers, index: () => server.state.lastIndex }, journal)
+      : null;
+  const reads = new PastReads(host, server, journal);
+  server.store.recorder = journal;
+  server.requests.past = reads;
+  server.add({
+    serve: (door) => transfer?.serve(door),
+    changed(_changes, _topics, index) {
+      if (journal.mark.lastIndex === index) server.watches.notify(JOURNAL_TOPICS, index);
+    },
+    stop() {
+      journal.stop();
+      reads.stop();
+      transfer?.stop();
+    },
+  });
 }

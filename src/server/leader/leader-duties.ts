@@ -4,23 +4,28 @@ import { StoredTimes } from "../../host/stored-times.ts";
 import type { Timers } from "../../host/timers.ts";
 import type { Platform } from "../../platform.ts";
 import { type Change, releasedLocks } from "../../state/change.ts";
-import { isFrozen } from "../../state/migration.ts";
+import type { Command } from "../../state/command.ts";
 import type { StateStore } from "../../state/store.ts";
+import type { Sample } from "../../util/instrument.ts";
+import type { ServerPart } from "../part.ts";
 import { LockDelays } from "./lock-delays.ts";
 import { SessionTimers } from "./session-timers.ts";
 import { TombstoneReaper } from "./tombstone-reaper.ts";
 
+/** The server that leads. */
 export interface LeaderHost {
   readonly platform: Pick<Platform, "now" | "wall" | "tables">;
   readonly timers: Timers;
-  /** Returns the current store, which a restore may replace. */
-  state(): StateStore;
-  now(): number;
-  expireSession(id: string): Promise<unknown>;
-  reapTombstones(index: number, limit: number): Promise<unknown>;
+  readonly instruments: { readonly sessionExpiry: Sample };
+  readonly server: {
+    readonly state: StateStore;
+    readonly writes: { propose(command: Command, reason: string, startedMs: number, sample: Sample): unknown };
+    write(command: Command): Promise<unknown>;
+  };
 }
 
-export class LeaderDuties {
+/** The part that expires sessions and tombstones. */
+export class LeaderDuties implements ServerPart {
   readonly #host: LeaderHost;
   readonly sessions: SessionTimers;
   readonly lockDelays: LockDelays;
@@ -29,38 +34,47 @@ export class LeaderDuties {
 
   constructor(host: LeaderHost) {
     this.#host = host;
-    const { platform } = host;
+    const { platform, server, instruments } = host;
     const ends = StoredTimes.of(platform, "session-ends");
     // The sessions of a frozen store do not expire. Their timers restart when it accepts writes again.
-    const expire = (id: string): Promise<unknown> =>
-      isFrozen(host.state().migration) ? Promise.resolve() : host.expireSession(id);
+    const expire = async (id: string): Promise<unknown> =>
+      server.state.isFrozen ||
+      server.writes.propose(
+        { type: "session.destroy", id },
+        "session expired",
+        platform.now(),
+        instruments.sessionExpiry,
+      );
     this.sessions = new SessionTimers(host.timers, expire, ends);
     this.lockDelays = new LockDelays(StoredTimes.of(platform, "lock-delays"));
     this.#reaper = new TombstoneReaper({
       times: StoredTimes.of(platform, "tombstone-ages"),
       timers: host.timers,
-      now: () => host.now(),
-      tombstones: () => host.state().tombstones(),
-      reap: (index, limit) => host.reapTombstones(index, limit),
+      now: () => platform.now(),
+      tombstones: () => server.state.tombstones(),
+      reap: (index, limit) => server.write({ type: "tombstone.reap", index, limit }),
     });
   }
 
-  /** Called once this server leads and has applied everything before its term. */
-  start(): void {
+  led(): void {
     this.#leading = true;
     this.sessions.clear();
-    const now = this.#host.now();
-    for (const session of this.#host.state().sessions().value) this.sessions.resume(session, now);
+    const now = this.#host.platform.now();
+    for (const session of this.#host.server.state.sessions().value) this.sessions.resume(session, now);
     this.#reaper.start();
   }
 
-  /** Called after the store is replaced. Restarts every session's TTL. */
-  restart(): void {
-    if (!this.#leading) return;
-    this.sessions.restart(this.#host.state().sessions().value);
+  fenceMoved(hasFrozenOrThawed: boolean): void {
+    if (hasFrozenOrThawed) this.restored();
   }
 
-  stop(): void {
+  /** Restarts every session's TTL. */
+  restored(): void {
+    if (!this.#leading) return;
+    this.sessions.restart(this.#host.server.state.sessions().value);
+  }
+
+  lost(): void {
     this.#leading = false;
     this.sessions.clear();
     this.lockDelays.clear();
@@ -79,6 +93,6 @@ export class LeaderDuties {
         this.sessions.remove(change.before.ID);
       }
     }
-    if (ended) this.lockDelays.note(releasedLocks(changes), this.#host.now());
+    if (ended) this.lockDelays.note(releasedLocks(changes), this.#host.platform.now());
   }
 }

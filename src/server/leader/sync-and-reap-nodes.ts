@@ -4,7 +4,9 @@ import type { AgentConfig } from "../../config/config-types.ts";
 import type { Timer, Timers } from "../../host/timers.ts";
 import type { Platform } from "../../platform.ts";
 import type { Command } from "../../state/command.ts";
-import { isFrozen } from "../../state/migration.ts";
+import type { Sample } from "../../util/instrument.ts";
+import type { ServerPart } from "../part.ts";
+import type { ServerOptions } from "../server-options.ts";
 import type { Server } from "../server.ts";
 import { absentMembers, type Member, reconcileMember } from "./reconcile.ts";
 
@@ -12,21 +14,18 @@ import { absentMembers, type Member, reconcileMember } from "./reconcile.ts";
 const RECONCILE_MS = 60_000;
 
 /** The dependencies of `MemberReconciler`. */
-export interface MemberReconcilerOptions {
+export interface MemberReconcilerOptions extends Pick<ServerOptions, "meter" | "log"> {
   readonly server: Pick<Server, "state" | "leading" | "write">;
   readonly config: Pick<AgentConfig, "datacenter" | "gossipLan">;
   readonly platform: Pick<Platform, "now">;
   readonly timers: Timers;
   members(): readonly Member[];
   /** A pass over all members has ended. */
-  passed(tookMs: number): void;
-  /** One member has been compared with the catalog, and written to it if needed. */
-  reconciled(tookMs: number): void;
-  failed(member: Member, error: unknown): void;
+  passed(): void;
 }
 
 /** Reconciles members while this server leads. */
-export class MemberReconciler {
+export class MemberReconciler implements ServerPart {
   readonly #options: MemberReconcilerOptions;
   readonly #server: MemberReconcilerOptions["server"];
   /** The latest state of each member for which a write is in progress, by name. */
@@ -34,27 +33,42 @@ export class MemberReconciler {
   /** When this leader first noticed that each catalog node was missing from the pool. */
   #absentSinceMs = new Map<string, number>();
   #timer: Timer | null = null;
+  readonly #passTime: Sample;
+  readonly #memberTime: Sample;
 
   constructor(options: MemberReconcilerOptions) {
     this.#options = options;
     this.#server = options.server;
+    const { meter } = options;
+    this.#passTime = meter.sample("leader.reconcile", "Time spent updating the catalog from the members");
+    this.#memberTime = meter.sample("leader.reconcileMember", "Time spent updating the catalog for one member");
+  }
+
+  led(): void {
+    this.#absentSinceMs.clear();
+    this.#reconcileAll();
+  }
+
+  /** The snapshot may come from another cluster, so this cluster registers its members again. */
+  restoreDone(): void {
+    if (this.#server.leading) this.#reconcileAll();
+  }
+
+  lost(): void {
+    this.#options.timers.cancel(this.#timer);
   }
 
   /** Reconciles all members, now and then periodically, because clients can remove any node from the catalog. */
-  reconcileAll(): void {
+  #reconcileAll(): void {
     const { members, platform, timers, passed } = this.#options;
     const startedMs = platform.now();
     const all = members();
     for (const member of all) this.reconcile(member);
     this.#reconcileAbsent(all);
-    passed(platform.now() - startedMs);
+    this.#passTime.add(platform.now() - startedMs);
+    passed();
     timers.cancel(this.#timer);
-    this.#timer = timers.after(RECONCILE_MS, () => this.reconcileAll());
-  }
-
-  stop(): void {
-    this.#options.timers.cancel(this.#timer);
-    this.#absentSinceMs.clear();
+    this.#timer = timers.after(RECONCILE_MS, () => this.#reconcileAll());
   }
 
   /**
@@ -76,12 +90,12 @@ export class MemberReconciler {
   }
 
   reconcile(member: Member): void {
-    if (isFrozen(this.#server.state.migration)) return;
+    if (this.#server.state.isFrozen) return;
     // A write in progress is not in the catalog yet, so the member is compared again after it.
     if (this.#writing.has(member.name)) return void this.#writing.set(member.name, member);
-    const { platform, reconciled } = this.#options;
+    const { platform } = this.#options;
     const startedMs = platform.now();
-    const done = (): void => reconciled(platform.now() - startedMs);
+    const done = (): void => this.#memberTime.add(platform.now() - startedMs);
     const command = reconcileMember(member, this.#server.state);
     if (command === null) done();
     else void this.#write(member, command).then(done);
@@ -97,7 +111,8 @@ export class MemberReconciler {
       if (next !== null && this.#server.leading) await this.#server.write(next, `node ${member.status}`);
     } catch (error) {
       // If leadership was lost, the next leader reconciles the member.
-      if (this.#server.leading) this.#options.failed(member, error);
+      if (this.#server.leading)
+        this.#options.log("error", "failed to reconcile member", { member: member.name, error });
     } finally {
       const latest = this.#writing.get(member.name) as Member;
       this.#writing.delete(member.name);

@@ -8,6 +8,7 @@ import type { PeerDoor } from "../../rpc/peer-door.ts";
 import { afterHold, type QueryRequest } from "../../rpc/request.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { Consensus } from "../consensus/consensus.ts";
+import type { ServerPart } from "../part.ts";
 import { confirmAfterWait } from "./blocking.ts";
 import { CatchUp } from "./catch-up.ts";
 import { FollowerReads, type FollowerReadsHost } from "./follower-reads.ts";
@@ -38,7 +39,7 @@ export interface ReadsHost extends Omit<FollowerReadsHost, "leaderPeer" | "appli
 }
 
 /** The reads of one server. */
-export class Reads {
+export class Reads implements ServerPart {
   readonly catchUp: CatchUp;
   readonly #host: ReadsHost;
   readonly #follower: FollowerReads;
@@ -65,13 +66,15 @@ export class Reads {
     this.#follower.serve(door);
   }
 
-  /** Called for every applied entry and snapshot, so it must be cheap. */
   applied(index: number): void {
     this.catchUp.check();
     this.#follower.applied(index);
   }
 
-  /** @param isKnown there is a leader, which may be this server. */
+  replaced(index: number): void {
+    this.applied(index);
+  }
+
   leaderChanged(isKnown: boolean): void {
     this.#follower.leaderChanged(isKnown);
     this.catchUp.start();

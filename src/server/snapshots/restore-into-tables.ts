@@ -20,8 +20,8 @@ const SILENCE_MS = 60_000;
 const LOADED_BYTES_MAX = 64 * MIB;
 /** What a loaded row and its indexes take, beyond the row's encoded size. It errs on the high side. */
 const ROW_OVERHEAD_BYTES = 500;
-/** The journal records a restore in memory, with every row of those tables. Above this size it restarts instead. */
-const JOURNALED_BYTES_MAX = 16 * MIB;
+/** A recorder takes a restore in memory, with every row of those tables. Above this size it restarts instead. */
+const RECORDED_BYTES_MAX = 16 * MIB;
 /** A frame is decoded as a whole. Only rows of the loaded tables can make one this large. */
 const FRAME_BYTES_MAX = 24 * MIB;
 /** Consul's state is converted in memory, where it takes several times its size. */
@@ -31,7 +31,7 @@ const CONSUL_BYTES_MAX = 12 * MIB;
 export interface StreamedStore {
   /** Opens a store on those rows. */
   readonly mark: StateMark;
-  readonly fitsJournal: boolean;
+  readonly fitsRecorder: boolean;
 }
 
 const tooLarge = (why: string): OperationalError =>
@@ -79,7 +79,7 @@ export async function streamIntoTables(
     turnBytes = 0;
     await new Promise<void>((resolve) => timers.after(0, resolve));
   }
-  return { mark: decoder.finish().store.mark(), fitsJournal: loadedBytes <= JOURNALED_BYTES_MAX };
+  return { mark: decoder.finish().store.mark(), fitsRecorder: loadedBytes <= RECORDED_BYTES_MAX };
 }
 
 /** An estimate of the memory that a record takes once its table is in use. */

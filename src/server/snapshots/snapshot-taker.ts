@@ -3,9 +3,9 @@
 import type { Timer, Timers } from "../../host/timers.ts";
 import type { Platform } from "../../platform.ts";
 import type { SnapshotPoint } from "../../raft/types.ts";
-import type { StateStore } from "../../state/store.ts";
 import type { OperationalError } from "../../types/error.ts";
-import type { Journal } from "../journal/journal.ts";
+import type { AppliedStore } from "../applied-store.ts";
+import type { ServerPart } from "../part.ts";
 import type { ServerInstruments } from "../server-metrics.ts";
 import type { ServerOptions } from "../server-options.ts";
 import { saveSnapshot } from "./snapshot-store.ts";
@@ -19,28 +19,18 @@ const THRESHOLD_FACTOR_MAX = 8;
 const LOG_BYTES_MIN = 64 * 1024 * 1024;
 
 /** What `SnapshotTaker` needs from the server. */
-export interface SnapshotTakerHost {
+export interface SnapshotTakerHost extends Pick<ServerOptions, "snapshotThreshold" | "snapshotIntervalMs" | "log"> {
   readonly platform: Pick<Platform, "now" | "blobs">;
   readonly timers: Timers;
-  readonly options: Pick<ServerOptions, "snapshotThreshold" | "snapshotIntervalMs" | "log">;
   readonly instruments: ServerInstruments;
-  /** Entries applied since the last snapshot. */
-  grown(): number;
-  /** The store's current log position. */
-  point(): SnapshotPoint;
-  state(): StateStore;
-  /** True if the state lives in table storage, so compaction needs no snapshot file. */
-  readonly isStored: boolean;
-  /** True during a restore. A snapshot taken now would lack the parts applied so far, which the rest depend on. */
-  isRestoring(): boolean;
-  /** It is flushed first, because after the snapshot the log can no longer rebuild it. */
-  readonly journal?: Pick<Journal, "flush" | "snapshotTaken" | "giveWay">;
+  readonly store: Pick<AppliedStore, "state" | "appliedIndex" | "isStored" | "isRestoring" | "recorder">;
+  consensus(): { readonly raft: { readonly snapshotIndex: number }; pointAt(logIndex: number): SnapshotPoint };
   /** Called once a snapshot is durable. */
   taken(point: SnapshotPoint): void;
 }
 
 /** Schedules and takes snapshots. */
-export class SnapshotTaker {
+export class SnapshotTaker implements ServerPart {
   readonly #host: SnapshotTakerHost;
   #busy = false;
   /** Bytes applied since the last successful snapshot started. */
@@ -55,12 +45,13 @@ export class SnapshotTaker {
     this.#host = host;
   }
 
-  start(): void {
-    const { timers, options } = this.#host;
-    if (this.#host.isStored) return;
-    this.#timer = timers.after(options.snapshotIntervalMs, () => {
-      this.start();
-      if (this.#isLarge || this.#host.grown() >= options.snapshotThreshold) void this.take();
+  started(): void {
+    const { timers, store, snapshotIntervalMs, snapshotThreshold } = this.#host;
+    // Table storage is compacted without a snapshot file.
+    if (store.isStored) return;
+    this.#timer = timers.after(snapshotIntervalMs, () => {
+      this.started();
+      if (this.#isLarge || this.#grown >= snapshotThreshold) void this.take();
     });
   }
 
@@ -68,49 +59,63 @@ export class SnapshotTaker {
     this.#host.timers.cancel(this.#timer);
   }
 
+  /** The log now holds a whole store, so compact it. */
+  restored(): void {
+    void this.take();
+  }
+
+  /** Entries applied since the last snapshot. */
+  get #grown(): number {
+    return this.#host.store.appliedIndex - this.#host.consensus().raft.snapshotIndex;
+  }
+
+  get #point(): SnapshotPoint {
+    return this.#host.consensus().pointAt(this.#host.store.appliedIndex);
+  }
+
   get #isLarge(): boolean {
     return this.#logBytes > Math.max(LOG_BYTES_MIN, this.#snapshotBytes);
   }
 
-  /** Called with the size of each applied entry. */
-  applied(bytes: number): void {
-    const { isStored, options } = this.#host;
-    const factor = isStored ? 1 : THRESHOLD_FACTOR_MAX;
+  commandDone(bytes: number): void {
+    const { store, snapshotThreshold } = this.#host;
+    const factor = store.isStored ? 1 : THRESHOLD_FACTOR_MAX;
     this.#logBytes += bytes;
     if (this.#hasFailed) return;
-    if (this.#isLarge || this.#host.grown() >= options.snapshotThreshold * factor) void this.take();
+    if (this.#isLarge || this.#grown >= snapshotThreshold * factor) void this.take();
   }
 
   /** Takes a snapshot now, unless one is in progress. Failures are logged. */
   async take(): Promise<void> {
     if (this.#busy) return;
     const logBytes = this.#logBytes;
-    if (this.#host.isStored) {
+    const { platform, timers, instruments, store, log } = this.#host;
+    if (store.isStored) {
       this.#logBytes = 0;
-      this.#host.taken(this.#host.point());
+      this.#host.taken(this.#point);
       return;
     }
-    if (this.#host.isRestoring()) return;
+    // A snapshot taken now would lack the parts applied so far, which the rest depend on.
+    if (store.isRestoring) return;
     this.#busy = true;
-    const { platform, timers, instruments, options } = this.#host;
     try {
-      const point = this.#host.point();
+      const point = this.#point;
       const startedMs = platform.now();
-      const view = this.#host.state().snapshot();
+      const view = store.state.snapshot();
       const createdMs = platform.now();
-      await this.#host.journal?.flush();
+      await store.recorder?.flush();
       this.#snapshotBytes = await saveSnapshot(platform.blobs, timers, point, view);
       const endedMs = platform.now();
       this.#logBytes -= logBytes;
       this.#hasFailed = false;
-      this.#host.journal?.snapshotTaken();
+      store.recorder?.snapshotTaken();
       this.#host.taken(point);
       instruments.snapshotTaken(createdMs - startedMs, endedMs - createdMs);
-      options.log("info", "snapshot complete up to index", { index: point.index, ms: Math.round(endedMs - startedMs) });
+      log("info", "snapshot complete up to index", { index: point.index, ms: Math.round(endedMs - startedMs) });
     } catch (error) {
       this.#hasFailed = true;
-      if ((error as OperationalError).code === "disk-full") this.#host.journal?.giveWay();
-      options.log("error", "failed to take snapshot; the log is kept until one succeeds", { error });
+      if ((error as OperationalError).code === "disk-full") store.recorder?.giveWay();
+      log("error", "failed to take snapshot; the log is kept until one succeeds", { error });
     } finally {
       this.#busy = false;
     }

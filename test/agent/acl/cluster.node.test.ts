@@ -1,8 +1,8 @@
 // Tokens across agents: followers, client agents and their caches, a secondary datacenter, and turning ACLs on and off.
 import assert from "node:assert/strict";
-import { test } from "node:test";
 import { encode } from "dns-packet";
-import { fetchToken } from "../../../src/agent/actions/rights.ts";
+import { test } from "node:test";
+import { fetchToken } from "../../../src/agent/acl/token-calls.ts";
 import type { AclConfig } from "../../../src/config/config-types.ts";
 import { Cluster, type Node } from "../../server/cluster.ts";
 import { testConfig } from "../../support/agent.ts";

@@ -6,6 +6,7 @@ import { gunzipSync } from "node:zlib";
 import { encode } from "../../../src/codec/value.ts";
 import { loadPki, type Names } from "../../../src/pki/index.ts";
 import type { CaRoot, CaRoots } from "../../../src/types/ca.ts";
+import { caOf } from "../../../src/features/ca/parts.ts";
 import { chainsTo, CONFIG, eventually, HOUR_MS, LEAF, leafOf, ok, ROOTS, rootsOf, skip, start } from "./support.ts";
 
 const pki = await loadPki();
@@ -153,7 +154,7 @@ test("CVE-2022-40716, CVE-2021-37219: a request gets one URI, its own, and no se
   const { agent, fetch } = await start(t);
   const key = await pki.generateKey();
   const sign = async (kind: "service" | "node", names: Partial<Names>): Promise<unknown> =>
-    agent.certificates.authority.sign({ kind, name: "a", csr: await pki.createRequest(key, names) });
+    caOf(agent).authority.sign({ kind, name: "a", csr: await pki.createRequest(key, names) });
   const [service, node] = ["spiffe://x/ns/default/dc/dc1/svc/a", "spiffe://x/agent/client/dc/dc1/id/a"];
   await sign("node", { uris: [node], dnsNames: ["client.dc1.consul", "server.example.com"] });
   await assert.rejects(sign("service", { uris: [service, `${service}dmin`] }), /number of URIs: 2/);
@@ -178,7 +179,7 @@ test("signing is rate limited", async (t) => {
   await leafOf(agent);
   let isDone = false;
   const second = leafOf(agent, "db").finally(() => (isDone = true));
-  await assert.rejects(agent.agent.certificates.authority.sign({ kind: "service", name: "a", csr: "" }), /Rate limit/);
+  await assert.rejects(caOf(agent.agent).authority.sign({ kind: "service", name: "a", csr: "" }), /Rate limit/);
   await eventually(
     () => isDone,
     () => agent.advance(100),

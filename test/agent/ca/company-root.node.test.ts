@@ -6,6 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { newSigningRequest } from "../../../src/agent/ca/signing-request.ts";
+import { caOf } from "../../../src/features/ca/parts.ts";
 import { CONFIG, leafOf, ok, rootsOf, start } from "./support.ts";
 
 const dir = mkdtempSync(join(tmpdir(), "company-root-"));
@@ -40,7 +41,7 @@ test("a root that the company has signed signs, with or without its issuer", asy
     verify(CertPEM, root_cert, root_cert === mesh.root_cert ? "-partial_chain " : "");
     verify(CertPEM + mesh.root_cert, company);
     const { request } = await newSigningRequest({ kind: "node", name: "a" }, "dc1");
-    assert.deepEqual((await agent.agent.certificates.authority.sign(request)).roots, [mesh.root_cert]);
+    assert.deepEqual((await caOf(agent.agent).authority.sign(request)).roots, [mesh.root_cert]);
     await ok(agent.fetch("PUT", `${CONFIG}?rotate`, { Provider: "consul", Config: { root_cert } }));
     assert.notEqual((await rootsOf(agent)).Roots[0]?.RootCert, root_cert);
     verify((await leafOf(agent)).CertPEM, mesh.root_cert + company);

@@ -6,18 +6,19 @@ import { SqlBlobs } from "../../../runtimes/cloudflare/storage/blobs.ts";
 import { createTables, INLINE_BYTES_MAX, PART_BYTES } from "../../../runtimes/cloudflare/storage/schema.ts";
 import { SqlTables } from "../../../runtimes/cloudflare/storage/tables.ts";
 import { decode, encode } from "../../../src/codec/value.ts";
+import { managementToken } from "../../../src/endpoint/acl/token-writes.ts";
+import { createOrderedMap } from "../../../src/state/bplus-tree.ts";
 import type { Command } from "../../../src/state/command.ts";
-import { createOrderedMap, type OrderedMapView } from "../../../src/state/ordered-map.ts";
+import type { OrderedMapView } from "../../../src/state/ordered-map.ts";
+import { TABLE_BY_NAME } from "../../../src/state/schema.ts";
 import { StateRestorer, StateStore } from "../../../src/state/store.ts";
 import { StoredMap } from "../../../src/state/stored-map.ts";
 import type { StateStorage } from "../../../src/state/stored-tables.ts";
+import { Tables } from "../../../src/state/tables.ts";
 import { utf8 } from "../../../src/util/bytes.ts";
 import { canonical, kv, random } from "../../state/fixtures.ts";
 import { CHECKS, Generator, NODES, PREFIXES, SERVICES, SESSIONS } from "../../state/generator.ts";
 import { FakeStorage } from "./fake-storage.ts";
-import { managementToken } from "../../../src/endpoint/acl/token-writes.ts";
-import { TABLE_BY_NAME } from "../../../src/state/schema.ts";
-import { Tables } from "../../../src/state/tables.ts";
 
 function fake(): FakeStorage {
   const storage = new FakeStorage();

@@ -6,6 +6,7 @@ import { indexAfterRestore, stateToRestore } from "../../../src/archive/restore.
 import { runsOf, survey } from "../../../src/archive/survey.ts";
 import { startsBy } from "../../../src/archive/timelines.ts";
 import { OperationalError } from "../../../src/types/error.ts";
+import { continuousBackups } from "../../../src/agent/actions/backup.ts";
 import { keysOf, MemoryObjects } from "../../archive/support.ts";
 import type { Reference } from "../check/reference.ts";
 import { rest } from "../event-queue.ts";
@@ -80,7 +81,7 @@ export class Disasters {
   async #hearLeaders(): Promise<void> {
     for (const { running, server } of this.#world.running) {
       if (server?.leading !== true) continue;
-      const { StoredIndex, LagMs } = await running!.agent.serverRole.continuousBackup!.status();
+      const { StoredIndex, LagMs } = await continuousBackups.get(running!.agent)!.status();
       const safeMs = this.#world.now - (LagMs ?? Infinity) * CLOCK_SLACK - 1;
       const safe = this.#commands.findLast(({ index, atMs }) => atMs < safeMs && index <= server.state.lastIndex);
       const reported = Math.max(StoredIndex, safe?.index ?? 0);
@@ -180,7 +181,7 @@ export class Disasters {
   };
 
   async #sendAstray(world: World): Promise<void> {
-    const backup = world.leader!.running!.agent.serverRole.continuousBackup!;
+    const backup = continuousBackups.get(world.leader!.running!.agent)!;
     const isReported = async (): Promise<boolean> =>
       /does not find the leader's backup/.test((await backup.status()).Reason);
     if (await isReported()) this.#world.fail(AGREES, "servers that agree are reported");

@@ -33,7 +33,7 @@ export const JOURNAL_BUGS: readonly Bug[] = [
     "log-cut-before-journal",
     "a snapshot does not save the journal first",
     "server/snapshots/snapshot-taker.ts",
-    "await this.#host.journal?.flush();",
+    "await store.recorder?.flush();",
     "",
   ),
   bug(

@@ -72,7 +72,7 @@ export const historyFillsDisk: Directed = {
     const [a] = await script.settled();
     for (let i = 0; i < 16; i += 1) await put(script, a, `large/${i}`, "x".repeat(400_000));
     await script.pass(1000);
-    const begins = (): number => a.server?.journal.view(0).start.index ?? 0;
+    const begins = (): number => a.server?.store.recorder.view(0).start.index ?? 0;
     const isWhole = begins() === 0;
     a.disk.faults.full = true;
     script.ask(a, "PUT", "/v1/kv/refused", "x");

@@ -198,11 +198,7 @@ export const SERVER_BUGS: readonly Bug[] = [
         "if (request.read.index === 0 || this.#stopped || this.#host.server.readable) return this.#answer(shared);",
         "if (request.read.index >= 0) return this.#answer(shared);",
       ),
-      edit(
-        "server/server.ts",
-        "if (!this.#isStopping) this.#blocking.abandon();",
-        "if (!this.#isStopping) this.#blocking.release();",
-      ),
+      edit("server/reads/answers.ts", "this.blocking.abandon();", "this.blocking.release();"),
     ],
   },
   {
@@ -229,8 +225,8 @@ export const SERVER_BUGS: readonly Bug[] = [
     edits: [
       edit(
         "server/applied-store.ts",
-        "if (topics.length > 0) host.changed(",
-        "if (topics.length > 0 && pending !== null) host.changed(",
+        "if (topics.length > 0) for (",
+        "if (topics.length > 0 && pending !== null) for (",
       ),
     ],
   },
@@ -325,7 +321,7 @@ export const SERVER_BUGS: readonly Bug[] = [
       edit("server/leader/leader-duties.ts", "    if (!this.#leading) return;\n    let ended", "    let ended"),
       edit(
         "server/leader/leader-duties.ts",
-        "    this.sessions.clear();\n    const now = this.#host.now();\n    for (const session of this.#host.state().sessions().value) this.sessions.resume(session, now);\n",
+        "    this.sessions.clear();\n    const now = this.#host.platform.now();\n    for (const session of this.#host.server.state.sessions().value) this.sessions.resume(session, now);\n",
         "",
       ),
       edit(
@@ -341,7 +337,7 @@ export const SERVER_BUGS: readonly Bug[] = [
     edits: [
       edit(
         "server/leader/leader-duties.ts",
-        "for (const session of this.#host.state().sessions().value) this.sessions.resume(session, now);",
+        "for (const session of this.#host.server.state.sessions().value) this.sessions.resume(session, now);",
         "",
       ),
     ],

@@ -141,8 +141,8 @@ export class Past extends Clients implements Checker {
   healed(sim: Sim): void {
     if (this.#mayHaveGaps) return;
     for (const { name, server } of sim.nodes) {
-      const start = server?.journal.view(0).start.index ?? 0;
-      if (start > 0 && !server!.journal.isSearching)
+      const start = server?.store.recorder.view(0).start.index ?? 0;
+      if (start > 0 && !server!.store.recorder.isSearching)
         sim.fail("the journal has no gap", `${name}: it begins at ${start}`);
     }
   }

@@ -7,7 +7,7 @@ import { text } from "../../../util/bytes.ts";
 import type { Labels } from "../../../util/instrument.ts";
 import { reasonOf } from "../../../util/reason-of.ts";
 import { VERSION } from "../../../version.ts";
-import { exchange } from "../../local/http-exchange.ts";
+import { exchange } from "../../http-exchange.ts";
 import type { Interval } from "../metrics.ts";
 import type { TelemetryAgent } from "../telemetry-agent.ts";
 import { otlpBody } from "./otlp-format.ts";

@@ -4,12 +4,22 @@ import { anyToken } from "../../endpoint/endpoint.ts";
 import type { FailoverArgs, FailoverResult } from "../../endpoint/failover.ts";
 import { withoutSecrets } from "../../endpoint/query-needs.ts";
 import { queryExecute, queryExplain } from "../../endpoint/query.ts";
+import type { ActionEndpoint } from "../../rpc/action.ts";
 import { askedBy, newRequest, READ_NOW, READ_STALE } from "../../rpc/request.ts";
-import type { Agent } from "../agent.ts";
-import type { AgentAction } from "./action.ts";
+import type { Route } from "../../rpc/route.ts";
+import type { StateStore } from "../../state/store.ts";
+
+/** Runs a query in other datacenters. It never rejects: an unreachable datacenter counts as one without instances. */
+export type Failover = (args: FailoverArgs, asker: Asker) => Promise<FailoverResult>;
+
+interface FailingOver {
+  readonly datacenter: string;
+  readonly route: Route;
+  readonly serverRole: { readonly failover: Failover; readonly server: { readonly state: StateStore } };
+}
 
 /** Has a server run a query in other datacenters. Each of them filters its own answer for the asker. */
-export const queryFailover: AgentAction<FailoverArgs, FailoverResult> = {
+export const queryFailover: ActionEndpoint<FailoverArgs, FailoverResult, FailingOver> = {
   kind: "action",
   at: "server",
   isWrite: false,
@@ -26,7 +36,7 @@ export const queryFailover: AgentAction<FailoverArgs, FailoverResult> = {
  * query returns.
  */
 async function failOverStored(
-  { route, serverRole, datacenter }: Agent,
+  { route, serverRole, datacenter }: FailingOver,
   idOrName: string,
   { connect, stale }: FailoverArgs,
   asker: Asker,

@@ -1,9 +1,9 @@
 // Sends one outbound HTTP request with a timeout and reads the start of the reply, for HTTP checks and watch handlers.
 // Uses the platform's HTTP client if it has one, and `fetch` otherwise.
-import type { Timers } from "../../host/timers.ts";
-import type { HttpProbeAnswer, HttpProbeRequest, Platform } from "../../platform.ts";
-import { concat } from "../../util/bytes.ts";
-import { inTime, unlessAborted } from "../../host/unless-aborted.ts";
+import type { Timers } from "../host/timers.ts";
+import { inTime, unlessAborted } from "../host/unless-aborted.ts";
+import type { HttpProbeAnswer, HttpProbeRequest, Platform } from "../platform.ts";
+import { concat } from "../util/bytes.ts";
 
 /** An HTTP request without its abort signal. */
 export type Asked = Omit<HttpProbeRequest, "signal">;

@@ -6,13 +6,8 @@
 // primary learns of that epoch, it steps down and loses the writes that it accepted in the meantime.
 import type { Asker } from "../../acl/rights.ts";
 import { configEntryList } from "../../endpoint/config-entry.ts";
-import {
-  federationStatus,
-  type FederationStatus,
-  missingTokens,
-  primarySeize,
-  primaryStepDown,
-} from "../../endpoint/federation.ts";
+import type { FederationStatus } from "../../endpoint/federation-view.ts";
+import { federationStatus, missingTokens, primarySeize, primaryStepDown } from "../../endpoint/federation.ts";
 import type { Timers } from "../../host/timers.ts";
 import type { Platform } from "../../platform.ts";
 import { differingEntries } from "../../replicator/config-entries.ts";
@@ -21,7 +16,7 @@ import type { Route } from "../../rpc/route.ts";
 import { isNewer } from "../../state/federation.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { ConfigEntry, Primary } from "../../types/records.ts";
-import { datacenterList } from "../actions/datacenters.ts";
+import { datacenterList } from "./datacenters.ts";
 
 /** The status of one datacenter when the plan was made. */
 export interface SeenDatacenter {

@@ -5,9 +5,9 @@ import { FORWARD_PATH } from "../../rpc/call.ts";
 import type { PeerDoor } from "../../rpc/peer-door.ts";
 import { OperationalError } from "../../types/error.ts";
 import { concat } from "../../util/bytes.ts";
-import type { Encryption } from "../keys/encryption.ts";
-import { openAnswer, openQuery, queryHead, sealAnswer } from "./datacenter-label.ts";
-import { LAN_PATH } from "./lan-pool.ts";
+import { openAnswer, openQuery, queryHead, sealAnswer } from "../pool/datacenter-label.ts";
+import { LAN_PATH } from "../pool/lan-pool.ts";
+import type { Encryption } from "./encryption.ts";
 
 /** The first byte of a call and of its reply. No encoded value starts with it, so version 0.1.0 refuses the query. */
 const MARK = 0xc1;

@@ -6,9 +6,9 @@ import { isCloudEntry } from "../../config/cloud-join.ts";
 import type { MemberView } from "../../gossip/types.ts";
 import type { Timer, Timers } from "../../host/timers.ts";
 import { OperationalError } from "../../types/error.ts";
-import { joinError, type JoinResult } from "../pool/retry-join.ts";
-import type { PoolMemory } from "../pool/saved-members.ts";
 import type { Logger } from "../telemetry/logs.ts";
+import { joinError, type JoinResult } from "./retry-join.ts";
+import type { PoolMemory } from "./saved-members.ts";
 
 /** Dependencies of `WanRejoin`. */
 export interface PoolKeeperOptions {

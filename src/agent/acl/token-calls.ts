@@ -1,0 +1,48 @@
+// The call by which an agent has a server resolve a token.
+import { aclNotFound } from "../../acl/refusal.ts";
+import { anyToken } from "../../endpoint/endpoint.ts";
+import type { ActionEndpoint } from "../../rpc/action.ts";
+import { unknownEndpoint } from "../../rpc/call.ts";
+import { newRequest, READ_NOW } from "../../rpc/request.ts";
+import type { Route } from "../../rpc/route.ts";
+import { OperationalError } from "../../types/error.ts";
+import type { TokenResolver } from "./resolver.ts";
+import type { ResolvedToken } from "./token-rights.ts";
+
+/** How long to look for a server before `down_policy` decides. */
+const RESOLVE_HOLD_MS = 1000;
+
+const RESOLVE_TIMEOUT_MS = 3000;
+
+/** The placement of an action that reads tokens from the store. */
+export const AT_SERVER = { kind: "action", at: "server", isWrite: false, readsStore: true } as const;
+
+/** A local token does not exist for callers from other datacenters. */
+export function unlessForeign(token: ResolvedToken | null, hops: number): ResolvedToken | null {
+  return token?.isLocal === true && hops > 0 ? null : token;
+}
+
+/** The asker's own rules. Null if ACLs are not active on the server. */
+export const tokenResolve: ActionEndpoint<null, ResolvedToken | null, { readonly resolver: TokenResolver | null }> = {
+  ...AT_SERVER,
+  name: "acl.resolve",
+  needs: anyToken,
+  timeoutMs: RESOLVE_TIMEOUT_MS,
+  run({ resolver }, _args, { asker, hops }) {
+    const token = resolver?.tokenOf(asker) ?? null;
+    if (unlessForeign(token, hops) !== token) throw aclNotFound();
+    return token;
+  },
+};
+
+/** Has a server resolve a token. Null if ACLs are not active there. @throws OperationalError */
+export async function fetchToken(route: Route, asker: string, datacenter: string): Promise<ResolvedToken | null> {
+  const read = { ...READ_NOW, holdMs: RESOLVE_HOLD_MS };
+  try {
+    return await route.act(newRequest(tokenResolve, null, { asker, datacenter }, read));
+  } catch (error) {
+    // Version 0.1.0 has no ACLs.
+    if (error instanceof OperationalError && error.message === unknownEndpoint(tokenResolve.name).message) return null;
+    throw error;
+  }
+}

@@ -1,0 +1,26 @@
+// The one difference between a server and a client agent, as the rest of the agent sees it.
+import type { MemberEventKind, MemberView, Tags } from "../gossip/types.ts";
+import type { Upstream } from "../rpc/authority.ts";
+import type { Server } from "../server/server.ts";
+import type { Part } from "./part.ts";
+import type { Wan } from "./wan/wan.ts";
+
+/** How long an agent keeps answering pending requests after it has handed over or left. */
+export const LAST_ANSWERS_MS = 200;
+
+/** The server role or the client role. */
+export interface Role extends Part {
+  /** Both are null on a client agent. */
+  readonly server: Server | null;
+  readonly wan: Wan | null;
+  readonly upstream: Upstream;
+  /** Loads the stored cluster id. Returns the member tags, unless they are the configured ones. */
+  loadTags(): Promise<Tags | undefined>;
+  /** Runs once the LAN pool has started. */
+  open(): Promise<void>;
+  /** Runs last, once the pools and the local services have stopped. */
+  close?(): void;
+  memberChanged(event: MemberEventKind, member: MemberView): void;
+  /** An anchor has accepted this agent. */
+  attached?(): void;
+}

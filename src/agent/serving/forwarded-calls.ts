@@ -1,0 +1,50 @@
+// A server's answers to the requests that other agents forward, on its own port and behind its gateway.
+import type { AgentConfig } from "../../config/config-types.ts";
+import type { Timers } from "../../host/timers.ts";
+import type { Platform } from "../../platform.ts";
+import { OpenAnswers } from "../../rpc/call-pages.ts";
+import { type CallServer, serveCalls } from "../../rpc/call-server.ts";
+import type { Gate } from "../../rpc/gate.ts";
+import type { Peer } from "../../rpc/peer-door.ts";
+import type { AnyRequest } from "../../rpc/request.ts";
+import type { Route } from "../../rpc/route.ts";
+import { keyringInLanPool } from "../keys/keyring-calls.ts";
+import type { PeerNetwork } from "../peer-network.ts";
+import type { LanPools } from "../pool/choose-lan-pool.ts";
+
+/** The parts of the agent that answer. */
+export interface CalledAgent {
+  readonly config: AgentConfig;
+  readonly datacenter: string;
+  readonly lan: LanPools;
+  readonly platform: Platform;
+  readonly timers: Timers;
+  readonly network: PeerNetwork;
+  readonly route: Route;
+  readonly gate: Gate;
+  readonly endpoints: CallServer["endpoints"];
+}
+
+/** Starts answering. */
+export function serveForwarded(agent: CalledAgent, server: CallServer["server"]): void {
+  const { config, datacenter, lan, platform, timers, network, route, gate, endpoints } = agent;
+  const { outcomes, drain, gateway } = network;
+  const answers = new OpenAnswers(timers, (length) => platform.random(length), config.nodeId);
+  const host: CallServer = { route, server, gate, agent, endpoints, outcomes, drain, answers };
+  serveCalls(network.door, host);
+  const servers = (): Peer[] => lan.servers.filter(({ id }) => id !== config.nodeId);
+  const others = platform.tables === undefined ? { client: network.client, servers } : undefined;
+  for (const [caller, door] of Object.entries(network.behindGateway)) {
+    const admits: CallServer["admits"] = (request) => {
+      if (caller !== "unchecked") gateway.guard?.check(request, caller === "writer");
+      return isAllowedAtGateway(request, datacenter);
+    };
+    serveCalls(door, { ...host, admits, others });
+  }
+}
+
+/** A call through the gateway of the datacenter `own` may access only that datacenter's gossip keys. */
+function isAllowedAtGateway({ endpoint, datacenter }: AnyRequest, own: string): boolean {
+  if (endpoint === keyringInLanPool) return datacenter === "" || datacenter === own;
+  return endpoint.kind !== "action" || endpoint.isClosedAtGateway !== true;
+}

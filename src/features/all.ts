@@ -1,0 +1,16 @@
+// The features that every entry point builds in. A new feature is one folder, and one line here. See DESIGN.md.
+import type { CoreOptions } from "../agent/agent-options.ts";
+import type { Feature } from "../http/feature.ts";
+import { backup, type BackupOptions } from "./backup/index.ts";
+import { ca, type CaOptions } from "./ca/index.ts";
+import { history } from "./history/index.ts";
+import { login } from "./login/index.ts";
+import { mesh } from "./mesh/index.ts";
+import { migration, type MigrationOptions } from "./migration/index.ts";
+import { page } from "./page/index.ts";
+
+/** The options of `createAgent`. */
+export interface AgentOptions extends CoreOptions, BackupOptions, CaOptions, MigrationOptions {}
+
+/** A later feature wraps a route around an earlier one. */
+export const features: readonly Feature<AgentOptions>[] = [ca, login, page, mesh, migration, backup, history];

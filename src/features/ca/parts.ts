@@ -1,0 +1,28 @@
+// Where the feature's actions find its parts, by agent.
+import type { Introduction, Welcome } from "../../agent/ca/enrolment-call.ts";
+import type { ServerCa } from "../../agent/ca/server-ca.ts";
+import type { Origin } from "../../rpc/request.ts";
+import type { QueryOptions } from "../../rpc/answer.ts";
+import type { LeafCertificate } from "../../types/ca.ts";
+import { assert } from "../../util/assert.ts";
+
+interface ServerParts {
+  readonly authority: ServerCa;
+  readonly enrolment: { welcome(introduction: Introduction): Promise<Welcome> };
+}
+
+interface LeafCache {
+  get(service: string, origin: Origin, read: QueryOptions): Promise<{ leaf: LeafCertificate; isCached: boolean }>;
+}
+
+/** Only servers have an entry. */
+export const serverParts: WeakMap<object, ServerParts> = new WeakMap();
+/** Every agent has an entry. */
+export const leafCaches: WeakMap<object, LeafCache> = new WeakMap();
+
+/** @throws AssertionError on a client agent. */
+export function caOf(agent: object): ServerParts {
+  const parts = serverParts.get(agent);
+  assert(parts !== undefined, "a client agent has no certificate authority");
+  return parts;
+}

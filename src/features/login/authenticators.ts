@@ -1,0 +1,22 @@
+// Each server's authenticator. Its code and the JWT library are loaded at the first login or new method.
+import type { AclView } from "../../endpoint/acl/view.ts";
+import type { Authenticator } from "../../login/authenticator.ts";
+import type { LoginHost } from "../../login/verifier.ts";
+import { lazy } from "../../util/lazy.ts";
+
+const load = lazy(() => import("../../login/authenticator.ts"));
+const servers = new WeakMap<AclView, { host: LoginHost; authenticator?: Authenticator }>();
+
+/** Makes a new authenticator. */
+export const newAuthenticator = async (host: LoginHost): Promise<Authenticator> =>
+  new (await load()).Authenticator(host);
+
+/** Call it once for each server. */
+export const provideAuthenticator = (acl: AclView, host: LoginHost): void => void servers.set(acl, { host });
+
+/** The authenticator of the server that has this view. */
+export async function authenticatorOf(acl: AclView): Promise<Authenticator> {
+  const server = servers.get(acl)!;
+  const { Authenticator } = await load();
+  return (server.authenticator ??= new Authenticator(server.host));
+}

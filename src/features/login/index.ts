@@ -1,0 +1,14 @@
+// Logins with a JWT or a Kubernetes service account: auth methods, binding rules and their verifiers.
+import * as endpoints from "../../endpoint/acl/login.ts";
+import { endpointsIn } from "../../endpoint/registry.ts";
+import type { Feature } from "../../http/feature.ts";
+import { provideAuthenticator } from "./authenticators.ts";
+
+/** The feature. */
+export const login: Feature = {
+  endpoints: endpointsIn(endpoints),
+  attach(agent) {
+    if (agent.config.server) provideAuthenticator(agent.server.acl, agent);
+    return null;
+  },
+};

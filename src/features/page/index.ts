@@ -1,0 +1,11 @@
+// The web page's files, and the routes that exist for it. The page itself is in the top folder `page`.
+import type { Feature } from "../../http/feature.ts";
+import { isPagePath, pageReply, pageRoutes } from "../../http/page.ts";
+
+/** The feature. */
+export const page: Feature = {
+  routes: pageRoutes,
+  attach: ({ config: { uiConfig }, platform }) => ({
+    answer: (request, path) => (isPagePath(uiConfig, path) ? pageReply(uiConfig, platform, request, path) : null),
+  }),
+};

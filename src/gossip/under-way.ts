@@ -1,0 +1,66 @@
+// The state of the exchanges that a member has begun and not yet finished.
+import type { Member } from "./member-table.ts";
+import type { JoinFailure } from "./types.ts";
+import type { QueuedUpdate } from "./update-queue.ts";
+
+/** The state of a leaf's link to its anchor. */
+export interface Anchoring {
+  /** The anchor's name, or null if there is none yet. */
+  anchor: string | null;
+  /** When the next call is due. */
+  atMs: number;
+  /** The sequence number of the last reply. */
+  received: number;
+  failures: number;
+  isCalling: boolean;
+}
+
+/** A conflict over this member's own name. */
+export interface Conflict {
+  readonly otherAddress: string;
+  readonly incarnation: number;
+  open: number;
+  forSelf: number;
+  forOther: number;
+}
+
+/** The newest intent received for a name. */
+export interface Intent {
+  readonly type: "join-intent" | "leave-intent";
+  readonly time: number;
+  readonly heardMs: number;
+}
+
+/** A `join` in progress. */
+export interface JoinAttempt {
+  readonly ref: number;
+  readonly ignoreOld: boolean;
+  open: number;
+  contacted: number;
+  readonly failures: JoinFailure[];
+}
+
+/** A leave in progress. `phase` names what it is waiting for. */
+export interface Leaving {
+  phase: "intent" | "leave" | "propagate" | "left";
+  /** The update that must be acknowledged in this phase. */
+  waitsFor: QueuedUpdate | null;
+  /** When this phase times out. */
+  deadlineMs: number;
+}
+
+/** A probe in progress. There is at most one. */
+export interface Probe {
+  readonly member: Member;
+  readonly incarnation: number;
+  /** When to ask the helpers. Infinity once they have been asked. */
+  helpAtMs: number;
+  /** When the probe times out. */
+  deadlineMs: number;
+  /** The direct call is still pending. Its reply counts until the deadline, since over TCP it may just be late. */
+  isDirectOpen: boolean;
+  /** Helpers that have not answered yet. */
+  helpersOpen: number;
+  nacksExpected: number;
+  nacks: number;
+}

@@ -1,0 +1,28 @@
+// The seam between the core and its optional features. The core never imports one: see src/features/DESIGN.md.
+import type { Agent } from "../agent/agent.ts";
+import type { Part } from "../agent/part.ts";
+import type { AnyEndpoint } from "../rpc/request.ts";
+import type { Reply } from "./reply.ts";
+import type { HttpRequest } from "./request.ts";
+import type { RouteRow } from "./route-table.ts";
+
+/** An optional part of the product. `O` holds the options of `createAgent` that only it reads. */
+export interface Feature<O = object> {
+  readonly routes?: readonly RouteRow[];
+  /** The queries, commands and actions that other agents may call by name. */
+  readonly endpoints?: readonly AnyEndpoint[];
+  /**
+   * Runs when the agent is built, and before it starts. It may load more code first, and may add a part to the server.
+   * @returns null if the agent has nothing to tell it.
+   * @throws OperationalError to refuse the start.
+   */
+  attach?(agent: Agent, options: O): FeaturePart | null | Promise<FeaturePart | null>;
+}
+
+/** A feature on one agent. */
+export interface FeaturePart extends Part {
+  /** Returns the handler to use for a route, which may answer in the store's place. Called once for each route. */
+  wrap?(row: RouteRow): RouteRow["handle"];
+  /** Answers a request for a path outside the API. Returns null to leave it to the routes. */
+  answer?(request: HttpRequest, path: string): Promise<Reply> | null;
+}
