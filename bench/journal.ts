@@ -3,7 +3,7 @@
 //   node bench/journal.ts [--rounds 10] [--seconds 5] [--keys 100000] [--bytes 100] [--off TOOL]
 //
 // `--off` runs another build's command as the baseline. The load needs `wrk`.
-import type { Journal } from "../src/server/journal/journal.ts";
+import type { Journal } from "../src/features/history/journal/journal.ts";
 import { randomBytes } from "node:crypto";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { parseArgs } from "node:util";

@@ -1,4 +1,4 @@
-// Builds the web page into one module, src/http/page-built.js, so that serving it needs no file system.
+// Builds the web page into one module, src/features/page/page-built.js, so that serving it needs no file system.
 // The module is committed, so that a fresh clone has the page on every runtime without a bundler.
 //
 //   node scripts/page.ts [--check]       # --check also fails if the module was out of date
@@ -7,7 +7,7 @@ import { existsSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 
 const root = fileURLToPath(new URL("..", import.meta.url));
-const TARGET = `${root}src/http/page-built.js`;
+const TARGET = `${root}src/features/page/page-built.js`;
 const LICENCES =
   "/*! Includes Preact (c) Jason Miller, Preact Signals (c) Preact Team, and node-diff3 (c) Tony Garnock-Jones and LShift Ltd. All are under the MIT licence. */";
 
@@ -50,7 +50,7 @@ if (import.meta.main) {
   const before = written();
   await buildPage();
   if (process.argv.includes("--check") && written() !== before) {
-    console.error("src/http/page-built.js was out of date, and has been built again. Commit it.");
+    console.error("src/features/page/page-built.js was out of date, and has been built again. Commit it.");
     process.exitCode = 1;
   }
 }

@@ -1,14 +1,14 @@
 // The interfaces that an agent needs from its environment. Each runtime in `runtimes/` implements `Platform`, as does
 // the simulator. Agent code uses no global clock, timer, fetch or randomness.
-import type { ArchiveAccess } from "./archive/archive.ts";
-import type { ArchiveKey } from "./archive/keys.ts";
 import type { CheckOutcome } from "./check/alias.ts";
 import type { CheckerAnswer, CheckerOrder } from "./check/checker-orders.ts";
 import type { CheckSpec, CheckTls, SystemCheckSpec } from "./check/spec.ts";
 import type { RotatedFileOptions } from "./config/audit.ts";
+import type { BackupConfig } from "./config/backup.ts";
 import type { CloudQuery } from "./config/cloud-join.ts";
 import type { StatsdAddress } from "./config/config-types.ts";
-import type { BackupConfig } from "./config/backup.ts";
+import type { ArchiveAccess } from "./features/backup/archive/archive.ts";
+import type { ArchiveKey } from "./features/backup/archive/keys.ts";
 import type { Entry, HardState } from "./raft/types.ts";
 import type { TableStorage } from "./state/stored-tables.ts";
 

@@ -1,11 +1,11 @@
 // The process's part of auto_config: finds the intro token, and waits for the servers before the agent starts.
 import { readFileSync } from "node:fs";
 import { setTimeout } from "node:timers/promises";
-import { autoConfigSource } from "../../src/agent/ca/auto-config.ts";
-import { configuredServers, enrolmentPauseMs } from "../../src/agent/ca/enrolment-call.ts";
 import type { AgentConfig } from "../../src/config/config-types.ts";
 import { fileText } from "../../src/config/file-text.ts";
 import type { ConfigSource } from "../../src/config/merge.ts";
+import { autoConfigSource } from "../../src/features/ca/auto-config.ts";
+import { configuredServers, enrolmentPauseMs } from "../../src/features/ca/enrolment-call.ts";
 import type { LogLevel, Platform } from "../../src/platform.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import { cloudLookup } from "./cloud-lookup.ts";

@@ -1,14 +1,14 @@
 // What each operation replies with, apart from errors. A plain type is JSON with status 200, and `void` is an empty
 // body. One route may serve several operations. A comment on an operation replaces its route's summary.
-import type { backupStatus } from "../../src/agent/actions/backup.ts";
-import type { sessionExpiry } from "../../src/agent/actions/session-expiry.ts";
 import type { MetricsSummary } from "../../src/agent/telemetry/metrics-format.ts";
 import type * as acl from "../../src/client/acl-types.ts";
 import type { ExportedService } from "../../src/client/config.ts";
 import type * as api from "../../src/client/types.ts";
-import type { uiKeyCounts, uiLocks } from "../../src/endpoint/ui-keys.ts";
-import type { ServiceSummary } from "../../src/endpoint/ui-summary.ts";
-import type { CatalogOverview, ListedService } from "../../src/endpoint/ui.ts";
+import type { backupStatus } from "../../src/features/backup/status.ts";
+import type { uiKeyCounts, uiLocks } from "../../src/features/page/key-views.ts";
+import type { ServiceSummary } from "../../src/features/page/service-summary.ts";
+import type { sessionExpiry } from "../../src/features/page/session-expiry.ts";
+import type { CatalogOverview, ListedService } from "../../src/features/page/views.ts";
 import type { CaConfiguration, CaRoots, LeafCertificate } from "../../src/types/ca.ts";
 import type { Intention } from "../../src/types/intention.ts";
 import type { History, UndoPreview } from "../../src/types/journal.ts";

@@ -1,17 +1,17 @@
 // The schemas of request bodies. Each handler is run until it reads its body, which shows the decoder that it uses.
 import { authorize } from "../../src/agent/actions/action.ts";
-import { meshSettings } from "../../src/agent/actions/mesh-settings.ts";
 import { snapshotMayRestore } from "../../src/agent/actions/snapshots.ts";
 import type { Agent } from "../../src/agent/agent.ts";
 import { checkFields } from "../../src/config/definitions/check-definition.ts";
 import { proxy } from "../../src/config/definitions/proxy-definition.ts";
 import { serviceRequestFields } from "../../src/config/definitions/service-definition.ts";
-import type { Field } from "../../src/endpoint/config-entry/field-types.ts";
-import { configEntryFields } from "../../src/endpoint/config-entry/kinds.ts";
+import { meshSettings } from "../../src/features/mesh/actions/settings.ts";
+import type { Field } from "../../src/features/mesh/config-entry/field-types.ts";
+import { configEntryFields } from "../../src/features/mesh/config-entry/kinds.ts";
+import { overrideFields } from "../../src/features/mesh/routes/chains-and-exports.ts";
 import { methodBody, policyBody, roleBody, ruleBody, tokenBody } from "../../src/http/acl-body.ts";
 import { checkBody, serviceBody } from "../../src/http/catalog-body.ts";
 import { Context } from "../../src/http/context.ts";
-import { overrideFields } from "../../src/http/mesh-data.ts";
 import { QueryString } from "../../src/http/query-string.ts";
 import type { RouteRow } from "../../src/http/route-table.ts";
 import type { AnyRequest } from "../../src/rpc/request.ts";

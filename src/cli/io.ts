@@ -1,11 +1,11 @@
 // The command line's only interface to the outside world. A runtime's `main` builds a `CliIo` and calls `runCli(io)`;
 // tests pass a scripted one.
 
-import type { ArchiveAccess } from "../archive/archive.ts";
 import type { CheckSpec } from "../check/spec.ts";
 import type { ClientStorage } from "../client/storage.ts";
 import type { InterfaceAddress } from "../config/address-template/network-interface.ts";
 import type { AgentConfig } from "../config/config-types.ts";
+import type { ArchiveAccess } from "../features/backup/archive/archive.ts";
 import type { StateStore } from "../state/store.ts";
 
 /** The subset of `fetch` that we use: an absolute URL and the usual options. */

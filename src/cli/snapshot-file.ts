@@ -1,13 +1,13 @@
-// Reads the files that `snapshot save` writes. Each is a gzipped archive (util/snapshot-archive.ts) of the store's
+// Reads the files that `snapshot save` writes. Each is a gzipped archive (util/snapshot-tar.ts) of the store's
 // records, framed as in server/snapshots/snapshot-store.ts.
 import type { Client } from "../client/client.ts";
 import { ClientError } from "../client/transport.ts";
 import { FrameReader, startsAsFrames } from "../codec/frame.ts";
 import { decode } from "../codec/value.ts";
-import { type LeftOut, leftOutLines } from "../consul/left-out.ts";
+import { type LeftOut, leftOutLines } from "../features/migration/consul/left-out.ts";
 import type { SnapshotRecord } from "../state/snapshot.ts";
-import type { SnapshotMeta } from "../util/snapshot-archive.ts";
-import { SnapshotArchiveReader } from "../util/snapshot-archive.ts";
+import type { SnapshotMeta } from "../util/snapshot-tar.ts";
+import { SnapshotArchiveReader } from "../util/snapshot-tar.ts";
 import { CliError, type Invocation } from "./command.ts";
 import { errorText } from "./error-text.ts";
 import { isPlace, localPath, readPlace } from "./snapshot-place.ts";

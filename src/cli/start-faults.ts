@@ -1,7 +1,7 @@
 // What an agent refuses only as it starts, although its configuration is well formed. `validate` reports it too.
-import { checkAuthorization } from "../agent/ca/enrolment-server.ts";
 import { checkRegistration, sidecarId } from "../agent/local/registration.ts";
 import type { AgentConfig } from "../config/config-types.ts";
+import { checkAuthorization } from "../features/ca/enrolment-server.ts";
 import { quote } from "../util/quote.ts";
 import { CliError } from "./cli-error.ts";
 import type { CliIo } from "./io.ts";

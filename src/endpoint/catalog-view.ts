@@ -1,6 +1,8 @@
 // The input of the web UI's summaries. Counts, tags and node names cannot be filtered after they are summed up, so an
 // asker's summaries are computed from the part of the catalog that it may see.
 import type { Rights } from "../acl/rights.ts";
+import { type GatewayLink, gatewayLinks } from "../features/mesh/endpoints/gateways.ts";
+import { joined, proxied } from "../features/page/service-summary.ts";
 import type { CatalogSnapshot } from "../state/catalog-snapshot.ts";
 import type { InstanceHealth, Read } from "../state/read.ts";
 import type { StateStore } from "../state/store.ts";
@@ -8,8 +10,6 @@ import { CHECKS_TOPIC } from "../state/tables/checks.ts";
 import { NODES_TOPIC } from "../state/tables/nodes.ts";
 import { INSTANCES_TOPIC, SERVICES_TOPIC } from "../state/tables/services.ts";
 import type { Work } from "../util/work.ts";
-import { type GatewayLink, gatewayLinks } from "./gateways.ts";
-import { joined, proxied } from "./ui-summary.ts";
 import { seesInstance, seesService } from "./visible.ts";
 import { type Shown, shownRows } from "./wide.ts";
 

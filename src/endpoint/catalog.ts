@@ -1,5 +1,6 @@
 // The catalog: https://developer.hashicorp.com/consul/api-docs/catalog.
 import { type Need, type Rights, toRead } from "../acl/rights.ts";
+import { withCentralConfig } from "../features/mesh/endpoints/central-config.ts";
 import type { FieldSet } from "../filter/field.ts";
 import { nodeFields, nodeServiceFields, serviceNodeFields } from "../filter/fields.ts";
 import { compileFilter } from "../filter/filter.ts";
@@ -14,7 +15,6 @@ import { isUuid } from "../util/bytes.ts";
 import { userMap } from "../util/user-map.ts";
 import { filtered, sorted, type Work } from "../util/work.ts";
 import { deregisterNeeds, refuseDeregister, registerNeeds } from "./catalog-needs.ts";
-import { withCentralConfig } from "./central-config.ts";
 import { anyToken, type CommandEndpoint, keyOf, type Prepared, type QueryEndpoint } from "./endpoint.ts";
 import { hasMeta, isNarrowed, narrowed, type Narrowing, narrowingKey, shownAndNarrowed } from "./narrowing.ts";
 import { nodeServiceShape, serviceNodeShape } from "./shape.ts";

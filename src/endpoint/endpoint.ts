@@ -1,8 +1,8 @@
 // The meaning of a request, however it arrived. A query reads the store, a command becomes one entry of the log, and an
 // action works on an agent. Each has a name, so that it can be forwarded, and declares the permissions that it needs.
 import type { Asker, Need, Rights } from "../acl/rights.ts";
+import type { JournalView } from "../features/history/journal/rows.ts";
 import type { Author, Command, CommandResult, WriteName } from "../state/command.ts";
-import type { JournalView } from "../state/journal.ts";
 import type { Read } from "../state/read.ts";
 import type { StateStore } from "../state/store.ts";
 import type { Session } from "../types/records.ts";

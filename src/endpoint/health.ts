@@ -1,4 +1,5 @@
 // Health: https://developer.hashicorp.com/consul/api-docs/health.
+import { withCentralConfig } from "../features/mesh/endpoints/central-config.ts";
 import { checkFields, checkServiceNodeFields } from "../filter/fields.ts";
 import type { InstanceHealth, Read } from "../state/read.ts";
 import type { StateStore } from "../state/store.ts";
@@ -6,7 +7,6 @@ import { CHECKS_TOPIC, checkStateTopic } from "../state/tables/checks.ts";
 import { NODES_TOPIC } from "../state/tables/nodes.ts";
 import type { HealthCheck, Node } from "../types/records.ts";
 import { connectNeeds, filteredInSteps, type ServiceArgs, serviceKey, visibleOfService } from "./catalog.ts";
-import { withCentralConfig } from "./central-config.ts";
 import { anyToken, keyOf, type QueryEndpoint } from "./endpoint.ts";
 import { isNarrowed, narrowed, type Narrowing, narrowingKey, shownAndNarrowed } from "./narrowing.ts";
 import { nodeServiceShape } from "./shape.ts";

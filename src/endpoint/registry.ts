@@ -1,32 +1,32 @@
 // Lists the queries and commands that can be forwarded, and converts their results to plain data.
+import * as centralConfig from "../features/mesh/endpoints/central-config.ts";
+import * as mesh from "../features/mesh/endpoints/chains-and-exports.ts";
+import * as configEntry from "../features/mesh/endpoints/config-entry.ts";
+import * as gateways from "../features/mesh/endpoints/gateways.ts";
+import * as intentionWrite from "../features/mesh/endpoints/intention-write.ts";
+import * as intention from "../features/mesh/endpoints/intention.ts";
+import * as peering from "../features/mesh/endpoints/peering.ts";
+import * as uiMesh from "../features/mesh/endpoints/topology.ts";
+import * as virtualIp from "../features/mesh/endpoints/virtual-ip.ts";
+import * as uiKeys from "../features/page/key-views.ts";
+import * as ui from "../features/page/views.ts";
 import type { Usage } from "../state/read.ts";
-import type { CommandEndpoint, QueryEndpoint } from "./endpoint.ts";
 import * as aclPolicies from "./acl/policies.ts";
 import * as aclReplication from "./acl/replication.ts";
 import * as aclTokenReads from "./acl/token-reads.ts";
 import * as aclTokenWrites from "./acl/token-writes.ts";
 import * as catalog from "./catalog.ts";
-import * as centralConfig from "./central-config.ts";
-import * as configEntry from "./config-entry.ts";
 import * as coordinate from "./coordinate.ts";
+import type { CommandEndpoint, QueryEndpoint } from "./endpoint.ts";
 import * as federation from "./federation.ts";
-import * as gateways from "./gateways.ts";
 import * as health from "./health.ts";
-import * as intention from "./intention.ts";
-import * as intentionWrite from "./intention-write.ts";
-import * as mesh from "./mesh.ts";
-import * as kv from "./kv.ts";
 import * as kvFeed from "./kv-feed.ts";
+import * as kv from "./kv.ts";
 import * as operator from "./operator.ts";
-import * as peering from "./peering.ts";
-import * as query from "./query.ts";
 import * as queryFailover from "./query-failover.ts";
+import * as query from "./query.ts";
 import * as session from "./session.ts";
 import * as txn from "./txn.ts";
-import * as ui from "./ui.ts";
-import * as uiKeys from "./ui-keys.ts";
-import * as uiMesh from "./ui-mesh.ts";
-import * as virtualIp from "./virtual-ip.ts";
 
 /** Any query or command. */
 type StoreEndpoint = QueryEndpoint<unknown, unknown> | CommandEndpoint<unknown, unknown>;

@@ -1,8 +1,8 @@
 // The request bodies of /v1/acl. Read-only fields are accepted, so that a client can write back what it read.
-import type { aclLogin, aclMethodSet, aclRuleSet } from "../endpoint/acl/login.ts";
 import type { aclPolicySet, aclRoleSet } from "../endpoint/acl/policies.ts";
 import type { aclTokenCreate } from "../endpoint/acl/token-writes.ts";
 import type { CommandEndpoint } from "../endpoint/endpoint.ts";
+import type { aclLogin, aclMethodSet, aclRuleSet } from "../features/login/endpoints.ts";
 import type { AclTemplateVariables } from "../types/acl.ts";
 import { bool, DecodeError, type Decoder, duration, list, map, mapped, nullable, raw, string } from "../util/decode.ts";
 import { indexes, record, tenancy } from "./body.ts";

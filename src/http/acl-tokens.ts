@@ -1,5 +1,4 @@
 // The routes of /v1/acl that deal with tokens: https://developer.hashicorp.com/consul/api-docs/acl/tokens
-import { aclLogin, aclLogout } from "../endpoint/acl/login.ts";
 import { aclTokenGet, aclTokenList, aclTokenSelf } from "../endpoint/acl/token-reads.ts";
 import {
   aclTokenBootstrap,
@@ -9,6 +8,7 @@ import {
   aclTokenUpdate,
   NO_SUCH_TOKEN,
 } from "../endpoint/acl/token-writes.ts";
+import { aclLogin, aclLogout } from "../features/login/endpoints.ts";
 import type { AclToken } from "../types/acl.ts";
 import { OperationalError } from "../types/error.ts";
 import { uuid } from "../util/bytes.ts";

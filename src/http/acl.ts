@@ -3,16 +3,6 @@ import { POLICY_TEMPLATES, type PolicyTemplate } from "../acl/templates.ts";
 import { authorize } from "../agent/actions/action.ts";
 import { aclRead } from "../endpoint/acl/endpoint.ts";
 import {
-  aclMethodDelete,
-  aclMethodGet,
-  aclMethodList,
-  aclMethodSet,
-  aclRuleDelete,
-  aclRuleGet,
-  aclRuleList,
-  aclRuleSet,
-} from "../endpoint/acl/login.ts";
-import {
   aclPolicyDelete,
   aclPolicyGet,
   aclPolicyList,
@@ -26,6 +16,16 @@ import {
 import { aclReplicationStatus } from "../endpoint/acl/replication.ts";
 import { syntheticPolicy } from "../endpoint/acl/token-reads.ts";
 import type { CommandEndpoint, QueryEndpoint } from "../endpoint/endpoint.ts";
+import {
+  aclMethodDelete,
+  aclMethodGet,
+  aclMethodList,
+  aclMethodSet,
+  aclRuleDelete,
+  aclRuleGet,
+  aclRuleList,
+  aclRuleSet,
+} from "../features/login/endpoints.ts";
 import type { AclAuthMethod, AclBindingRule, AclPolicy, AclRole } from "../types/acl.ts";
 import { OperationalError } from "../types/error.ts";
 import { formatDuration, nsPerMs } from "../util/duration.ts";

@@ -8,8 +8,8 @@ import {
   catalogServices,
   tagsByService,
 } from "../endpoint/catalog.ts";
-import { catalogGatewayServices } from "../endpoint/gateways.ts";
 import { nodeServiceShape, serviceNodeShape } from "../endpoint/shape.ts";
+import { catalogGatewayServices } from "../features/mesh/endpoints/gateways.ts";
 import type { NodeServices, ServiceInstance } from "../state/read.ts";
 import { stringifyJson } from "../util/json.ts";
 import { mapInSteps } from "../util/resumable.ts";

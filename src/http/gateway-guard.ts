@@ -1,11 +1,11 @@
 // Makes the gateway obey what the HTTP port obeys: `block_endpoints`, `allow_write_http_from` and the limits on sizes.
 // A call names an endpoint, not a path, so it is treated as a request to the route that serves that endpoint.
 import type { AgentConfig } from "../config/config-types.ts";
+import { AREAS, blockedHistories, blockedPaths, refuseBlocked } from "../features/history/routes/selection.ts";
 import type { GatewayGuard } from "../rpc/gateway-door.ts";
 import type { AnyRequest } from "../rpc/request.ts";
 import { OperationalError } from "../types/error.ts";
 import { BLOCKED, isBlocked, mayWriteFrom, RESTRICTED } from "./guard.ts";
-import { AREAS, blockedHistories, blockedPaths, refuseBlocked } from "./journal-selection.ts";
 import { BODY_FACTOR, checkValueSize } from "./txn.ts";
 
 /**

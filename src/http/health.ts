@@ -1,5 +1,4 @@
 // /v1/health: https://developer.hashicorp.com/consul/api-docs/health.
-import { healthIngress } from "../endpoint/gateways.ts";
 import {
   type ChecksArgs,
   healthChecks,
@@ -9,6 +8,7 @@ import {
   healthShape,
   healthState,
 } from "../endpoint/health.ts";
+import { healthIngress } from "../features/mesh/endpoints/gateways.ts";
 import type { InstanceHealth } from "../state/read.ts";
 import { OperationalError } from "../types/error.ts";
 import type { HealthCheck } from "../types/records.ts";

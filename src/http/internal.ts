@@ -9,8 +9,9 @@ import {
   uiGatewayServices,
   uiServiceTopology,
   withDefaultIntention,
-} from "../endpoint/ui-mesh.ts";
-import { summaryShape } from "../endpoint/ui-summary.ts";
+} from "../features/mesh/endpoints/topology.ts";
+import { meshSettingsOf } from "../features/mesh/routes/settings.ts";
+import { summaryShape } from "../features/page/service-summary.ts";
 import {
   type CatalogOverview,
   type ListedService,
@@ -20,12 +21,11 @@ import {
   uiNode,
   uiNodes,
   uiServices,
-} from "../endpoint/ui.ts";
+} from "../features/page/views.ts";
 import { OperationalError } from "../types/error.ts";
 import { stringifyJson } from "../util/json.ts";
 import type { Context } from "./context.ts";
 import { type Encoding, jsonEncoding } from "./json-encoding.ts";
-import { meshSettingsOf } from "./mesh-settings.ts";
 import { jsonReply, type Reply } from "./reply.ts";
 import { PRESENT_PARAMS, READ_PARAMS, type RouteRow } from "./route-table.ts";
 

@@ -1,7 +1,6 @@
 // /v1/query: https://developer.hashicorp.com/consul/api-docs/query.
 import { executeQuery } from "../agent/serving/prepared-queries.ts";
 import { healthShape } from "../endpoint/health.ts";
-import { noPast } from "../endpoint/past.ts";
 import { hasFailover } from "../endpoint/query-failover.ts";
 import {
   type ExecuteArgs,
@@ -15,9 +14,10 @@ import {
   queryList,
   queryUpdate,
 } from "../endpoint/query.ts";
+import { noPast } from "../features/history/endpoints/past.ts";
+import { notKept } from "../features/history/journal/rows.ts";
 import type { Answer, QueryOptions } from "../rpc/answer.ts";
 import { newRequest } from "../rpc/request.ts";
-import { notKept } from "../state/journal.ts";
 import { OperationalError } from "../types/error.ts";
 import type { PreparedQuery } from "../types/records.ts";
 import { bool, type Decoder, int, list, map, nullable, string } from "../util/decode.ts";

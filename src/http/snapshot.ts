@@ -1,11 +1,11 @@
 // /v1/snapshot: https://developer.hashicorp.com/consul/api-docs/snapshot. The body is a gzipped archive, in the format
-// of util/snapshot-archive.ts.
+// of util/snapshot-tar.ts.
 import { snapshotUpload, type UploadStep } from "../agent/actions/snapshot-upload.ts";
 import { snapshotMayRestore, snapshotRestore, snapshotSave } from "../agent/actions/snapshots.ts";
 import { ownTurn } from "../host/pacer.ts";
-import { openArchive } from "../server/snapshots/archive-file.ts";
 import { gzipChunks } from "../server/snapshots/gzip-chunks.ts";
 import { checkConsulSize } from "../server/snapshots/restore-into-tables.ts";
+import { openArchive } from "../server/snapshots/saved-file.ts";
 import { OperationalError } from "../types/error.ts";
 import { concat, hex } from "../util/bytes.ts";
 import type { Chunks } from "../util/chunks.ts";

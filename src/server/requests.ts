@@ -6,7 +6,7 @@ import type { StateStore } from "../state/store.ts";
 import { OperationalError } from "../types/error.ts";
 import type { AclDuties } from "./acl/acl-duties.ts";
 import type { AclRequests } from "./acl/acl-requests.ts";
-import { checkFence } from "./migration-fence.ts";
+import { checkFence } from "./fence.ts";
 import { QueryMetrics } from "./reads/query-metrics.ts";
 import type { Reads } from "./reads/reads.ts";
 import type { PastReader } from "./recorder.ts";

@@ -11,7 +11,7 @@ import { notLeader } from "../rpc/errors.ts";
 import type { CommandRequest } from "../rpc/request.ts";
 import { checkCommand } from "../state/command-form.ts";
 import type { Author, CommandResult } from "../state/command.ts";
-import { FENCED } from "../state/migration.ts";
+import { FENCED } from "../state/fence.ts";
 import { OperationalError } from "../types/error.ts";
 import { andThen } from "../util/and-then.ts";
 import { uuid } from "../util/bytes.ts";

@@ -32,7 +32,7 @@ import type {
   LockSeen,
   TxnOperation,
 } from "./command.ts";
-import { copiedRowForm } from "./migration.ts";
+import { copiedRowForm } from "./fence.ts";
 import { autopilotForm } from "./tables/autopilot.ts";
 import { caForm } from "./tables/ca.ts";
 import { checkForm } from "./tables/checks.ts";

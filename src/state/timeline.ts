@@ -1,4 +1,4 @@
-// Keeps the identity under which this datacenter writes to a backup archive: see archive/DESIGN.md.
+// Keeps the identity under which this datacenter writes to a backup archive: see features/backup/DESIGN.md.
 
 import type { Timeline } from "./tables/timeline.ts";
 import type { Transaction } from "./transaction.ts";

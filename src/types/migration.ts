@@ -1,4 +1,4 @@
-// The records of a migration from Consul. The protocol is in migration/DESIGN.md.
+// The records of a migration from Consul. The protocol is in features/migration/DESIGN.md.
 
 /** Writes are held during `switching` and `returning`. */
 export type MigrationPhase = "none" | "copy" | "front" | "switching" | "lead" | "returning" | "done";

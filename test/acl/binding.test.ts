@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { parseMethodConfig } from "../../src/acl/auth-method.ts";
-import { bind, type BindContext, type Binding, validateBindingRule } from "../../src/acl/binding.ts";
+import { parseMethodConfig } from "../../src/features/login/auth-method.ts";
+import { bind, type BindContext, type Binding, validateBindingRule } from "../../src/features/login/binding.ts";
 
 const JWKSURL = "https://idp.test/keys";
 const JWT = {

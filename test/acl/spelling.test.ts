@@ -5,10 +5,10 @@ import { hasNames, parsePolicy, RESOURCES } from "../../src/acl/policy.ts";
 import type { Resource } from "../../src/acl/rights.ts";
 import { RuleCache } from "../../src/acl/rule-cache.ts";
 import { ruleSources } from "../../src/acl/rule-sources.ts";
-import { TYPE } from "../../src/consul/records.ts";
-import { packArchive } from "../../src/server/snapshots/archive-file.ts";
+import { Packer } from "../../src/features/migration/consul/msgpack.ts";
+import { TYPE } from "../../src/features/migration/consul/records.ts";
+import { packArchive } from "../../src/server/snapshots/saved-file.ts";
 import { startTestAgent } from "../support/agent.ts";
-import { Packer } from "../../src/consul/msgpack.ts";
 
 /** The highest access to the name "a". It must not depend on the order of the policies. */
 function level(texts: string[], resource: Resource, defaultPolicy: "allow" | "deny" = "deny"): string {

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
-import { autoConfigSource } from "../../src/agent/ca/auto-config.ts";
-import { configuredServers } from "../../src/agent/ca/enrolment-call.ts";
 import { formatText } from "../../src/agent/telemetry/logs.ts";
 import { encode } from "../../src/codec/value.ts";
+import { autoConfigSource } from "../../src/features/ca/auto-config.ts";
+import { configuredServers } from "../../src/features/ca/enrolment-call.ts";
 import { MemoryBlobs } from "../../src/host/memory-store.ts";
 import type { ReportEvent } from "../../src/platform.ts";
 import { encodeAnswer } from "../../src/rpc/envelope.ts";

@@ -1,9 +1,9 @@
 // Writes a small archive of random commands: a snapshot, a change of leader, a second snapshot, and their proofs.
-import type { Archive } from "../../src/archive/archive.ts";
-import { proveNew } from "../../src/archive/proof.ts";
-import { RunWriter } from "../../src/archive/run-writer.ts";
-import { survey } from "../../src/archive/survey.ts";
 import { decode, encode } from "../../src/codec/value.ts";
+import type { Archive } from "../../src/features/backup/archive/archive.ts";
+import { proveNew } from "../../src/features/backup/archive/proof.ts";
+import { RunWriter } from "../../src/features/backup/archive/run-writer.ts";
+import { survey } from "../../src/features/backup/archive/survey.ts";
 import type { Command } from "../../src/state/command.ts";
 import { StateStore } from "../../src/state/store.ts";
 import { Random } from "../../src/util/random.ts";

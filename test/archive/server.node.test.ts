@@ -1,14 +1,14 @@
 // Servers with a backup block, and the commands that read their archive, on a virtual clock.
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
-import { replay } from "../../src/archive/replay.ts";
-import { survey } from "../../src/archive/survey.ts";
 import { runCli } from "../../src/cli/run.ts";
 import type { BackupConfig } from "../../src/config/backup.ts";
+import { replay } from "../../src/features/backup/archive/replay.ts";
+import { survey } from "../../src/features/backup/archive/survey.ts";
+import { continuousBackups } from "../../src/features/backup/status.ts";
 import { createAgent } from "../../src/index.ts";
 import type { BackupStatus } from "../../src/types/backup.ts";
 import { OperationalError } from "../../src/types/error.ts";
-import { continuousBackups } from "../../src/agent/actions/backup.ts";
 import { FakeIo } from "../cli/fake-io.ts";
 import { Cluster, type ClusterOptions, type Node } from "../server/cluster.ts";
 import { startTestAgent, type TestAgentOptions, testConfig, TestPlatform } from "../support/agent.ts";

@@ -1,10 +1,15 @@
 // An archive in memory, and servers and commands that use it.
 import { cipher } from "../../runtimes/node/cipher.ts";
-import { Archive, type ArchiveAccess, childrenOf, type ObjectStorage } from "../../src/archive/archive.ts";
-import { parseKeys } from "../../src/archive/keys.ts";
-import { proveNew } from "../../src/archive/proof.ts";
-import { runsOf, survey } from "../../src/archive/survey.ts";
 import type { BackupConfig } from "../../src/config/backup.ts";
+import {
+  Archive,
+  type ArchiveAccess,
+  childrenOf,
+  type ObjectStorage,
+} from "../../src/features/backup/archive/archive.ts";
+import { parseKeys } from "../../src/features/backup/archive/keys.ts";
+import { proveNew } from "../../src/features/backup/archive/proof.ts";
+import { runsOf, survey } from "../../src/features/backup/archive/survey.ts";
 import type { ArchivePlace } from "../../src/platform.ts";
 import type { StateStore } from "../../src/state/store.ts";
 import { encodeBase64 } from "../../src/util/base64.ts";

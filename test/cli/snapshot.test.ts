@@ -4,7 +4,7 @@ import { FrameWriter } from "../../src/codec/frame.ts";
 import { encode } from "../../src/codec/value.ts";
 import type { SnapshotRecord } from "../../src/state/snapshot.ts";
 import { concat, equal, utf8 } from "../../src/util/bytes.ts";
-import { packSnapshotArchive } from "../../src/util/snapshot-archive.ts";
+import { packSnapshotArchive } from "../../src/util/snapshot-tar.ts";
 import type { FakeIo } from "./fake-io.ts";
 import { run } from "./fake-io.ts";
 

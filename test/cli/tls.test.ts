@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { X509Certificate } from "node:crypto";
 import { test } from "node:test";
-import { loadPki } from "../../src/pki/index.ts";
+import { loadPki } from "../../src/features/ca/pki/index.ts";
 import { text } from "../../src/util/bytes.ts";
 import type { Ran } from "./fake-io.ts";
 import { run } from "./fake-io.ts";

@@ -1,6 +1,6 @@
 // What scripts/record-consul.ts recorded from Consul 1.7.3, and an agent whose clock stands at that moment.
 import { readFileSync } from "node:fs";
-import { Packer } from "../../src/consul/msgpack.ts";
+import { Packer } from "../../src/features/migration/consul/msgpack.ts";
 import { parseJson } from "../../src/util/json.ts";
 import { startTestAgent, type TestAgentOptions, type TestBody } from "../support/agent.ts";
 import { type Ask, ROOT_TOKEN } from "./sample.ts";

@@ -1,14 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import type { PrepareContext } from "../../src/endpoint/endpoint.ts";
+import { CONFIG_ENTRY_KINDS } from "../../src/features/mesh/config-entry/kinds.ts";
 import {
   configEntryDelete,
   configEntryList,
   configEntrySet,
   configEntryShape,
   readConfigEntry,
-} from "../../src/endpoint/config-entry.ts";
-import { CONFIG_ENTRY_KINDS } from "../../src/endpoint/config-entry/kinds.ts";
-import type { PrepareContext } from "../../src/endpoint/endpoint.ts";
+} from "../../src/features/mesh/endpoints/config-entry.ts";
 import { entriesBatch } from "../../src/replicator/config-entries.ts";
 import type { ConfigEntryInput } from "../../src/state/command.ts";
 import { StateStore } from "../../src/state/store.ts";

@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createClient } from "../../src/client/admin.ts";
-import { journalPage } from "../../src/endpoint/journal.ts";
-import { pastReadOf } from "../../src/endpoint/past.ts";
 import { txnRead } from "../../src/endpoint/txn.ts";
+import { journalPage } from "../../src/features/history/endpoints/journal.ts";
+import { pastReadOf } from "../../src/features/history/endpoints/past.ts";
 import { askedBy, newRequest } from "../../src/rpc/request.ts";
 import { as, manage, ROOT, statusOf, withServer } from "../agent/acl/fixture.ts";
 import type { TestAgent } from "../support/agent.ts";

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type Client, createClient, type JournalRow, type WatchMessage } from "../../src/client/admin.ts";
-import { rowOf } from "../../src/endpoint/journal-rows.ts";
+import { rowOf } from "../../src/features/history/endpoints/journal-rows.ts";
 import { aclOn, as, manage, newToken, readKeys, ROOT, withServer } from "../agent/acl/fixture.ts";
 import type { TestAgent } from "../support/agent.ts";
 

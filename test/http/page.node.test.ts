@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { before, test, type TestContext } from "node:test";
 import { buildPage } from "../../scripts/page.ts";
-import { pageProxy } from "../../src/cli/page-proxy.ts";
+import { pageProxy } from "../../src/features/page/commands/page-proxy.ts";
 import { FilledDatacenter, ROOT } from "../acl/filled-datacenter.ts";
 import { startTestAgent, type TestAgent, type TestAgentOptions } from "../support/agent.ts";
 

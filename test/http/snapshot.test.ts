@@ -2,12 +2,12 @@ import assert from "node:assert/strict";
 import { gunzipSync, gzipSync } from "node:zlib";
 import { afterEach, beforeEach, test } from "node:test";
 import { recordsOf } from "../../src/cli/snapshot-file.ts";
-import { unpackArchive } from "../../src/server/snapshots/archive-file.ts";
 import { FrameReader, FrameWriter } from "../../src/codec/frame.ts";
 import { decode, encode } from "../../src/codec/value.ts";
-import { packSnapshotArchive } from "../../src/util/snapshot-archive.ts";
+import { unpackArchive } from "../../src/server/snapshots/saved-file.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import { concat, utf8 } from "../../src/util/bytes.ts";
+import { packSnapshotArchive } from "../../src/util/snapshot-tar.ts";
 import { unpackTar } from "../../src/util/tar.ts";
 import { startTestAgent, type TestAgent } from "../support/agent.ts";
 

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { createServer } from "node:https";
 import type { AddressInfo } from "node:net";
 import { httpProbeBy } from "../../runtimes/node/checks/http-probe.ts";
-import type { MethodDefinition } from "../../src/acl/auth-method.ts";
+import type { MethodDefinition } from "../../src/features/login/auth-method.ts";
 import type { HttpProbeRequest } from "../../src/platform.ts";
 import { certificate } from "../support/certificate.ts";
 import { signer, World } from "./support.ts";

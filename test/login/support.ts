@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { inspect } from "node:util";
 import { exportJWK, exportSPKI, generateKeyPair, SignJWT } from "jose";
-import type { MethodDefinition } from "../../src/acl/auth-method.ts";
+import type { MethodDefinition } from "../../src/features/login/auth-method.ts";
+import { Authenticator } from "../../src/features/login/authenticator.ts";
 import { Timers } from "../../src/host/timers.ts";
-import { Authenticator } from "../../src/login/authenticator.ts";
 import type { HttpProbe } from "../../src/platform.ts";
 
 /** The start of the manual clock, in seconds. It is far from the real time, so that use of the real clock shows. */

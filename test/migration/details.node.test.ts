@@ -1,11 +1,11 @@
 // What a migration carries over, notices and refuses, apart from its phases.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { packArchive } from "../../src/server/snapshots/archive-file.ts";
-import { packEntry } from "../../src/consul/config-entries.ts";
-import { TYPE } from "../../src/consul/records.ts";
+import { packEntry } from "../../src/features/migration/consul/config-entries.ts";
+import { TYPE } from "../../src/features/migration/consul/records.ts";
+import { register } from "../../src/features/migration/live/catalog-json.ts";
+import { packArchive } from "../../src/server/snapshots/saved-file.ts";
 import { text, utf8 } from "../../src/util/bytes.ts";
-import { register } from "../../src/migration/catalog-json.ts";
 import { stateOf } from "../consul/recorded.ts";
 import { World } from "./world.ts";
 

@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { decode, encode } from "dns-packet";
-import { migrationRead, migrationWrite } from "../../src/agent/actions/migration.ts";
+import { migrationRead, migrationWrite } from "../../src/features/migration/actions.ts";
+import { writeConsulArchive } from "../../src/features/migration/consul/snapshot-file.ts";
 import { askedBy, newRequest } from "../../src/rpc/request.ts";
-import { writeConsulArchive } from "../../src/server/snapshots/consul-archive.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import { utf8 } from "../../src/util/bytes.ts";
 import type { TestReply } from "../support/agent.ts";

@@ -1,10 +1,10 @@
 // Backups and the journal during a migration, whose entries make the index jump.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { verify } from "../../src/archive/proof.ts";
-import { replay } from "../../src/archive/replay.ts";
-import { survey } from "../../src/archive/survey.ts";
 import { runCli } from "../../src/cli/run.ts";
+import { verify } from "../../src/features/backup/archive/proof.ts";
+import { replay } from "../../src/features/backup/archive/replay.ts";
+import { survey } from "../../src/features/backup/archive/survey.ts";
 import { keysOf, MemoryObjects } from "../archive/support.ts";
 import { FakeIo } from "../cli/fake-io.ts";
 import { World } from "./world.ts";

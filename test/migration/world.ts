@@ -3,11 +3,11 @@
 import assert from "node:assert/strict";
 import type { TestContext } from "node:test";
 import { gunzipSync, gzipSync } from "node:zlib";
-import type { ConsulCall, ConsulReply } from "../../src/agent/migration.ts";
+import { writeConsulArchive } from "../../src/features/migration/consul/snapshot-file.ts";
+import type { ConsulCall, ConsulReply } from "../../src/features/migration/link.ts";
+import { startMigration } from "../../src/features/migration/live/index.ts";
 import { unlessAborted } from "../../src/host/unless-aborted.ts";
-import { startMigration } from "../../src/migration/index.ts";
 import { makeConfiguration } from "../../src/raft/configuration.ts";
-import { writeConsulArchive } from "../../src/server/snapshots/consul-archive.ts";
 import { BACKUP, type MemoryObjects } from "../archive/support.ts";
 import { Cluster, Node } from "../server/cluster.ts";
 import { type TestBody, testConfig, type TestReply } from "../support/agent.ts";

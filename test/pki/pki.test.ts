@@ -2,11 +2,11 @@
 import assert from "node:assert/strict";
 import { createPrivateKey, generateKeyPairSync, X509Certificate } from "node:crypto";
 import { test } from "node:test";
-import { parseCertificate } from "../../src/pki/certificate.ts";
-import { verify } from "../../src/pki/signature.ts";
-import { fromPem, toInteger, toPem } from "../../src/pki/encoding.ts";
-import type { Authority, KeyKind } from "../../src/pki/index.ts";
-import { loadPki } from "../../src/pki/index.ts";
+import { parseCertificate } from "../../src/features/ca/pki/certificate.ts";
+import { fromPem, toInteger, toPem } from "../../src/features/ca/pki/encoding.ts";
+import type { Authority, KeyKind } from "../../src/features/ca/pki/index.ts";
+import { loadPki } from "../../src/features/ca/pki/index.ts";
+import { verify } from "../../src/features/ca/pki/signature.ts";
 
 const pki = await loadPki();
 const terms = { serial: 0x80ffn, notBeforeMs: Date.UTC(2020, 0), notAfterMs: Date.UTC(2060, 0) };

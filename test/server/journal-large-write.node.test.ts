@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
-import { BlockWriter } from "../../src/server/journal/block.ts";
+import { BlockWriter } from "../../src/features/history/journal/block.ts";
 import { op } from "../state/fixtures.ts";
 import { startTestAgent } from "../support/agent.ts";
 import { disk, put, valueAt } from "./journal-fixture.ts";

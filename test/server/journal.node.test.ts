@@ -1,8 +1,8 @@
 // The journal on disk and on table storage: taking changes back, restarts, restores, bounds, failures and transfers.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { keptRecord, PAST_TABLES } from "../../src/state/journal-records.ts";
-import { PastStore } from "../../src/state/past-store.ts";
+import { keptRecord, PAST_TABLES } from "../../src/features/history/journal/kept-records.ts";
+import { PastStore } from "../../src/features/history/journal/past-store.ts";
 import type { StateStore } from "../../src/state/store.ts";
 import { type Api, manage } from "../agent/acl/fixture.ts";
 import { canonical, random } from "../state/fixtures.ts";

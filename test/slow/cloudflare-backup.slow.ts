@@ -2,11 +2,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { gzip } from "../../runtimes/storage/gzip.ts";
-import { Archive } from "../../src/archive/archive.ts";
-import { proveNew } from "../../src/archive/proof.ts";
-import { replay } from "../../src/archive/replay.ts";
-import { indexAfterRestore, stateToRestore } from "../../src/archive/restore.ts";
-import { packArchive } from "../../src/server/snapshots/archive-file.ts";
+import { Archive } from "../../src/features/backup/archive/archive.ts";
+import { proveNew } from "../../src/features/backup/archive/proof.ts";
+import { replay } from "../../src/features/backup/archive/replay.ts";
+import { indexAfterRestore, stateToRestore } from "../../src/features/backup/archive/restore.ts";
+import { packArchive } from "../../src/server/snapshots/saved-file.ts";
 import type { BackupStatus } from "../../src/types/backup.ts";
 import { KEY_A, keysOf, MemoryObjects } from "../archive/support.ts";
 import { bundle, HARNESS, LocalWorker } from "../runtimes/cloudflare/local-worker.ts";

@@ -1,10 +1,10 @@
 // Builds snapshot files of a given size, without an agent.
 import { createCipheriv } from "node:crypto";
 import { gzipSync } from "node:zlib";
-import { stateToRestore } from "../../src/archive/restore.ts";
+import { stateToRestore } from "../../src/features/backup/archive/restore.ts";
 import type { StateStore } from "../../src/state/store.ts";
 import { concat } from "../../src/util/bytes.ts";
-import { packSnapshotArchive } from "../../src/util/snapshot-archive.ts";
+import { packSnapshotArchive } from "../../src/util/snapshot-tar.ts";
 import { Log } from "../state/fixtures.ts";
 
 /** Returns a source of bytes that do not compress, and are the same in every run. */

@@ -1,7 +1,7 @@
 // A certificate authority for tests. It writes its certificates to files, as the `tls` settings expect.
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { type LeafOptions, loadPki } from "../../src/pki/index.ts";
+import { type LeafOptions, loadPki } from "../../src/features/ca/pki/index.ts";
 
 export const DAY_MS = 86_400_000;
 

@@ -1,34 +1,34 @@
 // A datacenter as one Durable Object of the same name. It runs an ordinary agent as the only voter of its group, with
 // the log and the store in SQLite. Cloudflare runs one instance at a time and holds back each reply until its writes
 // are durable. The object sleeps between requests, and its alarm wakes it for scheduled work.
-import { continuousBackups } from "../../../src/agent/actions/backup.ts";
 import { features } from "../../../src/features/all.ts";
-import { WebRequest } from "../../../src/http/web-request.ts";
+import type { ContinuousBackup } from "../../../src/features/backup/server/continuous-backup.ts";
+import { continuousBackups } from "../../../src/features/backup/status.ts";
 import { type Reply, toResponse } from "../../../src/http/reply.ts";
 import { type RunningAgent, startAgent } from "../../../src/http/running-agent.ts";
-import type { ContinuousBackup } from "../../../src/server/backup/continuous-backup.ts";
+import { WebRequest } from "../../../src/http/web-request.ts";
 import { OperationalError } from "../../../src/types/error.ts";
 import { uuid } from "../../../src/util/bytes.ts";
-import { configOf, sizeNote } from "./agent-settings.ts";
+import { givenToken, TOKEN_HEADER, unmarked } from "../acl-mark.ts";
 import { readReports } from "../checker/checkers.ts";
 import { answerDns } from "../dns.ts";
 import { startedByAlarm, startRefusal } from "../failed-start.ts";
-import { anchorOf } from "./leaf-sockets.ts";
 import { CHECKER_HEADER, DATACENTER_HEADER, DNS_PATH, isCallPath } from "../object-protocol.ts";
 import type { ObjectSocket, ObjectState, SqlStorage } from "../object-state.ts";
-import { serveCall } from "./peers.ts";
 import { ObjectPlatform } from "../platform.ts";
-import { PURPOSES } from "./socket-kinds.ts";
-import { createTables, readMeta, writeMeta } from "../storage/schema.ts";
+import { REPLICA_PATH } from "../replica/replica-protocol.ts";
 import { checkerRegionsOf, type Environment } from "../settings.ts";
+import { createTables, readMeta, writeMeta } from "../storage/schema.ts";
+import { withTextHeaders } from "../text-headers.ts";
+import { configOf, sizeNote } from "./agent-settings.ts";
+import { lacksRequiredToken } from "./askers.ts";
+import { anchorOf } from "./leaf-sockets.ts";
+import { ManagementToken } from "./management-token.ts";
+import { serveCall } from "./peers.ts";
+import { replicaSockets, resetReplicas } from "./replica-sockets.ts";
+import { PURPOSES } from "./socket-kinds.ts";
 import { addressOf } from "./socket-request.ts";
 import { ObjectSockets, type SocketPurpose } from "./sockets.ts";
-import { withTextHeaders } from "../text-headers.ts";
-import { givenToken, TOKEN_HEADER, unmarked } from "../acl-mark.ts";
-import { REPLICA_PATH } from "../replica/replica-protocol.ts";
-import { lacksRequiredToken } from "./askers.ts";
-import { ManagementToken } from "./management-token.ts";
-import { replicaSockets, resetReplicas } from "./replica-sockets.ts";
 import { TokenDns } from "./token-dns.ts";
 
 /** The timer stays armed this long after the last request, since work may continue after the reply. */

@@ -1,11 +1,11 @@
 // Opens the archive at a URL on Node, Bun and Deno, for a server or for a command. It is loaded on first use.
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
-import type { ArchiveAccess, ObjectStorage } from "../../../src/archive/archive.ts";
-import { type ArchiveKey, parseKeys } from "../../../src/archive/keys.ts";
 import { archiveUrlFlaw, type BackupConfig, shownUrl } from "../../../src/config/backup.ts";
 import { hidePasswords } from "../../../src/config/definitions/definition-display.ts";
 import { asciiFileText } from "../../../src/config/file-text.ts";
+import type { ArchiveAccess, ObjectStorage } from "../../../src/features/backup/archive/archive.ts";
+import { type ArchiveKey, parseKeys } from "../../../src/features/backup/archive/keys.ts";
 import type { ArchivePlace } from "../../../src/platform.ts";
 import { OperationalError } from "../../../src/types/error.ts";
 import { reasonOf } from "../../../src/util/reason-of.ts";

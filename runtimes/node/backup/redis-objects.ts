@@ -3,7 +3,7 @@
 import { Buffer } from "node:buffer";
 import { once } from "node:events";
 import { connect, isIP, type Socket } from "node:net";
-import { childrenOf, type ObjectStorage } from "../../../src/archive/archive.ts";
+import { childrenOf, type ObjectStorage } from "../../../src/features/backup/archive/archive.ts";
 import { text } from "../../../src/util/bytes.ts";
 import { reasonOf } from "../../../src/util/reason-of.ts";
 import { connectTrusted, inTime } from "../tls/connections.ts";

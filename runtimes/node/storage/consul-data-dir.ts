@@ -1,7 +1,7 @@
 // Reads a Consul agent's data directory for `agent -take-over`. Nothing here writes to it.
 import { existsSync, readdirSync, readFileSync, realpathSync } from "node:fs";
 import { basename, dirname, join, resolve, sep } from "node:path";
-import { CONSUL_FILES, CONSUL_FOLDERS, CONSUL_POOL_LOG, takeOver } from "../../../src/agent/local/take-over.ts";
+import { CONSUL_FILES, CONSUL_FOLDERS, CONSUL_POOL_LOG, takeOver } from "../../../src/features/migration/take-over.ts";
 import type { Blobs } from "../../../src/platform.ts";
 import { OperationalError } from "../../../src/types/error.ts";
 import { errorCode } from "./file-system.ts";

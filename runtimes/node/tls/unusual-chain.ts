@@ -19,8 +19,8 @@ import {
   KeyUsage,
   KeyUsageFlags,
 } from "@peculiar/asn1-x509";
-import { parseCertificate } from "../../../src/pki/certificate.ts";
-import { findExtension } from "../../../src/pki/subject.ts";
+import { parseCertificate } from "../../../src/features/ca/pki/certificate.ts";
+import { findExtension } from "../../../src/features/ca/pki/subject.ts";
 import { hex } from "../../../src/util/bytes.ts";
 import { hasSigned, IS_DENO, isCurrent, sentChain } from "./deno-chain.ts";
 

@@ -1,5 +1,6 @@
 // The endpoints of the core that other agents may call. Actions that run on the agent that was asked are not among them.
 import { storeEndpoints } from "../../endpoint/registry.ts";
+import { sessionExpiry } from "../../features/page/session-expiry.ts";
 import type { AnyEndpoint } from "../../rpc/request.ts";
 import { tokenResolve } from "../acl/token-calls.ts";
 import { keyringInAllPools, keyringInLanPool } from "../keys/keyring-calls.ts";
@@ -9,7 +10,6 @@ import { datacenterList } from "./datacenters.ts";
 import { eventFire } from "./events.ts";
 import { nodeMaintenance } from "./maintenance.ts";
 import { rightsCheck, rightsExplain, tokenRules } from "./rights.ts";
-import { sessionExpiry } from "./session-expiry.ts";
 import { snapshotUpload } from "./snapshot-upload.ts";
 import { snapshotMayRestore, snapshotRestore, snapshotSave } from "./snapshots.ts";
 

@@ -1,7 +1,7 @@
 // Reads one local service, blocking on its content hash. A proxy reads its own registration this way, so central
 // defaults apply here. They are never stored in the registration, where they would outlive their config entries.
-import { proxyDefaultsGet } from "../../endpoint/central-config.ts";
-import { type ProxyDefaults, proxyNames, withProxyDefaults } from "../../endpoint/config-entry/proxy-merge.ts";
+import { type ProxyDefaults, proxyNames, withProxyDefaults } from "../../features/mesh/config-entry/proxy-merge.ts";
+import { proxyDefaultsGet } from "../../features/mesh/endpoints/central-config.ts";
 import { type Answer, ANY_AGE, type QueryOptions } from "../../rpc/answer.ts";
 import { askedBy, newRequest, onAbort, READ_NOW } from "../../rpc/request.ts";
 import { OperationalError } from "../../types/error.ts";

@@ -5,7 +5,7 @@ import type { Timer } from "../../host/timers.ts";
 import type { BlobWriter } from "../../platform.ts";
 import { unknownEndpoint } from "../../rpc/call.ts";
 import { malformedCall } from "../../rpc/legacy-calls.ts";
-import { STAGED_PREFIX } from "../../server/snapshots/backup.ts";
+import { STAGED_PREFIX } from "../../server/snapshots/staged-snapshot.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { AgentAction } from "./action.ts";
 import { RESTORE_TIMEOUT_MS } from "./snapshots.ts";

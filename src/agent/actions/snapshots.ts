@@ -5,8 +5,8 @@ import { malformedCall } from "../../rpc/legacy-calls.ts";
 import { checkConsulSize } from "../../server/snapshots/restore-into-tables.ts";
 import type { LeftOut } from "../../types/left-out.ts";
 import type { Chunks } from "../../util/chunks.ts";
-import { isConsulState } from "../../util/snapshot-archive.ts";
-import { BACKUP_TIMEOUT_MS, type BackupOffer, type OpenBackup, pulledBackup } from "../serving/backups.ts";
+import { isConsulState } from "../../util/snapshot-tar.ts";
+import { BACKUP_TIMEOUT_MS, type BackupOffer, type OpenBackup, pulledBackup } from "../serving/snapshot-downloads.ts";
 import type { AgentAction } from "./action.ts";
 import { commonLevel } from "./autopilot.ts";
 
@@ -46,7 +46,7 @@ export const snapshotRestore: AgentAction<Chunks, { LeftOut: LeftOut[] } | void>
     if (!isWhole && snapshot?.[Symbol.asyncIterator] === undefined) throw malformedCall();
     if (!isWhole || !isConsulState(snapshot)) return serverRole.restore(snapshot, origin);
     if (platform.tables !== undefined) checkConsulSize(snapshot.length);
-    const { convertConsulState } = await import("../../server/snapshots/consul-archive.ts");
+    const { convertConsulState } = await import("../../features/migration/consul/snapshot-file.ts");
     const converted = await convertConsulState(serverRole.server.timers, snapshot, commonLevel(agent));
     await serverRole.restore(converted.snapshot, origin);
     // Consul's own command line ignores the reply.

@@ -10,7 +10,7 @@ import { MemberReconciler } from "../../server/leader/sync-and-reap-nodes.ts";
 import type { ServerPart } from "../../server/part.ts";
 import type { ServerOptions } from "../../server/server-options.ts";
 import { Server } from "../../server/server.ts";
-import { discardStaleBackups } from "../../server/snapshots/backup.ts";
+import { discardStaleBackups } from "../../server/snapshots/staged-snapshot.ts";
 import type { UserMap } from "../../types/records.ts";
 import type { Chunks } from "../../util/chunks.ts";
 import type { Random } from "../../util/random.ts";
@@ -24,13 +24,13 @@ import type { Logger, Logs } from "../telemetry/logs.ts";
 import type { Metrics } from "../telemetry/metrics.ts";
 import type { AgentTokens } from "../tokens.ts";
 import { Wan } from "../wan/wan.ts";
-import { Backups } from "./backups.ts";
 import type { Failover } from "./failover-call.ts";
 import { writeFirstAutopilot } from "./first-autopilot.ts";
 import { type CalledAgent, serveForwarded } from "./forwarded-calls.ts";
 import { GroupForming } from "./group-forming.ts";
 import { failoverOf } from "./prepared-queries.ts";
 import { serverSettings } from "./server-settings.ts";
+import { Backups } from "./snapshot-downloads.ts";
 
 /** The parts of the agent that the role uses. `route` and `local` are built after it. */
 export interface ServingAgent extends CalledAgent {

@@ -1,10 +1,10 @@
 // `snapshot inspect`: summarises a snapshot file without contacting a cluster.
 import { startsAsFrames } from "../../codec/frame.ts";
 import { encode } from "../../codec/value.ts";
-import { unpackArchive } from "../../server/snapshots/archive-file.ts";
+import { unpackArchive } from "../../server/snapshots/saved-file.ts";
 import { TABLES } from "../../state/schema.ts";
 import { stringifyJson } from "../../util/json.ts";
-import { isConsulState, type SnapshotMeta } from "../../util/snapshot-archive.ts";
+import { isConsulState, type SnapshotMeta } from "../../util/snapshot-tar.ts";
 import type { Command } from "../command.ts";
 import { CliError } from "../command.ts";
 import { errorText } from "../error-text.ts";
@@ -82,7 +82,7 @@ async function measure(
   const { meta, state } = await unpackArchive(file);
   const content = { meta, stateBytes: state.length, readable: true };
   if (isConsulState(state)) {
-    const { TYPE, typeName, visitRecords } = await import("../../consul/records.ts");
+    const { TYPE, typeName, visitRecords } = await import("../../features/migration/consul/records.ts");
     await visitRecords(state, ({ type, value, bytes }) =>
       count(typeName(type), bytes.length, type === TYPE.KVS ? (value as { Key?: unknown } | null)?.Key : null),
     );

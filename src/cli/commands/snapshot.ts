@@ -1,8 +1,8 @@
 // `snapshot`: saves, restores and inspects snapshot files.
-import { unpackArchive } from "../../server/snapshots/archive-file.ts";
-import { stringifyJson } from "../../util/json.ts";
-import { isConsulState, type SnapshotMeta } from "../../util/snapshot-archive.ts";
 import type { Client } from "../../client/client.ts";
+import { unpackArchive } from "../../server/snapshots/saved-file.ts";
+import { stringifyJson } from "../../util/json.ts";
+import { isConsulState, type SnapshotMeta } from "../../util/snapshot-tar.ts";
 import type { Command, Invocation } from "../command.ts";
 import { CliError, UsageError } from "../command.ts";
 import { errorText } from "../error-text.ts";
@@ -83,7 +83,7 @@ and keeps its Connect CA and peerings:
 
 /** Fetches a snapshot and converts it here, so that the servers do no extra work. */
 async function forConsul(call: Invocation, client: Client): Promise<ReadableStream<Uint8Array>> {
-  const { readConsulArchive, writeConsulArchive } = await import("../../server/snapshots/consul-archive.ts");
+  const { readConsulArchive, writeConsulArchive } = await import("../../features/migration/consul/snapshot-file.ts");
   const basePath = call.flags.string("base");
   const readBase = async () =>
     readConsulArchive(await openSnapshot(call, basePath)).catch((error: unknown) => {
@@ -147,7 +147,9 @@ are base64. A snapshot of Consul is shown as it would be restored here.`,
     const bytes = await openSnapshot(call, call.operand("FILE"));
     try {
       const { state } = await unpackArchive(bytes);
-      const consul = isConsulState(state) ? await (await import("../../consul/read.ts")).readConsulState(state) : null;
+      const consul = isConsulState(state)
+        ? await (await import("../../features/migration/consul/read.ts")).readConsulState(state)
+        : null;
       for (const record of consul?.rows.records(consul.index) ?? recordsOf(state)) call.print(stringifyJson(record));
       warnLeftOut(call, consul?.leftOut ?? []);
     } catch (error) {

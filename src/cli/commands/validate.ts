@@ -1,8 +1,8 @@
 // `validate`: checks configuration files as the agent would, without starting one.
-import { bootstrapEntries } from "../../agent/serving/bootstrap-config-entries.ts";
 import { buildConfig } from "../../config/agent-config.ts";
 import type { ConfigFormat } from "../../config/agent-flags.ts";
 import { tlsSettingInUse } from "../../config/tls-config.ts";
+import { bootstrapEntries } from "../../features/mesh/bootstrap-entries.ts";
 import { OperationalError } from "../../types/error.ts";
 import { CliError, type Command, type Invocation, UsageError } from "../command.ts";
 import { readConfigFiles } from "../config-files.ts";

@@ -6,7 +6,7 @@ import { textReply } from "../../http/reply.ts";
 import { READ_ONLY } from "../../server/writes.ts";
 import type { StateStore } from "../../state/store.ts";
 import { lazy } from "../../util/lazy.ts";
-import { backupRoutes, backupStatus, continuousBackups } from "../../agent/actions/backup.ts";
+import { backupRoutes, backupStatus, continuousBackups } from "./status.ts";
 
 /** The options of `createAgent` that this feature reads. */
 export interface BackupOptions {
@@ -14,7 +14,7 @@ export interface BackupOptions {
   backupStore?: StateStore | undefined;
 }
 
-const loadContinuousBackup = lazy(() => import("../../server/backup/continuous-backup.ts"));
+const loadContinuousBackup = lazy(() => import("./server/continuous-backup.ts"));
 
 /** The feature. */
 export const backup: Feature<BackupOptions> = {

@@ -1,13 +1,13 @@
 // The certificate authority, service certificates, auto_encrypt and auto_config. See DESIGN.md.
-import { caConfigGet, caConfigSet, caEnsure, caFirstTrustDomain, caIntroduce, caSign } from "../../agent/actions/ca.ts";
-import { ClientCertificate } from "../../agent/ca/client-certificate.ts";
-import { ServiceCertificates } from "../../agent/ca/service-certificates.ts";
-import { caRoots } from "../../endpoint/ca.ts";
-import { caRoutes } from "../../http/ca.ts";
 import type { Feature } from "../../http/feature.ts";
 import { OperationalError } from "../../types/error.ts";
 import { lazy } from "../../util/lazy.ts";
+import { caConfigGet, caConfigSet, caEnsure, caFirstTrustDomain, caIntroduce, caSign } from "./actions.ts";
+import { ClientCertificate } from "./client-certificate.ts";
+import { caRoots } from "./endpoints.ts";
 import { leafCaches } from "./parts.ts";
+import { caRoutes } from "./routes.ts";
+import { ServiceCertificates } from "./service-certificates.ts";
 
 /** The options of `createAgent` that this feature reads. */
 export interface CaOptions {

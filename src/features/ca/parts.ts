@@ -1,10 +1,10 @@
 // Where the feature's actions find its parts, by agent.
-import type { Introduction, Welcome } from "../../agent/ca/enrolment-call.ts";
-import type { ServerCa } from "../../agent/ca/server-ca.ts";
-import type { Origin } from "../../rpc/request.ts";
 import type { QueryOptions } from "../../rpc/answer.ts";
+import type { Origin } from "../../rpc/request.ts";
 import type { LeafCertificate } from "../../types/ca.ts";
 import { assert } from "../../util/assert.ts";
+import type { Introduction, Welcome } from "./enrolment-call.ts";
+import type { ServerCa } from "./server-ca.ts";
 
 interface ServerParts {
   readonly authority: ServerCa;

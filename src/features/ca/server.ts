@@ -1,12 +1,12 @@
 // The feature on a server. A client agent never loads this.
 import type { Agent } from "../../agent/agent.ts";
-import { introductionIn } from "../../agent/ca/enrolment-call.ts";
-import { EnrolmentServer } from "../../agent/ca/enrolment-server.ts";
-import { CaSecrets } from "../../agent/ca/secrets.ts";
-import { ServerCa } from "../../agent/ca/server-ca.ts";
 import type { Part } from "../../agent/part.ts";
 import { ENROLL_PATH } from "../../rpc/tls-policy.ts";
+import { introductionIn } from "./enrolment-call.ts";
+import { EnrolmentServer } from "./enrolment-server.ts";
 import { serverParts } from "./parts.ts";
+import { CaSecrets } from "./secrets.ts";
+import { ServerCa } from "./server-ca.ts";
 
 /** @throws OperationalError if the settings are invalid. */
 export function attachAuthority(agent: Agent): Part {

@@ -1,15 +1,15 @@
 // The history of changes, reads at an earlier moment, and undo. See DESIGN.md.
-import { restoreUndo } from "../../agent/actions/history.ts";
-import * as searches from "../../endpoint/history.ts";
-import * as journal from "../../endpoint/journal.ts";
-import * as keptKeys from "../../endpoint/kept-keys.ts";
 import { endpointsIn } from "../../endpoint/registry.ts";
 import type { Feature } from "../../http/feature.ts";
-import { historyRoutes } from "../../http/history.ts";
-import { handleAt } from "../../http/past.ts";
 import { lazy } from "../../util/lazy.ts";
+import * as searches from "./endpoints/history.ts";
+import * as journal from "./endpoints/journal.ts";
+import * as keptKeys from "./endpoints/kept-keys.ts";
+import { handleAt } from "./routes/at.ts";
+import { historyRoutes } from "./routes/history.ts";
+import { restoreUndo } from "./undo-restore.ts";
 
-const loadServer = lazy(() => import("../../server/journal/server-history.ts"));
+const loadServer = lazy(() => import("./server.ts"));
 
 /** The feature. */
 export const history: Feature = {

@@ -1,10 +1,10 @@
 // Each server's authenticator. Its code and the JWT library are loaded at the first login or new method.
 import type { AclView } from "../../endpoint/acl/view.ts";
-import type { Authenticator } from "../../login/authenticator.ts";
-import type { LoginHost } from "../../login/verifier.ts";
 import { lazy } from "../../util/lazy.ts";
+import type { Authenticator } from "./authenticator.ts";
+import type { LoginHost } from "./verifier.ts";
 
-const load = lazy(() => import("../../login/authenticator.ts"));
+const load = lazy(() => import("./authenticator.ts"));
 const servers = new WeakMap<AclView, { host: LoginHost; authenticator?: Authenticator }>();
 
 /** Makes a new authenticator. */

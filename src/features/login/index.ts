@@ -1,8 +1,8 @@
 // Logins with a JWT or a Kubernetes service account: auth methods, binding rules and their verifiers.
-import * as endpoints from "../../endpoint/acl/login.ts";
 import { endpointsIn } from "../../endpoint/registry.ts";
 import type { Feature } from "../../http/feature.ts";
 import { provideAuthenticator } from "./authenticators.ts";
+import * as endpoints from "./endpoints.ts";
 
 /** The feature. */
 export const login: Feature = {

@@ -1,12 +1,12 @@
 // The data of a service mesh: configuration entries, intentions, discovery chains, gateways and virtual IPs.
-import { meshSettings } from "../../agent/actions/mesh-settings.ts";
-import { virtualIpEnsure } from "../../agent/actions/virtual-ips.ts";
-import { bootstrapEntries, writeBootstrapEntries } from "../../agent/serving/bootstrap-config-entries.ts";
-import { configRoutes } from "../../http/config.ts";
 import type { Feature } from "../../http/feature.ts";
-import { intentionRoutes } from "../../http/intentions.ts";
-import { meshDataRoutes } from "../../http/mesh-data.ts";
-import { peeringRoutes } from "../../http/peering.ts";
+import { meshSettings } from "./actions/settings.ts";
+import { virtualIpEnsure } from "./actions/virtual-ips.ts";
+import { bootstrapEntries, writeBootstrapEntries } from "./bootstrap-entries.ts";
+import { meshDataRoutes } from "./routes/chains-and-exports.ts";
+import { configRoutes } from "./routes/config-entries.ts";
+import { intentionRoutes } from "./routes/intentions.ts";
+import { peeringRoutes } from "./routes/peering.ts";
 
 /** The feature. */
 export const mesh: Feature = {

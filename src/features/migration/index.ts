@@ -1,14 +1,8 @@
 // The move from a running Consul, and back. Most of its code is loaded on demand. See DESIGN.md.
-import {
-  migrationRead,
-  migrationRestoring,
-  migrationStatus,
-  migrationStep,
-  migrationWrite,
-} from "../../agent/actions/migration.ts";
-import { AgentMigration, type MigrationLoader, migrations } from "../../agent/migration.ts";
 import type { Feature } from "../../http/feature.ts";
-import { migrationRoutes, relaying } from "../../http/migration.ts";
+import { migrationRead, migrationRestoring, migrationStatus, migrationStep, migrationWrite } from "./actions.ts";
+import { AgentMigration, type MigrationLoader, migrations } from "./link.ts";
+import { migrationRoutes, relaying } from "./routes.ts";
 
 /** The options of `createAgent` that this feature reads. */
 export interface MigrationOptions {

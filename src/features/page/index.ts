@@ -1,6 +1,6 @@
 // The web page's files, and the routes that exist for it. The page itself is in the top folder `page`.
 import type { Feature } from "../../http/feature.ts";
-import { isPagePath, pageReply, pageRoutes } from "../../http/page.ts";
+import { isPagePath, pageReply, pageRoutes } from "./routes.ts";
 
 /** The feature. */
 export const page: Feature = {

@@ -13,7 +13,7 @@ import type { QueryRequest } from "../../rpc/request.ts";
 import type { StateStore } from "../../state/store.ts";
 import type { Watches, WatchHandle } from "../../state/watch.ts";
 import type { Random } from "../../util/random.ts";
-import { checkFence } from "../migration-fence.ts";
+import { checkFence } from "../fence.ts";
 import { Neighbours } from "./neighbours.ts";
 import { type ReadCache, uncachedWide } from "./read-cache.ts";
 

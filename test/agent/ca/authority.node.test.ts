@@ -4,9 +4,9 @@ import { createPrivateKey, X509Certificate } from "node:crypto";
 import { test } from "node:test";
 import { gunzipSync } from "node:zlib";
 import { encode } from "../../../src/codec/value.ts";
-import { loadPki, type Names } from "../../../src/pki/index.ts";
-import type { CaRoot, CaRoots } from "../../../src/types/ca.ts";
 import { caOf } from "../../../src/features/ca/parts.ts";
+import { loadPki, type Names } from "../../../src/features/ca/pki/index.ts";
+import type { CaRoot, CaRoots } from "../../../src/types/ca.ts";
 import { chainsTo, CONFIG, eventually, HOUR_MS, LEAF, leafOf, ok, ROOTS, rootsOf, skip, start } from "./support.ts";
 
 const pki = await loadPki();

@@ -5,8 +5,8 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
-import { newSigningRequest } from "../../../src/agent/ca/signing-request.ts";
 import { caOf } from "../../../src/features/ca/parts.ts";
+import { newSigningRequest } from "../../../src/features/ca/signing-request.ts";
 import { CONFIG, leafOf, ok, rootsOf, start } from "./support.ts";
 
 const dir = mkdtempSync(join(tmpdir(), "company-root-"));

@@ -1,9 +1,9 @@
 // Who gets a certificate: ACLs, auto_encrypt and auto_config. Real TLS is in test/slow/auto-certificates.slow.ts.
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
-import { introduce, type Welcome } from "../../../src/agent/ca/enrolment-call.ts";
-import { SECRET_PATH } from "../../../src/agent/ca/secrets.ts";
-import { newSigningRequest } from "../../../src/agent/ca/signing-request.ts";
+import { introduce, type Welcome } from "../../../src/features/ca/enrolment-call.ts";
+import { SECRET_PATH } from "../../../src/features/ca/secrets.ts";
+import { newSigningRequest } from "../../../src/features/ca/signing-request.ts";
 import { MemoryBlobs } from "../../../src/host/memory-store.ts";
 import type { AgentTls, Peers } from "../../../src/platform.ts";
 import { FORWARD_PATH } from "../../../src/rpc/call.ts";

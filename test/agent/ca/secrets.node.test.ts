@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setTimeout } from "node:timers/promises";
-import { SECRET_PATH } from "../../../src/agent/ca/secrets.ts";
+import { loadPki } from "../../../src/features/ca/pki/index.ts";
+import { SECRET_PATH } from "../../../src/features/ca/secrets.ts";
 import { MemoryBlobs, MemoryLogStore } from "../../../src/host/memory-store.ts";
-import { loadPki } from "../../../src/pki/index.ts";
 import { decodeReply, encodeRequestHead } from "../../../src/rpc/envelope.ts";
 import type { CaRecord } from "../../../src/types/ca.ts";
 import { OperationalError } from "../../../src/types/error.ts";

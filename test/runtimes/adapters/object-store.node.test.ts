@@ -5,9 +5,9 @@ import { after, before, beforeEach, test } from "node:test";
 import { gzipSync } from "node:zlib";
 import { openStorage } from "../../../runtimes/storage/unstorage.ts";
 import { concat, utf8 } from "../../../src/util/bytes.ts";
-import { packSnapshotArchive } from "../../../src/util/snapshot-archive.ts";
-import { freePorts } from "../../conformance/agent-process.ts";
+import { packSnapshotArchive } from "../../../src/util/snapshot-tar.ts";
 import { type Ran, run } from "../../cli/fake-io.ts";
+import { freePorts } from "../../conformance/agent-process.ts";
 import { FakeBucket, KEYS } from "./fake-bucket.ts";
 
 const META = { Version: 1, ID: "2-13-1600000000000", Index: 13, Term: 2 };

@@ -6,7 +6,7 @@ import { SqlBlobs } from "../../../runtimes/cloudflare/storage/blobs.ts";
 import { SqlLogStore } from "../../../runtimes/cloudflare/storage/log-store.ts";
 import { createTables, first } from "../../../runtimes/cloudflare/storage/schema.ts";
 import { SqlTables } from "../../../runtimes/cloudflare/storage/tables.ts";
-import { writeConsulArchive } from "../../../src/server/snapshots/consul-archive.ts";
+import { writeConsulArchive } from "../../../src/features/migration/consul/snapshot-file.ts";
 import { concat, utf8 } from "../../../src/util/bytes.ts";
 import { check, Log, register } from "../../state/fixtures.ts";
 import { startTestAgent, type TestAgent } from "../../support/agent.ts";

@@ -1,7 +1,7 @@
 // The object storage of a run with --backup, and its faults.
-import { childrenOf, type ObjectStorage } from "../../../src/archive/archive.ts";
-import { RunWriter } from "../../../src/archive/run-writer.ts";
 import type { BackupConfig } from "../../../src/config/backup.ts";
+import { childrenOf, type ObjectStorage } from "../../../src/features/backup/archive/archive.ts";
+import { RunWriter } from "../../../src/features/backup/archive/run-writer.ts";
 import type { ArchivePlace } from "../../../src/platform.ts";
 import { StateStore } from "../../../src/state/store.ts";
 import type { Random } from "../../../src/util/random.ts";

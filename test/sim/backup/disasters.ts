@@ -1,12 +1,12 @@
 // Asks at random moments what would come back if all servers were destroyed now. After the run, a new datacenter is
 // built from nothing but the storage as it was at one of these moments.
-import { ArchiveDamaged } from "../../../src/archive/format.ts";
-import { replay, type Replayed } from "../../../src/archive/replay.ts";
-import { indexAfterRestore, stateToRestore } from "../../../src/archive/restore.ts";
-import { runsOf, survey } from "../../../src/archive/survey.ts";
-import { startsBy } from "../../../src/archive/timelines.ts";
+import { ArchiveDamaged } from "../../../src/features/backup/archive/format.ts";
+import { replay, type Replayed } from "../../../src/features/backup/archive/replay.ts";
+import { indexAfterRestore, stateToRestore } from "../../../src/features/backup/archive/restore.ts";
+import { runsOf, survey } from "../../../src/features/backup/archive/survey.ts";
+import { startsBy } from "../../../src/features/backup/archive/timelines.ts";
+import { continuousBackups } from "../../../src/features/backup/status.ts";
 import { OperationalError } from "../../../src/types/error.ts";
-import { continuousBackups } from "../../../src/agent/actions/backup.ts";
 import { keysOf, MemoryObjects } from "../../archive/support.ts";
 import type { Reference } from "../check/reference.ts";
 import { rest } from "../event-queue.ts";

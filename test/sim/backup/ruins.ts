@@ -1,14 +1,14 @@
 // Damages copies of the archive, and restores moments from them. A restore must give exactly the state that the model
 // has for that moment, or fail.
-import { Archive, childrenOf } from "../../../src/archive/archive.ts";
-import { ArchiveDamaged } from "../../../src/archive/format.ts";
-import { type Claim, holesIn } from "../../../src/archive/path.ts";
-import { verify } from "../../../src/archive/proof.ts";
-import { replay, type Replayed } from "../../../src/archive/replay.ts";
-import { expire } from "../../../src/archive/retention.ts";
-import { runsOf, survey } from "../../../src/archive/survey.ts";
-import { startsBy } from "../../../src/archive/timelines.ts";
-import { keptChange } from "../../../src/state/journal-records.ts";
+import { Archive, childrenOf } from "../../../src/features/backup/archive/archive.ts";
+import { ArchiveDamaged } from "../../../src/features/backup/archive/format.ts";
+import { type Claim, holesIn } from "../../../src/features/backup/archive/path.ts";
+import { verify } from "../../../src/features/backup/archive/proof.ts";
+import { replay, type Replayed } from "../../../src/features/backup/archive/replay.ts";
+import { expire } from "../../../src/features/backup/archive/retention.ts";
+import { runsOf, survey } from "../../../src/features/backup/archive/survey.ts";
+import { startsBy } from "../../../src/features/backup/archive/timelines.ts";
+import { keptChange } from "../../../src/features/history/journal/kept-records.ts";
 import { OperationalError } from "../../../src/types/error.ts";
 import type { Moment } from "../../../src/util/moment.ts";
 import type { Random } from "../../../src/util/random.ts";

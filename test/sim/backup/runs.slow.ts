@@ -1,8 +1,8 @@
 // Backups in the simulator. LOG_SECONDS sets how long version 0.1.0 writes the log that today's code replays.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { replay } from "../../../src/archive/replay.ts";
-import { RunWriter } from "../../../src/archive/run-writer.ts";
+import { replay } from "../../../src/features/backup/archive/replay.ts";
+import { RunWriter } from "../../../src/features/backup/archive/run-writer.ts";
 import type { Entry } from "../../../src/raft/types.ts";
 import { MemoryObjects } from "../../archive/support.ts";
 import { loadRelease } from "../../release/released.ts";

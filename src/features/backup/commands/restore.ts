@@ -1,0 +1,80 @@
+// `backup restore`: replays the archive in this process, and gives the result to the servers as an ordinary snapshot.
+import { CliError, type Invocation } from "../../../cli/command.ts";
+import { errorText } from "../../../cli/error-text.ts";
+import { localTime } from "../../../cli/moment.ts";
+import { adviseAfterRestore, warnOfReplication } from "../../../cli/restore-warning.ts";
+import { fetchSnapshot, recordsOf, restoreErrorText } from "../../../cli/snapshot-file.ts";
+import type { Client } from "../../../client/client.ts";
+import { ClientError } from "../../../client/transport.ts";
+import { packArchive, unpackArchive } from "../../../server/snapshots/saved-file.ts";
+import type { Claim } from "../archive/path.ts";
+import { indexAfterRestore, stateToRestore } from "../archive/restore.ts";
+import { openArchive } from "./archive-flags.ts";
+import { printChanges } from "./changes.ts";
+import { confirmHash, replayAsked } from "./replay.ts";
+
+const LEADER_WAIT_MS = 120_000;
+const ATTEMPTS = 3;
+const POLL_MS = 250;
+
+/** Runs the command. */
+export async function restoreBackup(call: Invocation): Promise<number> {
+  const client = await call.client();
+  await untilLeader(call, client);
+  const [own] = (await client.catalog.datacenters()).value;
+  const opened = await openArchive(call, call.args[0], own, true);
+  const { archive } = opened;
+  const replayed = await replayAsked(call, { ...opened, claim: opened.claim ?? (await claimInState(call, client)) });
+  const reached = `index ${replayed.store.lastIndex} of timeline ${replayed.timeline}, written ${localTime(replayed.atMs)}`;
+  const view = replayed.store.snapshot();
+  await confirmHash(call, replayed);
+  await printChanges(call, client, view);
+  const shared = await warnOfReplication(call, client);
+  if (!call.flags.bool("yes") && !(await call.io.confirm?.(`Replace the state of ${archive.datacenter}?`)))
+    throw new CliError("Nothing was restored. Pass -yes to restore without being asked.");
+
+  const index = await indexAfterRestore(archive, replayed.survey, view.index);
+  const file = await packArchive(stateToRestore(view, index), index, call.io.wall());
+  await send(call, client, file);
+  call.print(`Restored ${archive.datacenter} to ${reached}. New writes get indexes above ${index}.`);
+  await adviseAfterRestore(call, client, shared);
+  return 0;
+}
+
+/** The datacenter's timeline, for a token that may not read the status, or a leader whose backups are off. */
+async function claimInState(call: Invocation, client: Client): Promise<Claim | undefined> {
+  const { state } = await unpackArchive(await fetchSnapshot(call, client));
+  for (const row of recordsOf(state)) if (row.table === "timeline") return { timeline: row.record.ID, storedIndex: 0 };
+  return undefined;
+}
+
+/** An election interrupts a restore before it has any effect. Sending it again saves a second replay. */
+async function send(call: Invocation, client: Client, file: Uint8Array): Promise<void> {
+  for (let attempt = 1; ; attempt++) {
+    try {
+      await client.snapshot.restore(file);
+      return;
+    } catch (error) {
+      if (attempt === ATTEMPTS || !errorText(error).includes("the restore was interrupted"))
+        throw new CliError(`Error restoring backup: ${restoreErrorText(error)}`, { cause: error });
+      call.warn("The restore was interrupted. Trying again.");
+    }
+  }
+}
+
+async function untilLeader(call: Invocation, client: Client): Promise<void> {
+  const untilMs = call.io.now() + LEADER_WAIT_MS;
+  for (let attempt = 0; ; attempt++) {
+    let reason = "there is none yet";
+    try {
+      if ((await client.status.leader()) !== "") return;
+    } catch (error) {
+      // The servers may still be starting.
+      if (!(error instanceof ClientError) || (error.status > 0 && error.status < 500)) throw error;
+      reason = errorText(error);
+    }
+    if (call.io.now() >= untilMs) throw new CliError(`Gave up waiting for a leader: ${reason}`);
+    if (attempt === 0) call.warn(`Waiting for a leader: ${reason}`);
+    await call.io.sleep(POLL_MS);
+  }
+}

@@ -1,0 +1,248 @@
+// Continuous backups on one server: starts and stops the leader's parts, and reports how they are doing. This module is
+// loaded only if the configuration has a `backup` block. See features/backup/DESIGN.md.
+import { shownUrl } from "../../../config/backup.ts";
+import type { Timer } from "../../../host/timers.ts";
+import type { ArchivePlace } from "../../../platform.ts";
+import { notLeader } from "../../../rpc/errors.ts";
+import type { PeerDoor } from "../../../rpc/peer-door.ts";
+import type { ServerPart } from "../../../server/part.ts";
+import type { BackupStatus } from "../../../types/backup.ts";
+import { OperationalError } from "../../../types/error.ts";
+import { hex } from "../../../util/bytes.ts";
+import type { Counter, Meter } from "../../../util/instrument.ts";
+import { Archive } from "../archive/archive.ts";
+import type { ArchiveKey } from "../archive/keys.ts";
+import { Agreement, serveAgreement } from "./agreement.ts";
+import { type BackupHost, type LeadingHost, messageOf } from "./host.ts";
+import { Prover } from "./prover.ts";
+import { Shipping } from "./shipping.ts";
+import { Upkeep } from "./upkeep.ts";
+
+/** The dependencies of `ContinuousBackup`. */
+export interface ContinuousBackupOptions extends BackupHost {
+  readonly datacenter: string;
+  readonly meter: Meter;
+  /** Raises the group's level. @throws OperationalError if it cannot rise yet. */
+  reachLevel(level: number): Promise<void>;
+}
+
+/** The state of one leadership. */
+interface Tenure {
+  readonly sinceMs: number;
+  /** Null until the datacenter has a timeline. `error` says why it has none. */
+  parts: { readonly shipping: Shipping; readonly upkeep: Upkeep; readonly agreement: Agreement } | null;
+  error: string;
+  failures: number;
+  /** Everything that was written before this time has been stored. */
+  safeMs: number;
+  warnAtLagMs: number;
+  timer: Timer | null;
+}
+
+const TIMELINE_LEVEL = 2;
+const WATCH_MS = 5000;
+const RETRY_MS = 1000;
+const LAG_MS_MAX = 60_000;
+/** How long a server that shuts down waits for its last entries to be stored. */
+const DRAIN_MS = 3000;
+const DRAIN_STEP_MS = 20;
+
+/** The continuous backups of one server. */
+export class ContinuousBackup implements ServerPart {
+  readonly #options: ContinuousBackupOptions;
+  readonly #place: ArchivePlace;
+  readonly #prover: Prover;
+  readonly #failures: Counter;
+  readonly #lagMsMax: number;
+  #keys: readonly ArchiveKey[];
+  #tenure: Tenure | null = null;
+
+  private constructor(options: ContinuousBackupOptions, place: ArchivePlace) {
+    const { meter, config, log } = options;
+    this.#options = options;
+    this.#place = place;
+    this.#keys = place.readKeys();
+    this.#lagMsMax = Math.max(LAG_MS_MAX, 2 * config.everyMs);
+    this.#failures = meter.counter("backup.failures", "Failed writes, proofs and deletions in the backup archive");
+    this.#prover = new Prover(options, place);
+    if (this.#keys.length === 0)
+      log("warn", "backups have no key: the archive holds every value and token unencrypted");
+  }
+
+  /** Call it before the server starts. It makes no request. @throws OperationalError if the settings cannot work. */
+  static async open(options: ContinuousBackupOptions): Promise<ContinuousBackup> {
+    const { platform, config, datacenter } = options;
+    if (platform.openArchive === undefined)
+      throw new OperationalError("unsupported", "backup: this platform cannot reach an archive; remove the block");
+    return new ContinuousBackup(options, await platform.openArchive(config, datacenter));
+  }
+
+  /** True while the archive is being read or written. */
+  get isBusy(): boolean {
+    const parts = this.#tenure?.parts;
+    return parts?.shipping.isBusy === true || parts?.upkeep.isBusy === true;
+  }
+
+  /** Reads the keys again. Returns the function that starts using them. @throws OperationalError */
+  prepareReload(): () => void {
+    const keys = this.#place.readKeys();
+    return () => {
+      if (keys.map(({ id }) => id).join() === this.#keys.map(({ id }) => id).join()) return;
+      this.#keys = keys;
+      this.lost();
+      if (this.#options.server.leading) this.led();
+    };
+  }
+
+  /** Writes the waiting entries now. */
+  flush(): void {
+    this.#tenure?.parts?.shipping.flush();
+  }
+
+  /** Writes the waiting entries now, and waits until they are stored or a write fails. */
+  async drain(limitMs: number = DRAIN_MS): Promise<void> {
+    const untilMs = this.#options.platform.now() + limitMs;
+    this.flush();
+    while (this.#tenure?.parts?.shipping.isBusy === true && this.#options.platform.now() < untilMs)
+      await this.#pause(DRAIN_STEP_MS);
+  }
+
+  serve(door: PeerDoor): void {
+    this.#prover.serve(door);
+    serveAgreement(this.#options, door, () => this.#archive());
+  }
+
+  applied(logIndex: number): void {
+    this.#tenure?.parts?.shipping.applied(logIndex);
+  }
+
+  replaced(): void {
+    this.#tenure?.parts?.shipping.replaced();
+  }
+
+  stop(): void {
+    this.#prover.stop();
+  }
+
+  /** @throws OperationalError `not-leader` */
+  async status(): Promise<BackupStatus> {
+    const { config, server, datacenter, platform } = this.#options;
+    const tenure = this.#tenure;
+    if (tenure === null) throw notLeader();
+    const { shipping, upkeep, agreement } = tenure.parts ?? {};
+    // A server that sleeps when idle has forgotten the proofs.
+    const unread = platform.alarmAt === undefined ? "" : await upkeep?.refresh().then(() => "", messageOf);
+    const lagMs = shipping?.lagMs ?? Infinity;
+    const behind =
+      lagMs === Infinity ? "the archive has not caught up yet" : `the archive is ${Math.round(lagMs / 1000)} s behind`;
+    const error = shipping?.error ?? tenure.error;
+    const own = lagMs > this.#lagMsMax ? behind + (error && `: ${error}`) : unread || upkeep?.problem;
+    const reason = [own, agreement?.problem].filter(Boolean).join("; ");
+    return {
+      Healthy: reason === "",
+      Reason: reason,
+      To: shownUrl(config.to),
+      Datacenter: datacenter,
+      Timeline: server.state.timeline?.ID ?? "",
+      KeyID: this.#keys[0]?.id ?? "",
+      RetentionMs: config.keepMs + config.snapshotEveryMs + config.graceMs,
+      StoredIndex: shipping?.storedIndex ?? 0,
+      LagMs: lagMs === Infinity ? null : Math.ceil(lagMs),
+      ProvenAgeMs: this.#provenAgeMs(tenure),
+      Failures: tenure.failures,
+    };
+  }
+
+  /** Reports the leader's gauges. They also rise while their true value is unknown, so that alerts fire. */
+  gauges(gauge: (name: string, value: number, help: string) => void): void {
+    const tenure = this.#tenure;
+    if (tenure === null) return;
+    const provenAgeMs = this.#provenAgeMs(tenure) ?? this.#options.platform.now() - tenure.sinceMs;
+    gauge(
+      "backup.lag_ms",
+      Math.round(this.#lagMs(tenure)),
+      "Age of the oldest write that is not in the backup archive",
+    );
+    gauge("backup.lag_limit_ms", this.#lagMsMax, "The lag above which the backup is unhealthy");
+    gauge("backup.proven_age_ms", Math.round(provenAgeMs), "Age of the newest proven snapshot in the backup archive");
+  }
+
+  #provenAgeMs({ parts }: Tenure): number | null {
+    const provenMs = parts?.upkeep.provenMs ?? null;
+    return provenMs === null ? null : Math.max(0, Math.round(this.#options.platform.wall() - provenMs));
+  }
+
+  #lagMs(tenure: Tenure): number {
+    const nowMs = this.#options.platform.now();
+    const lagMs = tenure.parts?.shipping.lagMs ?? Infinity;
+    if (lagMs < Infinity) tenure.safeMs = nowMs - lagMs;
+    return nowMs - tenure.safeMs;
+  }
+
+  led(): void {
+    const sinceMs = this.#options.platform.now();
+    this.#tenure = { sinceMs, safeMs: sinceMs, parts: null, error: "", failures: 0, warnAtLagMs: 0, timer: null };
+    this.#watch(this.#tenure);
+    void this.#lead(this.#tenure);
+  }
+
+  async #lead(tenure: Tenure): Promise<void> {
+    const { server, platform, reachLevel } = this.#options;
+    while (!server.state.timeline?.ID) {
+      try {
+        await reachLevel(TIMELINE_LEVEL);
+        await server.write({ type: "timeline.start", id: hex(platform.random(6)) });
+      } catch (error) {
+        tenure.error = messageOf(error);
+        await this.#pause(RETRY_MS);
+      }
+      if (this.#tenure !== tenure) return;
+    }
+    const host: LeadingHost = {
+      ...this.#options,
+      archive: this.#archive(),
+      timeline: server.state.timeline.ID,
+      countFailure: () => {
+        tenure.failures++;
+        this.#failures.add(1);
+      },
+    };
+    const shipping = new Shipping(host, () => upkeep.start());
+    const upkeep: Upkeep = new Upkeep(host, this.#prover, () => shipping.startOver());
+    tenure.parts = { shipping, upkeep, agreement: new Agreement(host, this.#prover) };
+    // A server that sleeps when idle becomes the leader at each wake-up.
+    if (platform.alarmAt === undefined) upkeep.start();
+  }
+
+  #archive(): Archive {
+    const { platform, datacenter } = this.#options;
+    return new Archive({ ...this.#place, keys: this.#keys, random: (length) => platform.random(length) }, datacenter);
+  }
+
+  /** Compares the servers' settings. Warns when the archive falls behind, and again each time the lag doubles. */
+  #watch(tenure: Tenure): void {
+    const run = tenure.parts?.shipping.run;
+    if (run) tenure.parts?.agreement.check(run);
+    const lagMs = this.#lagMs(tenure);
+    if (lagMs < this.#lagMsMax) tenure.warnAtLagMs = this.#lagMsMax;
+    else if (lagMs >= tenure.warnAtLagMs) {
+      tenure.warnAtLagMs = 2 * lagMs;
+      const error = tenure.parts?.shipping.error ?? tenure.error;
+      this.#options.log("warn", "the backup is behind", { seconds: Math.round(lagMs / 1000), ...(error && { error }) });
+    }
+    tenure.timer = this.#options.timers.after(WATCH_MS, () => this.#watch(tenure));
+  }
+
+  lost(): void {
+    const tenure = this.#tenure;
+    if (tenure === null) return;
+    this.#tenure = null;
+    this.#options.timers.cancel(tenure.timer);
+    tenure.parts?.shipping.stop();
+    tenure.parts?.upkeep.stop();
+  }
+
+  #pause(ms: number): Promise<void> {
+    return new Promise((resolve) => void this.#options.timers.after(ms, resolve));
+  }
+}

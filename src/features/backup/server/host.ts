@@ -1,0 +1,28 @@
+// What the parts of continuous backups need from their server.
+import type { BackupConfig } from "../../../config/backup.ts";
+import type { Peer } from "../../../rpc/peer-door.ts";
+import type { ServerOptions } from "../../../server/server-options.ts";
+import type { Server } from "../../../server/server.ts";
+import type { Archive } from "../archive/archive.ts";
+
+/** The server that is backed up. */
+export interface BackupHost extends Pick<ServerOptions, "platform" | "timers" | "client" | "log"> {
+  readonly server: Server;
+  readonly config: BackupConfig;
+}
+
+/** The same, for the time in which it leads with one set of keys. */
+export interface LeadingHost extends BackupHost {
+  readonly archive: Archive;
+  readonly timeline: string;
+  countFailure(): void;
+}
+
+/** The other servers that hold the store. */
+export function otherServers({ server: { raft } }: BackupHost): Peer[] {
+  const others = raft.configuration.servers.filter(({ id, witness }) => id !== raft.id && witness !== true);
+  return others.map(({ id, address }) => ({ id, address }));
+}
+
+/** The message of an error. Storage errors have readable ones, without secrets. */
+export const messageOf = (error: unknown): string => (error instanceof Error ? error.message : String(error));

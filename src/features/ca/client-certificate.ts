@@ -1,0 +1,174 @@
+// A client agent's own certificate under auto_encrypt or auto_config. The agent watches the roots, and renews the
+// certificate before it expires and after a rotation. If the servers no longer accept it, the agent enrols again.
+import type { Agent } from "../../agent/agent.ts";
+import { serversOf } from "../../agent/pool/known-servers.ts";
+import { decode, encode } from "../../codec/value.ts";
+import type { Timer } from "../../host/timers.ts";
+import type { AgentTls } from "../../platform.ts";
+import type { PeerClient } from "../../rpc/peer-door.ts";
+import { askedBy, newRequest, onAbort, READ_NOW } from "../../rpc/request.ts";
+import { ENROLL_PATH } from "../../rpc/tls-policy.ts";
+import { caSign, readRoots } from "./actions.ts";
+import { certificateTime } from "./endpoints.ts";
+import {
+  agentSigningRequest,
+  askInTurn,
+  configuredServers,
+  ENROLL_MS,
+  enrolmentPauseMs,
+  introduce,
+} from "./enrolment-call.ts";
+import type { Enrolment } from "./enrolment-server.ts";
+import { withoutIssuers } from "./roots.ts";
+import { type HeldCertificate, loadCertificate, saveCertificate } from "./saved-certificate.ts";
+import { type Issued, leafRenewalTime, type SigningRequest } from "./signing-request.ts";
+
+const WATCH_MS = 600_000;
+/** Prevents a busy loop if this agent's clock is far ahead. */
+const RENEWAL_GAP_MS = 5000;
+/** After a rotation, renewals are spread to avoid a burst of handshakes and the rate limit. */
+const SPREAD_MS = 10_000;
+const SPREAD_MS_PER_MEMBER = 50;
+const FAILURES_BEFORE_ENROLLING = 2;
+
+/** The dependencies of `ClientCertificate`. */
+export interface ClientCertificateOptions {
+  readonly agent: Agent;
+  readonly tls: AgentTls;
+  readonly client: PeerClient;
+  introToken(): string;
+}
+
+/** Keeps the platform supplied with a valid certificate and the current roots. */
+export class ClientCertificate {
+  readonly #options: ClientCertificateOptions;
+  readonly #agent: Agent;
+  readonly #configuredServers: () => Promise<string[]>;
+  readonly #stopping = new AbortController();
+  #held: HeldCertificate | null = null;
+  #renewAtMs = 0;
+  #rootsIndex = 0;
+  #failures = 0;
+  #timer: Timer | null = null;
+
+  constructor(options: ClientCertificateOptions) {
+    this.#options = options;
+    this.#agent = options.agent;
+    const { config, platform, log } = options.agent;
+    this.#configuredServers = configuredServers(config, platform, log);
+  }
+
+  /** Uses the saved certificate, or tries once to get one. After a failure, `start` keeps trying. */
+  async load(): Promise<void> {
+    const { platform, config } = this.#agent;
+    const saved = await loadCertificate(platform.blobs, config);
+    try {
+      if (saved === null || saved.held.notAfterMs <= platform.wall())
+        return await this.#obtain((request) => this.#enrol(request));
+      this.#use(saved.held);
+      if (saved.isOutdated) this.#renewAtMs = 0;
+    } catch (error) {
+      this.#failed(error);
+    }
+  }
+
+  start(): void {
+    const { timers, random } = this.#agent;
+    if (this.#stopping.signal.aborted) return;
+    const pauseMs = this.#failures === 0 ? 0 : enrolmentPauseMs(this.#failures, random.float());
+    this.#timer = timers.after(pauseMs, () => void this.#step());
+  }
+
+  stop(): void {
+    this.#stopping.abort();
+    this.#agent.timers.cancel(this.#timer);
+  }
+
+  async #step(): Promise<void> {
+    const { platform, route, tokens } = this.#agent;
+    const held = this.#held;
+    // After repeated failures, alternate between renewing and enrolling. Enrolling alone is not enough, because the
+    // intro token may have expired long ago.
+    const mayBeRejected = this.#failures > 0 && this.#failures % FAILURES_BEFORE_ENROLLING === 0;
+    try {
+      if (held === null || mayBeRejected) await this.#obtain((request) => this.#enrol(request));
+      else {
+        await this.#watchRoots(held);
+        if (platform.wall() >= this.#renewAtMs)
+          await this.#obtain(async (request) => route.act(newRequest(caSign, request, askedBy(tokens.agent))));
+        this.#failures = 0;
+      }
+      // A successful enrolment does not prove that ordinary calls work, so keep backing off until one succeeds.
+      if (mayBeRejected) this.#failures++;
+    } catch (error) {
+      this.#failed(error);
+    }
+    this.start();
+  }
+
+  /** Waits until the roots change or the renewal is due. */
+  async #watchRoots({ rootId }: HeldCertificate): Promise<void> {
+    const { platform, random, lan } = this.#agent;
+    const waitMs = Math.max(1, Math.min(WATCH_MS, this.#renewAtMs - platform.wall()));
+    const read = {
+      ...READ_NOW,
+      index: this.#failures > 0 ? 0 : this.#rootsIndex,
+      waitMs,
+      onGone: onAbort(this.#stopping.signal),
+    };
+    const { index, shared } = await readRoots(this.#agent, askedBy(""), read);
+    const { Roots, ActiveRootID } = shared.read.value;
+    this.#rootsIndex = index;
+    // Each TLS change makes the agent reconnect, so a cross-signed root is installed only with the next renewal.
+    const isCrossSigned = Roots.some(({ Active, IntermediateCerts }) => Active && IntermediateCerts !== null);
+    if (ActiveRootID === rootId || !isCrossSigned || this.#failures > 0)
+      this.#options.tls.setRoots(Roots.map(({ RootCert }) => withoutIssuers(RootCert)));
+    if (ActiveRootID === rootId) return;
+    const delayMs = RENEWAL_GAP_MS + random.float() * (SPREAD_MS + lan.pool.members.length * SPREAD_MS_PER_MEMBER);
+    this.#renewAtMs = Math.min(this.#renewAtMs, platform.wall() + delayMs);
+  }
+
+  async #enrol({ name: node, csr }: SigningRequest): Promise<Issued> {
+    const { config, platform, tokens, lan } = this.#agent;
+    // The pool has not started at the first attempt.
+    const known =
+      this.#timer === null ? [] : serversOf(lan.pool.members, config.datacenter).map(({ address }) => address);
+    return askInTurn([...known, ...(await this.#configuredServers())], async (address) => {
+      if (config.enrolment.mode === "auto_config") {
+        const introduction = { jwt: this.#options.introToken(), node, csr, wantsSettings: false };
+        return (await introduce(platform.peers, address, introduction)).issued;
+      }
+      const enrolment: Enrolment = { token: tokens.agent, node, csr };
+      return decode(
+        await this.#options.client.call({ id: "", address }, ENROLL_PATH, encode(enrolment), ENROLL_MS),
+      ) as Issued;
+    });
+  }
+
+  async #obtain(sign: (request: SigningRequest) => Promise<Issued>): Promise<void> {
+    const { config, platform, log } = this.#agent;
+    const { key, request } = await agentSigningRequest(config);
+    const held = { ...(await sign(request)), key };
+    if (this.#stopping.signal.aborted) return;
+    this.#use(held);
+    log.info(`${config.enrolment.mode}: received a certificate`, { expires: certificateTime(held.notAfterMs) });
+    await saveCertificate(platform.blobs, config, held).catch((error: unknown) =>
+      log.error("failed to save the agent's certificate", { error }),
+    );
+  }
+
+  #use(held: HeldCertificate): void {
+    const { platform, random } = this.#agent;
+    this.#options.tls.setCertificate(held.chain, held.key);
+    this.#options.tls.setRoots(held.roots);
+    this.#held = held;
+    this.#renewAtMs = Math.max(leafRenewalTime(held, random), platform.wall() + RENEWAL_GAP_MS);
+  }
+
+  #failed(error: unknown): void {
+    const { log, config } = this.#agent;
+    this.#failures++;
+    if (!this.#stopping.signal.aborted)
+      log.warn(`${config.enrolment.mode}: failed to update the agent's certificate, will retry`, { error });
+  }
+}

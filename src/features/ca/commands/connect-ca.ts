@@ -1,0 +1,68 @@
+// `connect ca`: reads and changes the configuration of the certificate authority.
+// https://developer.hashicorp.com/consul/commands/connect/ca
+import { CliError, type Command, type Invocation, UsageError } from "../../../cli/command.ts";
+import { errorText } from "../../../cli/error-text.ts";
+import { parseJsonText, readText } from "../../../cli/text-input.ts";
+import type { CaConfiguration } from "../../../types/ca.ts";
+import { stringifyJson } from "../../../util/json.ts";
+
+const getConfig: Command = {
+  name: "connect ca get-config",
+  synopsis: "Prints the configuration of the certificate authority",
+  http: true,
+  async run(call) {
+    call.print(stringifyJson(await current(call), true));
+    return 0;
+  },
+};
+
+const setConfig: Command = {
+  name: "connect ca set-config",
+  synopsis: "Configures the certificate authority, or rotates its root",
+  flags: [
+    { name: "config-file", type: "string", usage: "JSON file with the new configuration." },
+    { name: "rotate", type: "bool", usage: "Generate a new root. Without -config-file, keep the configuration." },
+    {
+      name: "force-without-cross-signing",
+      type: "bool",
+      usage: "Rotate even if the old root's key is lost. Connections can fail until all have the new root.",
+    },
+  ],
+  http: true,
+  async run(call) {
+    const [path, rotate] = [call.flags.string("config-file"), call.flags.bool("rotate")];
+    if (path === "" && !rotate) throw new UsageError("The -config-file flag is required");
+    const given = path === "" ? await current(call) : parsed(await readText(call, path));
+    const forced = call.flags.bool("force-without-cross-signing") && { ForceWithoutCrossSigning: true };
+    const { ca } = await call.client();
+    await ca.configure({ ...given, ...forced }, { rotate }).catch((error: unknown) => {
+      throw new CliError(`Error setting CA configuration: ${errorText(error)}`, { cause: error });
+    });
+    call.print("Configuration updated!");
+    return 0;
+  },
+};
+
+async function current(call: Invocation): Promise<CaConfiguration> {
+  const { ca } = await call.client();
+  const read = await ca.configuration().catch((error: unknown) => {
+    throw new CliError(`Error querying CA configuration: ${errorText(error)}`, { cause: error });
+  });
+  return read.value;
+}
+
+function parsed(text: string): Partial<CaConfiguration> {
+  try {
+    return parseJsonText(text) as Partial<CaConfiguration>;
+  } catch (error) {
+    throw new CliError(`Error parsing config file: ${(error as Error).message}`, { cause: error });
+  }
+}
+
+/** The `connect` commands. */
+export const connectCa: readonly Command[] = [
+  { name: "connect", synopsis: "Manages the certificates of services" },
+  { name: "connect ca", synopsis: "Shows and changes the certificate authority" },
+  getConfig,
+  setConfig,
+];

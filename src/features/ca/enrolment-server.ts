@@ -1,0 +1,193 @@
+// The servers' side of auto_encrypt and auto_config: takes the calls of client agents that have no certificate yet.
+// https://developer.hashicorp.com/consul/docs/reference/agent/configuration-file/auto-config
+import { tokenHash } from "../../acl/hash.ts";
+import type { Agent } from "../../agent/agent.ts";
+import { serverTags } from "../../agent/pool/member-tags.ts";
+import { decode, encode } from "../../codec/value.ts";
+import type { AgentConfig } from "../../config/config-types.ts";
+import { encodeAnswer, encodeError } from "../../rpc/envelope.ts";
+import { malformedCall } from "../../rpc/legacy-calls.ts";
+import { askedBy, newRequest } from "../../rpc/request.ts";
+import { ENROLL_PATH } from "../../rpc/tls-policy.ts";
+import { OperationalError } from "../../types/error.ts";
+import type { UserMap } from "../../types/records.ts";
+import { uuid } from "../../util/bytes.ts";
+import { quote } from "../../util/quote.ts";
+import { flag, record, text } from "../../util/shape-check.ts";
+import { type MethodDefinition, parseMethodConfig } from "../login/auth-method.ts";
+import type { Authenticator } from "../login/authenticator.ts";
+import { bind, type Binding, validateBindingRule } from "../login/binding.ts";
+import { caIntroduce, caSign } from "./actions.ts";
+import type { Introduction, Welcome } from "./enrolment-call.ts";
+import type { ServerCa } from "./server-ca.ts";
+import { checkHolder, type Issued, type SigningRequest } from "./signing-request.ts";
+
+/** A client agent's request under auto_encrypt. */
+export interface Enrolment {
+  readonly token: string;
+  readonly node: string;
+  readonly csr: string;
+}
+
+const enrolmentForm = record<Enrolment>({ token: text, node: text, csr: text });
+const introductionForm = record<Introduction>({ jwt: text, node: text, csr: text, wantsSettings: flag });
+
+const denied = (why: string): OperationalError =>
+  new OperationalError("permission-denied", `Permission denied: ${why}`);
+
+/** Enrolment on one server. */
+export class EnrolmentServer {
+  readonly #agent: Agent;
+  readonly #authority: ServerCa;
+  #authenticator: Promise<Authenticator> | null = null;
+
+  /** @throws OperationalError if the authorization settings are invalid. */
+  constructor(agent: Agent, authority: ServerCa) {
+    this.#agent = agent;
+    this.#authority = authority;
+    checkAuthorization(agent.config);
+    agent.network.door.serve(ENROLL_PATH, async (_from, body) => encode(await this.#enrol(decode(body) as Enrolment)));
+  }
+
+  /** Passes an introduction on to the leader. Errors become replies, so it never rejects. */
+  async answer(body: Uint8Array, from: string): Promise<Uint8Array> {
+    const { route, encryption, config, log } = this.#agent;
+    try {
+      if (config.enrolment.authorization === null) throw disabled();
+      const introduction = decode(body) as Introduction;
+      return encodeAnswer(encode(await route.act(newRequest(caIntroduce, introduction, askedBy("")))));
+    } catch (error) {
+      if (error instanceof OperationalError) {
+        encryption.refusals.note(from, `auto_config: ${error.message}`);
+        return encodeError(error);
+      }
+      log.error("an introduction failed: this is a bug", { error });
+      return encodeError(new OperationalError("refused", "Internal error: the server's log has the details"));
+    }
+  }
+
+  /** Checks an introduction and grants it, on the leader. */
+  async welcome(introduction: Introduction): Promise<Welcome> {
+    if (introductionForm(introduction) !== null) throw malformedCall();
+    const { log } = this.#agent;
+    const { node, csr, wantsSettings } = introduction;
+    await this.#authorize(introduction);
+    const issued = await this.#authority.sign({ kind: "node", name: node, csr });
+    const settings = wantsSettings ? this.#settings(await this.#createToken(node)) : null;
+    log.info("auto_config: accepted an intro token", { node });
+    return { issued, settings };
+  }
+
+  async #enrol(enrolment: Enrolment): Promise<Issued> {
+    const { config, route } = this.#agent;
+    if (!config.enrolment.allowsAutoEncrypt)
+      throw new OperationalError("refused", "auto_encrypt.allow_tls is not set on this server");
+    if (enrolmentForm(enrolment) !== null) throw malformedCall();
+    const request: SigningRequest = { kind: "node", name: enrolment.node, csr: enrolment.csr };
+    return route.act(newRequest(caSign, request, askedBy(enrolment.token)));
+  }
+
+  async #authorize({ jwt, node }: Introduction): Promise<void> {
+    const { authorization } = this.#agent.config.enrolment;
+    if (authorization === null) throw disabled();
+    // The name is inserted into assertions, so it must not contain their syntax (CVE-2021-41803).
+    checkHolder({ kind: "node", name: node });
+    const method = methodOf(authorization.method);
+    this.#authenticator ??= import("../login/authenticator.ts").then((login) => new login.Authenticator(this.#agent));
+    const identity = await (await this.#authenticator).verify(method, jwt).catch((error: unknown) => {
+      throw error instanceof OperationalError ? denied(`Failed JWT authorization: ${error.message}`) : error;
+    });
+    for (const assertion of authorization.assertions) {
+      try {
+        bind(method, [asRule(assertion, node)], identity, {
+          datacenter: this.#agent.datacenter,
+          roleByName: () => null,
+          policyByName: () => null,
+        });
+      } catch (error) {
+        throw error instanceof OperationalError ? denied("Failed JWT claim assertion") : error;
+      }
+    }
+  }
+
+  /** Returns the secret of a new local token with the node's identity, or "" while ACLs are off. */
+  async #createToken(node: string): Promise<string> {
+    const { config, platform, server, datacenter } = this.#agent;
+    if (!config.acl.enabled) return "";
+    const fields = {
+      Description: `Auto Config Token for Node ${quote(node)}`,
+      NodeIdentities: [{ NodeName: node, Datacenter: datacenter }],
+      Local: true,
+    };
+    const [AccessorID, SecretID] = [uuid(platform.random(16)), uuid(platform.random(16))];
+    const token = { AccessorID, SecretID, ...fields, CreateTime: platform.wall(), Hash: tokenHash(fields) };
+    await server.write({ type: "acl.token-set", token, isNew: true });
+    return SecretID;
+  }
+
+  #settings(token: string): UserMap<unknown> {
+    const { config, encryption, lan, server } = this.#agent;
+    const { acl, tls } = config;
+    const servers = lan.pool.members.filter((member) => member.status === "alive" && serverTags(member) !== null);
+    return {
+      primary_datacenter: server.federation.primary.Datacenter,
+      retry_join: servers.map(({ address }) => address),
+      encrypt: encryption.keys[0] ?? "",
+      encrypt_verify_incoming: config.encryptVerifyIncoming,
+      encrypt_verify_outgoing: config.encryptVerifyOutgoing,
+      acl: {
+        enabled: acl.enabled,
+        default_policy: acl.defaultPolicy,
+        down_policy: acl.downPolicy,
+        enable_key_list_policy: acl.enableKeyListPolicy,
+        policy_ttl: `${acl.policyTtlMs}ms`,
+        role_ttl: `${acl.roleTtlMs}ms`,
+        token_ttl: `${acl.tokenTtlMs}ms`,
+        tokens: { agent: token },
+      },
+      tls: {
+        // Sent as defaults, so they cannot weaken the client agent's own `tls.defaults` or `tls.internal_rpc`.
+        defaults: {
+          verify_server_hostname: tls.internalRpc.verifyServerHostname,
+          ...(tls.internalRpc.minVersion === "TLSv1_3" && { tls_min_version: "TLSv1_3" }),
+        },
+        internal_rpc: { verify_gossip: tls.verifyGossip },
+      },
+    };
+  }
+}
+
+const disabled = (): OperationalError =>
+  new OperationalError("refused", "auto_config.authorization is not enabled on this server");
+
+const methodOf = (Config: UserMap<unknown>): MethodDefinition => ({ Type: "jwt", Config });
+
+/** Converts an assertion to a binding rule, whose selector has the same syntax and treats missing claims alike. */
+function asRule(assertion: string, node: string): Binding {
+  const values = new Map([
+    ["node", node],
+    ["segment", ""],
+    ["partition", "default"],
+  ]);
+  const Selector = assertion.replaceAll(/\$\{([^${}]*)\}/g, (_, name: string, at: number) => {
+    const value = values.get(name.trim());
+    if (value === undefined) throw new OperationalError("refused", `unknown variable ${quote(name)}`);
+    // In a pattern, a dot would match any character.
+    return /matches\s+["`][^"`]*$/.test(assertion.slice(0, at)) ? value.replaceAll(".", "[.]") : value;
+  });
+  return { Selector, BindType: "node", BindName: "unused" };
+}
+
+/** @throws OperationalError if the settings in `auto_config.authorization` are invalid. */
+export function checkAuthorization({ enrolment: { authorization } }: AgentConfig): void {
+  if (authorization === null) return;
+  const method = methodOf(authorization.method);
+  let setting = "auto_config.authorization.static";
+  try {
+    parseMethodConfig(method);
+    setting += ".claim_assertions";
+    for (const assertion of authorization.assertions) validateBindingRule(asRule(assertion, "example"), method);
+  } catch (error) {
+    throw new OperationalError("invalid-request", `${setting}: ${(error as Error).message}`, { cause: error });
+  }
+}

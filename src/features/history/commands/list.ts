@@ -1,0 +1,59 @@
+// `history`: lists the changes to a subject, from an agent or from an archive.
+import { type Invocation, UsageError } from "../../../cli/command.ts";
+import { localTime } from "../../../cli/moment.ts";
+import { printableLine } from "../../../cli/printable.ts";
+import type { History } from "../../../types/journal.ts";
+import { stringifyJson } from "../../../util/json.ts";
+import { rowsTable } from "./rows.ts";
+import { historyOf, type Subject, subjectOf } from "./subject.ts";
+
+const PAGE_ROWS = 1000;
+
+/** Runs the command. */
+export async function listHistory(call: Invocation): Promise<number> {
+  const { flags } = call;
+  const subject = subjectOf(call, ["", "kv", "health", "catalog", "config", "session"]);
+  const format = flags.string("format", "pretty");
+  if (format !== "pretty" && format !== "json")
+    throw new UsageError(`Unknown format "${format}": use "pretty" or "json"`);
+  const limit = Number(flags.string("limit", "50"));
+  if (!Number.isSafeInteger(limit) || limit < 1) throw new UsageError("-limit must be a whole number above 0");
+  const isArchive = flags.has("archive");
+  const history = await (isArchive ? (await import("./archived.ts")).archivedHistory : fromAgent)(call, subject, limit);
+  if (format === "json") {
+    call.print(stringifyJson(history, true));
+    return 0;
+  }
+  const { Rows, Begins, Next } = history;
+  call.print(
+    Rows.length === 0 ? "No changes." : rowsTable(Rows, call.io.wall(), subject.area !== "kv" || subject.recurse),
+  );
+  if (Rows.some((row) => row.Incomplete))
+    call.warn("A write changed more than is shown. Ask for a subfolder, or use diff.");
+  for (const name of new Set(Rows.filter((row) => row.Thinned).map(({ Kind, Key }) => `${Kind} ${Key}`)))
+    call.warn(`${printableLine(name)} changed so often that the journal dropped some of its changes.`);
+  if (Next !== null) call.warn(`There are older changes: add -until=${Next}, or raise -limit.`);
+  else
+    call.warn(
+      `The ${isArchive ? "replay" : "journal"} begins at index ${Begins.Index}, ${localTime(Date.parse(Begins.Time))}.`,
+    );
+  return 0;
+}
+
+async function fromAgent(call: Invocation, subject: Subject, limit: number): Promise<History> {
+  const client = await call.client();
+  const options = { ...call.reads, since: call.moment("since") };
+  const Rows: History["Rows"] = [];
+  let isFiltered = false;
+  for (let until = call.moment("until"); ;) {
+    const { value, filteredByAcls } = await historyOf(client, subject, {
+      ...options,
+      until,
+      limit: Math.min(PAGE_ROWS, limit - Rows.length),
+    });
+    if (filteredByAcls && !isFiltered) call.warn("Changes that your token may not read are left out.");
+    isFiltered ||= filteredByAcls;
+    if (Rows.push(...value.Rows) >= limit || value.Next === null) return { ...value, Rows };
+    until = String(value.Next);
+  }
+}

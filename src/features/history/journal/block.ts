@@ -1,0 +1,118 @@
+// The encoding of journal rows. A block has two columns: the heads, which a search reads in full, and the bodies, of
+// which it decodes only those that it wants. Blocks are joined by concatenating their columns.
+import { Decoder, Encoder } from "../../../codec/value.ts";
+import type { Author } from "../../../state/command.ts";
+import type { KVEntry } from "../../../types/records.ts";
+import { concat } from "../../../util/bytes.ts";
+import type { JournalEntry, JournalHead, KeptChange } from "./rows.ts";
+
+/** Encoded rows, oldest first. */
+export type Block = readonly [heads: Uint8Array, bodies: Uint8Array];
+
+/** A head, with the position of its body. */
+export interface PlacedHead extends JournalHead {
+  readonly offset: number;
+  readonly bytes: number;
+}
+
+/** Heads to decode between two pauses. */
+const SLICE_HEADS = 4096;
+
+/** Encodes rows. This runs for every write, so it allocates nothing for a key. */
+export class BlockWriter {
+  readonly #heads = new Encoder();
+  readonly #bodies = new Encoder();
+
+  get bytes(): number {
+    return this.#heads.length + this.#bodies.length;
+  }
+
+  add(index: number, atMs: number, by: Author | undefined, { table, key, before, after }: KeptChange): void {
+    const bodies = this.#bodies;
+    const offset = bodies.length;
+    bodies.write(by);
+    if (table === "kv") {
+      writeKey(bodies, before as KVEntry | null);
+      writeKey(bodies, after as KVEntry | null);
+    } else {
+      bodies.write(before);
+      bodies.write(after);
+    }
+    writeHead(this.#heads, index, atMs, table, key, bodies.length - offset);
+  }
+
+  /** Returns the rows, and starts a new block. */
+  take(): Block {
+    const block = [this.#heads.copy(), this.#bodies.copy()] as const;
+    this.#heads.reset();
+    this.#bodies.reset();
+    return block;
+  }
+}
+
+function writeHead(heads: Encoder, index: number, atMs: number, table: string, key: string, bytes: number): void {
+  heads.write(index);
+  heads.write(atMs);
+  heads.write(table);
+  heads.write(key);
+  heads.write(bytes);
+}
+
+/** A block with some of another block's rows, which are not decoded. */
+export function copyRows(rows: readonly PlacedHead[], bodies: Uint8Array): Block {
+  const heads = new Encoder();
+  for (const { index, atMs, table, key, bytes } of rows) writeHead(heads, index, atMs, table, key, bytes);
+  return [heads.copy(), concat(rows.map(({ offset, bytes }) => bodies.subarray(offset, offset + bytes)))];
+}
+
+function writeKey(bodies: Encoder, entry: KVEntry | null): void {
+  if (entry === null) return bodies.write(null);
+  bodies.write(entry.LockIndex);
+  bodies.write(entry.Flags);
+  bodies.write(entry.Value);
+  bodies.write(entry.Session);
+  bodies.write(entry.CreateIndex);
+  bodies.write(entry.ModifyIndex);
+}
+
+function readKey(body: Decoder, Key: string): object | null {
+  const LockIndex = body.read();
+  if (LockIndex === null) return null;
+  const [Flags, Value, Session, CreateIndex, ModifyIndex] = [
+    body.read(),
+    body.read(),
+    body.read(),
+    body.read(),
+    body.read(),
+  ];
+  return Session === null
+    ? { LockIndex, Key, Flags, Value, CreateIndex, ModifyIndex }
+    : { LockIndex, Key, Flags, Value, Session, CreateIndex, ModifyIndex };
+}
+
+/** Decodes a column of heads. */
+export async function readHeads(column: Uint8Array, pause: () => Promise<void>): Promise<PlacedHead[]> {
+  const decoder = new Decoder(column);
+  const heads: PlacedHead[] = [];
+  for (let offset = 0; !decoder.done;) {
+    const head = {
+      index: decoder.read(),
+      atMs: decoder.read(),
+      table: decoder.read(),
+      key: decoder.read(),
+      bytes: decoder.read(),
+      offset,
+    } as PlacedHead;
+    offset += head.bytes;
+    if (heads.push(head) % SLICE_HEADS === 0) await pause();
+  }
+  return heads;
+}
+
+/** Decodes one row. */
+export function readEntry({ index, atMs, table, key, offset, bytes }: PlacedHead, bodies: Uint8Array): JournalEntry {
+  const body = new Decoder(bodies.subarray(offset, offset + bytes));
+  const by = (body.read() ?? undefined) as Author | undefined;
+  const record = (): object | null => (table === "kv" ? readKey(body, key) : (body.read() as object | null));
+  return { index, atMs, by, table, key, before: record(), after: record() };
+}

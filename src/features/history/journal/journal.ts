@@ -1,0 +1,307 @@
+// A server's journal: records each applied write, cuts the rows into segments, and looks after their files. See
+// DESIGN.md.
+import type { Timer } from "../../../host/timers.ts";
+import type { SnapshotPoint } from "../../../raft/types.ts";
+import type { Change } from "../../../state/change.ts";
+import type { Author, Command } from "../../../state/command.ts";
+import type { StateStore } from "../../../state/store.ts";
+import { JournalFiles } from "./files.ts";
+import { heldBytesMax, type JournalHost, pause, SEGMENT_SHARE, segmentBytes } from "./host.ts";
+import { jumpEvent, RESTORE_EVENT } from "./kept-records.ts";
+import { JournalReader } from "./reader.ts";
+import { expireReplaced, forgetReplaced, readReplaced, saveReplaced } from "./replaced-store.ts";
+import type { JournalView, KeptChange } from "./rows.ts";
+import { Scrubber } from "./scrub.ts";
+import type { Boundary, Segment, SegmentContent } from "./segment.ts";
+import { storeDifference } from "./store-difference.ts";
+import { JournalTail, type TailMark } from "./tail.ts";
+import { Thinner } from "./thin.ts";
+
+const STORED_BLOCKS_MAX = 1024;
+const UPKEEP_MS = 3_600_000;
+/** How long a snapshot waits for the journal's file. */
+const SAVE_WAIT_MS = 30_000;
+const SLICE_RECORDS = 500;
+const SLICE_BYTES = 1024 * 1024;
+/** A write with more changes is encoded in turns, and ends its segment. */
+const CHANGES_AT_ONCE = 4096;
+
+/** Fills gaps from other servers. */
+export interface GapFiller {
+  /** True while another server may still have what is missing. */
+  readonly isSearching: boolean;
+  search(): void;
+}
+
+/** The journal of one server. */
+export class Journal {
+  readonly isOn: boolean;
+  readonly files: JournalFiles;
+  readonly scrubber: Scrubber;
+  readonly #host: JournalHost;
+  readonly #state: () => StateStore;
+  readonly #filler: () => GapFiller | null;
+  #tail: JournalTail;
+  readonly #thinner: Thinner;
+  readonly #isStored: boolean;
+  readonly #segmentBytes: number;
+  readonly #writeBytes: number;
+  #upkeep: Promise<void> = Promise.resolve();
+  #isUpkeepQueued = false;
+  #timer: Timer | null = null;
+
+  constructor(host: JournalHost, state: () => StateStore, filler: () => GapFiller | null) {
+    const { journal, platform } = host;
+    this.isOn = journal.keepMs > 0;
+    this.#host = host;
+    this.#state = state;
+    this.#filler = filler;
+    this.files = new JournalFiles(host, { lost: () => filler()?.search(), diskFull: () => this.giveWay() });
+    this.#thinner = new Thinner(host, this.files);
+    this.scrubber = new Scrubber(host, this.files);
+    this.#tail = new JournalTail(journal.exclude, platform.tables?.table("journal"));
+    this.#isStored = platform.tables !== undefined;
+    this.#segmentBytes = segmentBytes(host);
+    this.#writeBytes = Math.min(heldBytesMax(host), journal.bytesMax / 2);
+  }
+
+  /** The state of the tail. A store on table storage saves it with every entry. */
+  get mark(): Readonly<TailMark> {
+    return this.#tail.mark;
+  }
+
+  /** True while other servers may still supply older segments. */
+  get isSearching(): boolean {
+    return this.#filler()?.isSearching === true;
+  }
+
+  /** Starts at the loaded store. @param saved the mark from table storage, if the last entry was saved with one. */
+  start(saved?: TailMark): void {
+    if (saved !== undefined && this.isOn) this.#tail.mark = saved;
+    else this.restart();
+    // A sleeping agent starts often, so it looks after its files only when it writes one.
+    if (!this.#isStored) this.#scheduleUpkeep();
+    if (!this.#isStored || (saved !== undefined && !this.isOn)) void this.upkeep();
+  }
+
+  stop(): void {
+    this.files.isStopped = true;
+    this.#host.timers.cancel(this.#timer);
+  }
+
+  /** Continues at the store's present state, without the rows that lead up to it. */
+  restart(): void {
+    this.#tail.restart(this.#boundary(this.#host.platform.wall()));
+    this.#thinner.mayStartAt(this.mark.from.index);
+    this.#filler()?.search();
+  }
+
+  /** Records a command that was just applied. Never throws. */
+  record(
+    index: number,
+    atMs: number,
+    { by, forget }: Pick<Command, "by" | "forget">,
+    changes: readonly Change[],
+    previousIndex: number = index - 1,
+  ): void {
+    if (!this.isOn) return;
+    const tail = this.#tail;
+    try {
+      const bytesMax = tail.bytes + this.#writeBytes;
+      if (index > previousIndex + 1) tail.add(index, atMs, by, jumpEvent(previousIndex));
+      if (changes.length > CHANGES_AT_ONCE && !this.#isStored && forget === undefined)
+        return this.#recordInTurns(changes, this.#boundary(atMs), by, bytesMax);
+      for (const change of changes) tail.change(index, atMs, by, change, bytesMax);
+      if (forget !== undefined) {
+        tail.forget(index, atMs, by, forget);
+        // If this entry is being replayed, so were those with the forgotten values.
+        this.scrubber.invalidate().catch(() => {});
+      }
+      tail.endWrite();
+      if (forget !== undefined || this.#isDue(atMs)) this.cut();
+    } catch (error) {
+      this.#host.log("error", "failed to record a write in the journal, which now begins after it", { index, error });
+      this.restart();
+    }
+  }
+
+  /** Readers and snapshots wait for the segment's content, so nobody sees a part of the write. */
+  #recordInTurns(changes: readonly Change[], to: Boundary, by: Author | undefined, bytesMax: number): void {
+    const rows = this.#tail;
+    const source = this.#addInTurns(rows, changes, to, by, bytesMax).then(() => {
+      segment.bytes = rows.bytes;
+      return rows.content(0);
+    });
+    const from = { ...rows.mark.from, atMs: Math.min(rows.mark.from.atMs, to.atMs) };
+    const segment: Segment = { from, to, bytes: rows.bytes, forgets: [], source };
+    this.files.add(segment);
+    this.#tail = new JournalTail(this.#host.journal.exclude);
+    this.#tail.restart(to);
+    void this.files.save();
+    void this.upkeep();
+  }
+
+  async #addInTurns(
+    rows: JournalTail,
+    changes: Iterable<KeptChange | null>,
+    { index, atMs }: Boundary,
+    by: Author | undefined,
+    bytesMax: number,
+  ): Promise<void> {
+    let [count, bytes] = [0, rows.bytes];
+    for (const change of changes) {
+      if (change !== null) rows.change(index, atMs, by, change, bytesMax);
+      if (++count < SLICE_RECORDS && rows.bytes - bytes < SLICE_BYTES) continue;
+      [count, bytes] = [0, rows.bytes];
+      await pause(this.#host);
+    }
+  }
+
+  #isDue(nowMs: number): boolean {
+    const { bytes, mark } = this.#tail;
+    if (bytes >= this.#segmentBytes || (this.#isStored && mark.blocks >= STORED_BLOCKS_MAX)) return true;
+    return bytes > 0 && nowMs - mark.from.atMs > this.#host.journal.keepMs * SEGMENT_SHARE;
+  }
+
+  /** Ends a segment at the store's present state. On table storage, call it only while an entry is applied. */
+  cut(): void {
+    const { from, lastIndex } = this.mark;
+    if (!this.isOn || this.#state().lastIndex === from.index) return;
+    const segment = this.#tailSegment(0);
+    this.files.add(segment);
+    this.#tail.restart(segment.to);
+    this.#tail.mark.lastIndex = lastIndex;
+    void this.files.save();
+    void this.upkeep();
+  }
+
+  /** Writes all rows to files, so that the log can be cut. It gives up if the disk fails or hangs. */
+  async flush(): Promise<void> {
+    if (!this.isOn) return;
+    const { timers } = this.#host;
+    this.cut();
+    this.#thinner.mayStartAt(this.mark.from.index);
+    await new Promise<void>((resolve) => {
+      const timer = timers.after(SAVE_WAIT_MS, resolve);
+      void this.files.save().then(() => {
+        timers.cancel(timer);
+        resolve();
+      });
+    });
+  }
+
+  /** The snapshot after the last `flush` is durable. */
+  snapshotTaken(): void {
+    this.#thinner.forgetOldStarts();
+  }
+
+  /** The disk refused a write for lack of space, so the journal frees half of its own. */
+  giveWay(): void {
+    if (this.isOn && this.files.room.refused()) void this.upkeep();
+  }
+
+  /** Records a restore as one write. Call `cut` before the store is replaced, and this afterwards. */
+  restored(replaced: StateStore, point: SnapshotPoint, atMs: number, by: Author | undefined): void {
+    const { from } = this.mark;
+    const to = this.#boundary(atMs);
+    const source = this.#restoreContent(storeDifference(replaced, this.#state()), from.index, to, by ?? "restore");
+    this.files.add({ from: { ...from, atMs: Math.min(from.atMs, atMs) }, to, bytes: 0, forgets: [], source });
+    this.#tail.restart(to);
+    const view = replaced.snapshot();
+    void this.files.save();
+    this.files
+      .inTurn(() => saveReplaced(this.#host, to, point, view))
+      .catch((error: unknown) =>
+        this.#host.log("warn", "failed to save the replaced store, so this server cannot undo the restore", { error }),
+      );
+    void this.upkeep();
+  }
+
+  async #restoreContent(
+    changes: Iterable<KeptChange | null>,
+    previousIndex: number,
+    to: Boundary,
+    by: Author,
+  ): Promise<SegmentContent> {
+    const rows = new JournalTail(this.#host.journal.exclude);
+    const { index, atMs } = to;
+    await this.#addInTurns(rows, changes, to, by, this.#writeBytes);
+    if (index > previousIndex + 1) rows.add(index, atMs, by, jumpEvent(previousIndex));
+    rows.add(index, atMs, by, RESTORE_EVENT);
+    return rows.content(0);
+  }
+
+  /** The snapshot that the restore at this index replaced, or null if this server does not have it. */
+  async replacedBy(index: number): Promise<Uint8Array | null> {
+    const { blobs } = this.#host.platform;
+    await this.upkeep();
+    const chain = this.files.chain(this.mark.from);
+    // Behind a gap, this server may have missed a `history forget`.
+    if ((chain.at(-1) ?? this.mark).from.index > index) return null;
+    await this.files.inTurn(() =>
+      forgetReplaced(
+        this.#host,
+        chain.flatMap(({ forgets }) => forgets),
+      ),
+    );
+    return readReplaced(blobs, index);
+  }
+
+  /** Must settle before `view` is called with the same index. */
+  async prepare(after: number): Promise<void> {
+    if (after >= this.mark.from.index) return;
+    await this.files.load();
+    if (this.#isStored) await this.upkeep();
+  }
+
+  /** The journal as it is now. The view may leave out the rows up to the index `after`. */
+  view(after: number): JournalView {
+    return new JournalReader(this.#host, this.files, [
+      this.#tailSegment(after),
+      ...this.files.chain(this.mark.from, after),
+    ]);
+  }
+
+  /** Deletes what is too old or too much, and removes forgotten values. Never rejects. */
+  upkeep(): Promise<void> {
+    if (this.#isUpkeepQueued) return this.#upkeep;
+    this.#isUpkeepQueued = true;
+    const { files } = this;
+    return (this.#upkeep = this.#upkeep.then(async () => {
+      this.#isUpkeepQueued = false;
+      try {
+        await files.trim(
+          () => this.mark.from,
+          () => this.isSearching,
+          (chain, bytesMax) => this.#thinner.run(chain, bytesMax),
+        );
+        await files.inTurn(() => expireReplaced(this.#host, files.clock.nowMs));
+        await this.scrubber.run(files.chain(this.mark.from));
+      } catch (error) {
+        if (!files.isStopped) this.#host.log("warn", "failed to clean up the journal's files", { error });
+      }
+    }));
+  }
+
+  #scheduleUpkeep(): void {
+    if (!this.isOn) return;
+    const { timers, journal, platform } = this.#host;
+    this.#timer = timers.after(Math.min(UPKEEP_MS, journal.keepMs * SEGMENT_SHARE), () => {
+      this.#scheduleUpkeep();
+      if (this.#isDue(platform.wall())) this.cut();
+      void this.files.save();
+      void this.upkeep();
+    });
+  }
+
+  #tailSegment(after: number): Segment {
+    const content = this.#tail.content(after);
+    const { from, lastMs, bytes } = this.mark;
+    return { from, to: this.#boundary(lastMs), bytes, forgets: content.forgets, source: Promise.resolve(content) };
+  }
+
+  #boundary(atMs: number): Boundary {
+    const state = this.#state();
+    return { index: state.lastIndex, atMs, hash: state.hash() };
+  }
+}

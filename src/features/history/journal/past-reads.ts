@@ -1,0 +1,279 @@
+// Answers the queries that need the journal: reads at an earlier moment, and reads of its rows. An empty query first
+// takes the ordinary read path, which handles consistency and blocking. After the journal is read, the gate checks the
+// asker's rights again.
+import { ALL_RIGHTS, type Rights } from "../../../acl/rights.ts";
+import { anyToken, everything, type QueryEndpoint } from "../../../endpoint/endpoint.ts";
+import { seesKey } from "../../../endpoint/visible.ts";
+import { WorkPlaces } from "../../../host/places.ts";
+import { soon } from "../../../host/soon.ts";
+import type { Timer } from "../../../host/timers.ts";
+import { turnsOf } from "../../../host/turns.ts";
+import { rowsWorth } from "../../../rpc/answer-weight.ts";
+import { type Answer, type SharedRead, unshared } from "../../../rpc/answer.ts";
+import type { Gate } from "../../../rpc/gate.ts";
+import { type Origin, type QueryRequest, READ_NOW } from "../../../rpc/request.ts";
+import { uncachedWide } from "../../../server/reads/read-cache.ts";
+import type { Reads } from "../../../server/reads/reads.ts";
+import type { StateStore } from "../../../state/store.ts";
+import { OperationalError } from "../../../types/error.ts";
+import { filtered, type Work } from "../../../util/work.ts";
+import { isGuarded } from "../endpoints/journal-rows.ts";
+import { type PastRead, pastReadOf } from "../endpoints/past.ts";
+import { heldBytesMax, type JournalHost, pause, turnRows } from "./host.ts";
+import type { Journal } from "./journal.ts";
+import { PastStore } from "./past-store.ts";
+import { beforeJournal, JOURNAL_TOPICS, type JournalView, notKept } from "./rows.ts";
+
+/** Reads of each kind run one at a time, which bounds their memory. This many may wait. */
+const WAITING_MAX = 64;
+/** With ACLs on, one token must leave room for the others. Even a token without permissions can start a search. */
+const WAITING_PER_TOKEN_MAX = 16;
+const CACHED_MS = 60_000;
+/** Inserting a record takes as long as reading this many. */
+const INSERT_ROWS = 8;
+const ADMITTED = Symbol("admitted");
+
+/** A follower that lags forwards the query by its name, and so gets the leader's complete answer. */
+const isFromLeader = <R>(answer: Answer<unknown>): answer is Answer<R> => answer.shared.read.value !== ADMITTED;
+
+/** What `PastReads` needs from the server. */
+export interface PastServer {
+  readonly state: StateStore;
+  readonly gate: Gate;
+  readonly reads: Reads;
+}
+
+/** The reads of one server's past. */
+export class PastReads {
+  readonly #host: JournalHost;
+  readonly #server: PastServer;
+  readonly #journal: Journal;
+  /** Reads with `at` have their own queue, so that they never wait for a search. */
+  readonly #places: { search?: WorkPlaces; at?: WorkPlaces } = {};
+  #pages: Promise<unknown> = Promise.resolve();
+  /** The last store that was built without keys. Keys are never cached, because their values can be forgotten. */
+  #cached: PastStore | null = null;
+  #timer: Timer | null = null;
+
+  constructor(host: JournalHost, server: PastServer, journal: Journal) {
+    this.#journal = journal;
+    this.#host = host;
+    this.#server = server;
+  }
+
+  stop(): void {
+    this.#host.timers.cancel(this.#timer);
+  }
+
+  /** @throws OperationalError as `Authority.query`, or with status 410 if the journal cannot answer. */
+  async query<A, R>(request: QueryRequest<A, R>): Promise<Answer<R>> {
+    if (!this.#journal.isOn)
+      throw new OperationalError("unsupported", 'The journal is off, because journal.keep is "0" on this server', {
+        status: 501,
+      });
+    const { at } = request.read;
+    return await (at === undefined ? this.#rows(request) : this.#at(request, at));
+  }
+
+  async #rows<A, R>(request: QueryRequest<A, R>): Promise<Answer<R>> {
+    const server = this.#server;
+    const { endpoint, args } = request;
+    const search = endpoint.search!;
+    const answer = await this.#admit(request, endpoint.needs);
+    if (isFromLeader<R>(answer)) return answer;
+    const after = search.after?.(args) ?? 0;
+    const run = async (check = (): void => {}): Promise<R> => {
+      await this.#journal.prepare(after);
+      const journal = checked(this.#journal.view(after), check);
+      return await search.run(journal, args, server.state, answer.shared.rights ?? ALL_RIGHTS);
+    };
+    const value = await (search.after === undefined
+      ? this.#inTurn("search", request, run)
+      : this.#page(after, () => run()));
+    await server.gate.load(request);
+    const shared = server.gate.read(request, server.state, {
+      run: <T>() => unshared({ value: value as unknown as T, index: answer.index, topics: [] }),
+    });
+    const { rights } = shared;
+    const read = this.#guardsOldValues(rights)
+      ? { ...shared.read, value: search.withoutOldValues(shared.read.value, rights, server.state) }
+      : shared.read;
+    return { ...answer, shared: { ...detached(shared, read), replaced: answer.shared.replaced === true } };
+  }
+
+  async #at<A, R>(request: QueryRequest<A, R>, at: string): Promise<Answer<R>> {
+    const wanted = pastReadOf(request.endpoint, request.args);
+    // A token that was stored in the past grants nothing now.
+    const { storedToken, ...endpoint } = request.endpoint;
+    // The needs of a read of other tables may depend on their past records.
+    const answer = await this.#admit(request, wanted.hasFixedNeeds ? endpoint.needs : anyToken);
+    if (isFromLeader<R>(answer)) return answer;
+    const { gate } = this.#server;
+    const turns = turnsOf(this.#host.timers);
+    // The answer is made in the same place as the store, so that only one such store exists at a time.
+    const shared = await this.#inTurn("at", request, async (check) => {
+      const past = await this.#storeAt(at, wanted, check);
+      if (storedToken?.(request.args, past))
+        throw notKept("This prepared query had its own token, which the journal does not keep");
+      await gate.load(request);
+      // In memory, a whole list only points to the store's rows.
+      const takesRest = request.read.takesRest === true && this.#server.state.isStored;
+      const read = gate.read({ ...request, endpoint, read: { ...READ_NOW, takesRest } }, past, {
+        run: (state, source, args) => unshared(source.run(state, args)),
+        wide: (state, asked, rights) =>
+          past.onlyScans ||
+          asked.endpoint.wide!.rows(state, asked.args, turns.rowsAtOnce + 1, rights) > turns.rowsAtOnce
+            ? uncachedWide(state, asked, rights, turns)
+            : null,
+      });
+      return await soon(turns, this.#answered(past, wanted, read), { asker: request.asker, name: endpoint.name });
+    });
+    return { ...answer, index: shared.read.index, shared };
+  }
+
+  /** Does a read's work, unless it needs a value that the journal lacks or that the asker may not have. */
+  *#answered<R>(past: PastStore, { hasValues }: PastRead, shared: SharedRead<R>): Work<SharedRead<R>> {
+    const index = Math.max(1, past.lastIndex);
+    const { rights = ALL_RIGHTS, work } = shared;
+    const [forgotten] = hasValues ? yield* filtered(past.forgotten, (key) => seesKey(rights, key)) : [];
+    if (forgotten !== undefined)
+      throw notKept(
+        `The value that ${JSON.stringify(forgotten)} had at index ${index} is not in the journal: it was forgotten, excluded or part of a very large write`,
+      );
+    if (hasValues && this.#guardsOldValues(rights)) yield* this.#refuseOldValues(past, rights);
+    if (work !== undefined) yield* work.join();
+    const { value, rest } = shared.read;
+    // A first page that is not full is the whole list.
+    const { rowsAtOnce } = turnsOf(this.#host.timers);
+    const hasRest = rest !== undefined && rowsWorth(value as unknown[], 0, rowsAtOnce).worth >= rowsAtOnce;
+    return detached(shared, { value, index, topics: [], ...(hasRest && { rest }) });
+  }
+
+  #guardsOldValues(rights: Rights | undefined): rights is Rights {
+    return this.#host.journal.oldValues === "write" && rights !== undefined && rights !== ALL_RIGHTS;
+  }
+
+  /** Leaving such a key out of a folder would say that it did not exist, so the whole read is refused. */
+  *#refuseOldValues(past: PastStore, rights: Rights): Work<void> {
+    const [guarded] = yield* filtered(
+      past.changed,
+      (key) => seesKey(rights, key) && isGuarded(key, past.kvGet(key).value!.Value, rights, this.#server.state),
+    );
+    if (guarded !== undefined)
+      throw new OperationalError(
+        "permission-denied",
+        `Permission denied: an old value of ${JSON.stringify(guarded)} needs write access to that key, because journal.old_values is "write"`,
+      );
+  }
+
+  async #storeAt(at: string, scope: PastRead, check: () => void): Promise<PastStore> {
+    const host = this.#host;
+    const server = this.#server;
+    await this.#journal.prepare(0);
+    const whole = this.#journal.view(0);
+    const index = await whole.indexOf(at);
+    if (index < whole.start.index) throw beforeJournal(whole.start);
+    const isCacheable = scope.keys.length === 0 && scope.tables && host.platform.tables === undefined;
+    if (isCacheable && this.#cached?.lastIndex === index) return this.#cached;
+    // The store may have moved on, or been replaced, while the moment was looked up.
+    const journal = checked(this.#journal.view(index), check);
+    if (index < journal.start.index) throw beforeJournal(journal.start);
+    const past = await PastStore.build(
+      {
+        present: server.state,
+        journal,
+        bytesMax: heldBytesMax(host),
+        sliceRecords: Math.ceil(turnRows(host) / INSERT_ROWS),
+        pause: () => pause(host).then(check),
+      },
+      index,
+      scope,
+    );
+    if (isCacheable) {
+      this.#cached = past;
+      host.timers.cancel(this.#timer);
+      this.#timer = host.timers.after(CACHED_MS, () => void (this.#cached = null));
+    }
+    return past;
+  }
+
+  /** Checks the token, and waits until the store is as current as the request demands. */
+  async #admit<A, R>(request: QueryRequest<A, R>, needs: QueryEndpoint<A, R>["needs"]): Promise<Answer<unknown>> {
+    const { gate, reads } = this.#server;
+    const journal = this.#journal;
+    const endpoint: QueryEndpoint<A, unknown> = {
+      kind: "query",
+      name: request.endpoint.name,
+      ignoresFence: request.endpoint.ignoresFence,
+      ...(request.endpoint.search && { search: request.endpoint.search }),
+      needs,
+      visible: everything,
+      run: () => ({ value: ADMITTED, index: Math.max(1, journal.mark.lastIndex), topics: JOURNAL_TOPICS }),
+      key: () => null,
+    };
+    const empty = { ...request, endpoint };
+    await gate.load(empty);
+    return await reads.query(empty);
+  }
+
+  /** Reads a page of a stream. Pages that may need a file take turns, because each decompresses the whole file. */
+  #page<T>(after: number, read: () => Promise<T>): Promise<T> {
+    if (after >= this.#journal.mark.from.index) return read();
+    const done = this.#pages.then(read);
+    const ignore = (): void => {};
+    this.#pages = done.then(ignore, ignore);
+    return done;
+  }
+
+  /** Runs a read when it has its turn. `check` throws once the client is gone. */
+  async #inTurn<T>(
+    kind: "search" | "at",
+    { asker, source }: Origin,
+    read: (check: () => void) => Promise<T>,
+  ): Promise<T> {
+    const places = (this.#places[kind] ??= new WorkPlaces({
+      running: [1, 1],
+      held: [WAITING_MAX, this.#server.gate.isOn ? WAITING_PER_TOKEN_MAX : WAITING_MAX],
+      refusal: "Too many reads of the past are waiting at this server: try again",
+    }));
+    let [isGone, start] = [false, (): void => {}];
+    const started = new Promise<void>((resolve) => (start = resolve));
+    const leave = places.take(started, { asker, start });
+    const forget = source?.onGone?.(() => {
+      isGone = true;
+      start();
+    });
+    const check = (): void => {
+      if (isGone) throw new OperationalError("refused", "The client has gone");
+    };
+    try {
+      await started;
+      check();
+      return await read(check);
+    } finally {
+      forget?.();
+      leave();
+    }
+  }
+}
+
+/** A view whose scans call `check` for each row. */
+const checked = (view: JournalView, check: () => void): JournalView => ({
+  start: view.start,
+  index: view.index,
+  indexOf: (moment) => view.indexOf(moment),
+  scan: (scan) =>
+    view.scan({
+      ...scan,
+      wants(head) {
+        check();
+        return scan.wants(head);
+      },
+    }),
+});
+
+/** A plain copy of an answer, which no cache reuses. */
+const detached = <R>(shared: SharedRead<R>, read = shared.read): SharedRead<R> => ({
+  ...unshared(read, shared.isFiltered),
+  fingerprint: shared.fingerprint,
+});

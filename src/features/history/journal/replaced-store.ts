@@ -1,0 +1,66 @@
+// Keeps the store that the last restore replaced, for `undo restore`. It is an ordinary snapshot with token secrets, so
+// it is not part of the journal: no query reads it, and no other server can fetch it.
+import { pacer, pushInTurns } from "../../../host/pacer.ts";
+import type { Blobs } from "../../../platform.ts";
+import type { SnapshotPoint } from "../../../raft/types.ts";
+import { encodeSnapshot, SnapshotDecoder } from "../../../server/snapshots/snapshot-store.ts";
+import type { StateSnapshot } from "../../../state/snapshot.ts";
+import type { JournalHost } from "./host.ts";
+import { inRange, type JournalPoint } from "./rows.ts";
+import type { Forgetting } from "./segment.ts";
+
+const PREFIX = "replaced/";
+const KEPT_MS = 7 * 86_400_000;
+
+async function listReplaced(blobs: Blobs): Promise<(JournalPoint & { name: string })[]> {
+  return (await blobs.list(PREFIX)).map((name) => {
+    const [index, atMs] = name.slice(PREFIX.length).split("-");
+    return { name, index: Number(index), atMs: Number(atMs) };
+  });
+}
+
+/** Saves the store from before `restore`, in place of any older one. */
+export async function saveReplaced(
+  { platform: { blobs }, timers }: JournalHost,
+  restore: JournalPoint,
+  point: SnapshotPoint,
+  view: StateSnapshot,
+): Promise<void> {
+  for (const { name } of await listReplaced(blobs)) await blobs.delete(name);
+  const file = await blobs.create(`${PREFIX}${restore.index}-${Math.floor(restore.atMs)}`);
+  try {
+    for await (const chunk of encodeSnapshot(timers, point, view)) await file.write(chunk);
+    await file.commit();
+  } catch (error) {
+    await file.abort();
+    throw error;
+  }
+}
+
+/** The snapshot that the restore at this index replaced, or null. */
+export async function readReplaced(blobs: Blobs, index: number): Promise<Uint8Array | null> {
+  const found = (await listReplaced(blobs)).find((each) => each.index === index);
+  return found === undefined ? null : blobs.read(found.name);
+}
+
+/** Deletes the snapshot after a week, or after `journal.keep` if that is shorter. */
+export async function expireReplaced({ platform, journal }: JournalHost, nowMs: number): Promise<void> {
+  for (const { name, atMs } of await listReplaced(platform.blobs))
+    if (journal.keepMs === 0 || nowMs - atMs >= Math.min(KEPT_MS, journal.keepMs)) await platform.blobs.delete(name);
+}
+
+/** Deletes the snapshot if it has a key that was forgotten after the restore. */
+export async function forgetReplaced({ platform, timers }: JournalHost, forgets: readonly Forgetting[]): Promise<void> {
+  const { blobs } = platform;
+  for (const { name, index } of await listReplaced(blobs)) {
+    const later = forgets.filter((range) => range.index > index);
+    if (later.length === 0) continue;
+    let isAffected = false;
+    const decoder = new SnapshotDecoder((row) => {
+      isAffected ||= row.table === "kv" && later.some((range) => inRange(range, row.record.Key));
+    });
+    const chunks = await blobs.open(name);
+    if (chunks !== null) await pushInTurns(decoder, chunks, pacer(timers));
+    if (isAffected) await blobs.delete(name);
+  }
+}

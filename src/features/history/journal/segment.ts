@@ -1,0 +1,121 @@
+// A segment holds the journal's rows between two states of the store. This is its form in memory and as a file.
+import { Decoder, encode } from "../../../codec/value.ts";
+import type { Compression } from "../../../platform.ts";
+import type { KeyRange } from "../../../state/command.ts";
+import { concat } from "../../../util/bytes.ts";
+import { crc32c } from "../../../util/crc32c.ts";
+import type { Block } from "./block.ts";
+import { inRange, type JournalHead, type JournalPoint, type Thinned } from "./rows.ts";
+
+const FORMAT = 1;
+/** Version 0.2.0 must not read a thinned file, because it would answer as if no rows were missing. */
+const THINNED_FORMAT = 2;
+const CHECKSUM_BYTES = 4;
+
+/** The prefix of the journal's blobs. */
+export const SEGMENT_PREFIX = "journal/";
+const NAME = /^journal\/(\d{16})-(\d+)-([\da-f]{16})_(\d{16})-(\d+)-([\da-f]{16})_(\d+)(_forgets)?$/;
+
+/** A state of the store. Its hash keeps segments of different histories from being joined. */
+export interface Boundary extends JournalPoint {
+  readonly hash: string;
+}
+
+/** A `history forget`, which covers the rows before its index. */
+export interface Forgetting extends KeyRange {
+  readonly index: number;
+}
+
+/** A prefix of keys that have no rows, and the index of their last change. */
+export type Skipped = [prefix: string, index: number];
+
+/** What a segment holds. */
+export interface SegmentContent {
+  /** Newest first. A file has one block. */
+  readonly blocks: readonly Block[];
+  readonly isCompressed: boolean;
+  readonly skipped: readonly Skipped[];
+  readonly forgets: readonly Forgetting[];
+  readonly thinned?: readonly Thinned[];
+}
+
+/** The rows with an index above `from` and up to `to`. Its content may have other rows too, which readers ignore. */
+export interface Segment {
+  readonly from: Boundary;
+  readonly to: Boundary;
+  bytes: number;
+  forgets: readonly Forgetting[];
+  /** The name of its file, or its content until that file is written. */
+  source: string | Promise<SegmentContent>;
+  /** Set once its rows have moved to another segment, for readers that are under way. */
+  replacedBy?: Segment;
+}
+
+/** True if the row's values must be neither shown nor stored. */
+export function isHidden({ table, key, index }: JournalHead, forgets: readonly Forgetting[]): boolean {
+  return table === "kv" && forgets.some((range) => index < range.index && inRange(range, key));
+}
+
+/** The name says enough to chain and trim segments without opening them. */
+export function segmentName({ from, to, forgets }: Segment, bytes: number): string {
+  const part = ({ index, atMs, hash }: Boundary): string =>
+    `${String(index).padStart(16, "0")}-${Math.max(0, Math.floor(atMs))}-${hash}`;
+  return `${SEGMENT_PREFIX}${part(from)}_${part(to)}_${bytes}${forgets.length > 0 ? "_forgets" : ""}`;
+}
+
+/** Returns null for another name. If `hasForgets` is set, the caller must read them from the file. */
+export function parseSegmentName(name: string): { segment: Segment; hasForgets: boolean } | null {
+  const match = NAME.exec(name);
+  if (match === null) return null;
+  const part = (at: number): Boundary => ({
+    index: Number(match[at]),
+    atMs: Number(match[at + 1]),
+    hash: match[at + 2]!,
+  });
+  return {
+    segment: { from: part(1), to: part(4), bytes: Number(match[7]), forgets: [], source: name },
+    hasForgets: match[8] !== undefined,
+  };
+}
+
+/** Encodes uncompressed content as a file: a CRC-32C of the rest, a header, and the two columns. */
+export async function encodeSegment(
+  { blocks, skipped, forgets, thinned = [] }: SegmentContent,
+  compression: Compression | undefined,
+): Promise<Uint8Array> {
+  const oldestFirst = [...blocks].reverse();
+  const block: Uint8Array[] = [];
+  for (const column of [0, 1] as const) {
+    const bytes = concat(oldestFirst.map((each) => each[column]));
+    block.push(compression === undefined ? bytes : await compression.compress(bytes));
+  }
+  const sizes = block.map(({ length }) => length);
+  const format = thinned.length === 0 ? { format: FORMAT } : { format: THINNED_FORMAT, thinned };
+  const header = encode({ ...format, isCompressed: compression !== undefined, skipped, forgets, sizes });
+  const file = concat([new Uint8Array(CHECKSUM_BYTES), header, ...block]);
+  new DataView(file.buffer, file.byteOffset).setUint32(0, crc32c(file.subarray(CHECKSUM_BYTES)));
+  return file;
+}
+
+/** Returns null if the file is damaged, or if this version or platform cannot read it. */
+export function decodeSegment(file: Uint8Array, compression: Compression | undefined): SegmentContent | null {
+  const value = file.subarray(CHECKSUM_BYTES);
+  if (value.length === 0 || new DataView(file.buffer, file.byteOffset).getUint32(0) !== crc32c(value)) return null;
+  const { format, sizes, ...header } = new Decoder(value).read() as Omit<SegmentContent, "blocks"> & {
+    format: number;
+    sizes: [heads: number, bodies: number];
+  };
+  if ((format !== FORMAT && format !== THINNED_FORMAT) || (header.isCompressed && compression === undefined))
+    return null;
+  const bodiesAt = file.length - sizes[1];
+  return { ...header, blocks: [[file.subarray(bodiesAt - sizes[0], bodiesAt), file.subarray(bodiesAt)]] };
+}
+
+/** Decompresses a column of the content, if necessary. */
+export function expand(
+  { isCompressed }: SegmentContent,
+  column: Uint8Array,
+  compression: Compression | undefined,
+): Uint8Array | Promise<Uint8Array> {
+  return isCompressed ? compression!.decompress(column) : column;
+}

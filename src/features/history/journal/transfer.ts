@@ -1,0 +1,156 @@
+// Fetches the journal's older segments from other servers. A server needs that after it received a snapshot, or lost a
+// file. It works backwards from the start of its own journal, so that each file is usable as soon as it arrives.
+import { decode, encode } from "../../../codec/value.ts";
+import type { Timer } from "../../../host/timers.ts";
+import { malformedCall } from "../../../rpc/legacy-calls.ts";
+import type { Peer, PeerClient, PeerDoor } from "../../../rpc/peer-door.ts";
+import { OperationalError } from "../../../types/error.ts";
+import { concat } from "../../../util/bytes.ts";
+import type { JournalHost } from "./host.ts";
+import type { GapFiller, Journal } from "./journal.ts";
+import { type Boundary, decodeSegment, parseSegmentName } from "./segment.ts";
+
+const PATH = "/raft/1/journal";
+const PART_BYTES = 4 * 1024 * 1024;
+const TIMEOUT_MS = 10_000;
+const RETRY_MIN_MS = 500;
+const RETRY_MAX_MS = 30_000;
+
+/** Part of the file that covers an index. Null if the server has none. */
+type Part = { readonly name: string; readonly size: number; readonly bytes: Uint8Array } | null;
+
+/** What `JournalTransfer` needs from the server. */
+export interface TransferHost extends JournalHost {
+  readonly client: PeerClient;
+  /** The other servers of the group, the leader first. */
+  peers(): readonly Peer[];
+  /** The store's index. */
+  index(): number;
+}
+
+/** Both ends of the transfer. */
+export class JournalTransfer implements GapFiller {
+  isSearching = false;
+  readonly #host: TransferHost;
+  readonly #journal: Journal;
+  #timer: Timer | null = null;
+  #isRunning = false;
+  #retryMs = RETRY_MIN_MS;
+
+  constructor(host: TransferHost, journal: Journal) {
+    this.#host = host;
+    this.#journal = journal;
+  }
+
+  serve(door: PeerDoor): void {
+    door.serve(PATH, async (from, body) => {
+      const { index, offset } = (decode(body) ?? {}) as { index: number; offset: number };
+      if (!Number.isSafeInteger(index) || !Number.isSafeInteger(offset) || offset < 0) throw malformedCall();
+      if (!this.#host.peers().some(({ id }) => id === from.id))
+        throw new OperationalError("refused", "only the servers of this group may fetch its journal");
+      return encode(await this.#part(index, offset));
+    });
+  }
+
+  async #part(index: number, offset: number): Promise<Part> {
+    const journal = this.#journal;
+    if (index > this.#host.index()) throw notYet();
+    if (index > journal.mark.from.index) journal.cut();
+    await journal.files.save();
+    const segment = journal.files.chain(journal.mark.from, index - 1).at(-1);
+    if (segment === undefined || segment.from.index >= index) return null;
+    const name = segment.source;
+    if (typeof name !== "string") throw notYet();
+    // Reading it finds damage here, so that the caller does not get the same bad file again and again.
+    if (offset === 0) await journal.files.read(segment);
+    const file = await this.#host.platform.blobs.read(name);
+    // Null would tell the caller that this server lacks those rows.
+    if (segment.replacedBy !== undefined) throw notYet();
+    return file && { name, size: file.length, bytes: file.subarray(offset, offset + PART_BYTES) };
+  }
+
+  search(): void {
+    if (this.#journal.mark.from.index === 0) return;
+    this.isSearching = true;
+    this.#retryMs = RETRY_MIN_MS;
+    if (!this.#isRunning) this.#schedule();
+  }
+
+  stop(): void {
+    this.#host.timers.cancel(this.#timer);
+  }
+
+  #schedule(): void {
+    this.stop();
+    if (!this.#journal.files.isStopped) this.#timer = this.#host.timers.after(this.#retryMs, () => void this.#run());
+  }
+
+  async #run(): Promise<void> {
+    const { files } = this.#journal;
+    this.#isRunning = true;
+    try {
+      await files.load();
+      // The start can also move while a call is under way, for example when another snapshot arrives.
+      for (let tried = -1, start = this.#start; start.index !== tried && !files.isStopped; start = this.#start) {
+        tried = start.index;
+        if (start.index > 0) await this.#extend(start);
+      }
+      this.isSearching = false;
+    } catch (error) {
+      this.#host.log("debug", "failed to fetch the journal from other servers; will retry", { error });
+      this.#retryMs = Math.min(RETRY_MAX_MS, this.#retryMs * 2);
+      this.#schedule();
+    }
+    this.#isRunning = false;
+    void this.#journal.upkeep();
+  }
+
+  get #start(): Boundary {
+    const { files, mark } = this.#journal;
+    return (files.chain(mark.from).at(-1) ?? mark).from;
+  }
+
+  /** Fetches the segment before `start`, if there is one. @throws if a server that may have it did not answer. */
+  async #extend(start: Boundary): Promise<void> {
+    let failure: unknown = null;
+    for (const peer of this.#host.peers()) {
+      try {
+        if (await this.#fetch(peer, start)) return;
+      } catch (error) {
+        // Version 0.1.0 has no journal.
+        if ((error as OperationalError).code !== "unsupported") failure = error;
+      }
+    }
+    if (failure !== null) throw failure;
+  }
+
+  /** Returns false if the peer has no such segment. */
+  async #fetch(peer: Peer, start: Boundary): Promise<boolean> {
+    const { client, platform } = this.#host;
+    const { files, scrubber } = this.#journal;
+    const parts: Uint8Array[] = [];
+    let part: Part;
+    let offset = 0;
+    do {
+      part = decode(await client.call(peer, PATH, encode({ index: start.index, offset }), TIMEOUT_MS)) as Part;
+      if (part === null) return false;
+      parts.push(part.bytes);
+      offset += part.bytes.length;
+    } while (offset < part.size && part.bytes.length > 0);
+    const file = concat(parts);
+    const content = decodeSegment(file, platform.compression);
+    const theirs = parseSegmentName(part.name)?.segment;
+    if (content === null || theirs === undefined || theirs.from.index >= start.index)
+      throw new OperationalError("refused", "a file of the journal arrived damaged");
+    if (files.withinBounds([...files.chain(this.#journal.mark.from), theirs]).at(-1) !== theirs) return true;
+    const to = { ...start, atMs: theirs.to.atMs };
+    await files.inTurn(() =>
+      files.write({ ...theirs, to, forgets: content.forgets, source: Promise.resolve(content) }, file),
+    );
+    await scrubber.invalidate();
+    return true;
+  }
+}
+
+const notYet = (): OperationalError =>
+  new OperationalError("refused", "this server has not written that part of the journal yet");

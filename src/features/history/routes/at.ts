@@ -1,0 +1,70 @@
+// `?at=`: runs a route for an earlier moment. A reply must never pass off the present as the past, so a route that did
+// not read the past is refused.
+import type { Context } from "../../../http/context.ts";
+import { explainOldServer, HttpError } from "../../../http/errors.ts";
+import type { Reply } from "../../../http/reply.ts";
+import type { RouteRow } from "../../../http/route-table.ts";
+import type { Answer } from "../../../rpc/answer.ts";
+import type { QueryRequest } from "../../../rpc/request.ts";
+import type { Route } from "../../../rpc/route.ts";
+import { OperationalError } from "../../../types/error.ts";
+import { parseMoment } from "../../../util/moment.ts";
+import { noPast, pastReadOf } from "../endpoints/past.ts";
+import { blockedHistories, refuseBlocked } from "./selection.ts";
+
+/** Says which index answered. Clients check it, because Consul and version 0.1.0 ignore `?at=`. */
+const AT_HEADER = "X-Proconsul-At";
+
+/** The moment of one HTTP request. */
+class PastRequest {
+  /** The index of the first answer. Later queries of the same request use it too. */
+  index: number | null = null;
+  readonly #route: Route;
+  readonly #moment: string;
+  readonly #blocked: readonly string[];
+
+  constructor(route: Route, moment: string, blocked: readonly string[]) {
+    this.#route = route;
+    this.#blocked = blocked;
+    this.#moment = moment;
+  }
+
+  command(): never {
+    throw noPast();
+  }
+
+  async query<A, R>(request: QueryRequest<A, R>): Promise<Answer<R>> {
+    // A folder or a transaction can contain a key whose history is blocked.
+    for (const { key, recurse } of pastReadOf(request.endpoint, request.args).keys)
+      refuseBlocked(this.#blocked, `/v1/kv/${key}`, recurse);
+    const { cache: _cache, ...read } = request.read;
+    const answer = await this.#route.query({ ...request, read: { ...read, at: String(this.index ?? this.#moment) } });
+    this.index = answer.index;
+    return answer;
+  }
+}
+
+/** Handles a request that has `?at=`. */
+export async function handleAt(row: RouteRow, c: Context): Promise<Reply> {
+  if (!row.params.includes("at")) throw noPast();
+  if (c.queryOptions().index > 0)
+    throw new OperationalError("invalid-request", "Cannot specify ?at with ?index: the past does not change");
+  const moment = c.query.get("at") ?? "";
+  // This only checks the form. An age counts from the clock of the server that answers.
+  parseMoment(moment, 0);
+  const blocked = blockedHistories(c);
+  refuseBlocked(blocked, row.path.replace("*", "") + c.tail, false);
+  const past = (c.target = new PastRequest(c.agent.route, moment, blocked));
+  try {
+    const { status, headers, body } = await row.handle(c);
+    if (past.index === null && (status < 400 || status === 404)) throw noPast();
+    return { status, headers: past.index === null ? headers : [...headers, AT_HEADER, String(past.index)], body };
+  } catch (error) {
+    // "Not found" is an answer about the past too.
+    if (error instanceof OperationalError && (error.code === "not-found" || error.status === 404))
+      throw new HttpError(error, [AT_HEADER, String(past.index ?? moment)]);
+    throw explainOldServer(error, "?at=");
+  } finally {
+    c.kept = null;
+  }
+}

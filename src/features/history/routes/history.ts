@@ -1,0 +1,220 @@
+// /v1/history: searches the journal, undoes changes and forgets values (docs/history.md). Consul has no such routes.
+import { kvGet, kvList } from "../../../endpoint/kv.ts";
+import { soon } from "../../../host/soon.ts";
+import { turnsOf } from "../../../host/turns.ts";
+import type { Context } from "../../../http/context.ts";
+import { explainOldServer } from "../../../http/errors.ts";
+import { listReply } from "../../../http/long-list.ts";
+import { type Reply, TRUE } from "../../../http/reply.ts";
+import type { RouteRow } from "../../../http/route-table.ts";
+import { rowWorth } from "../../../rpc/answer-weight.ts";
+import type { QueryOptions } from "../../../rpc/answer.ts";
+import { READ_NOW } from "../../../rpc/request.ts";
+import type { KeyRange } from "../../../state/command.ts";
+import { OperationalError } from "../../../types/error.ts";
+import type { History, HistorySubject, UndoPreview } from "../../../types/journal.ts";
+import type { KVEntry } from "../../../types/records.ts";
+import { encodeBase64 } from "../../../util/base64.ts";
+import { equal } from "../../../util/bytes.ts";
+import type { Work } from "../../../util/work.ts";
+import { hasNewHolder, historyForget, historyRead, historyUndo, type KeyWrite } from "../endpoints/history.ts";
+import { timeOf } from "../endpoints/journal-rows.ts";
+import { type KeptKeys, keptKeys, skipTest } from "../endpoints/kept-keys.ts";
+import { restoreUndo } from "../undo-restore.ts";
+import { blockedPaths, isUnblocked, kindsOf, limitOf, refuseBlocked } from "./selection.ts";
+
+const LIMIT_DEFAULT = 100;
+/** An undo is one log entry, which blocks every server while it is applied. */
+const UNDO_KEYS_MAX = 16_384;
+const UNDO_BYTES_MAX = 8 * 1024 * 1024;
+
+const explained =
+  (handle: (c: Context) => Promise<Reply>) =>
+  (c: Context): Promise<Reply> =>
+    handle(c).catch((error: unknown) => {
+      throw explainOldServer(error, "the history");
+    });
+
+const historyRow = (of: HistorySubject, tail: string, what: string): RouteRow => ({
+  method: "GET",
+  ...(of === "" ? { path: "/v1/history" } : { path: `/v1/history/${of}/*`, tail }),
+  params: [...(of === "kv" ? ["recurse"] : []), "since", "until", "limit", "kind", "stale", "consistent"],
+  summary: `Lists the changes to ${what}, newest first`,
+  handle: explained((c) => read(c, of)),
+});
+
+/** The routes of the history. */
+export const historyRoutes: readonly RouteRow[] = [
+  historyRow("", "", "the datacenter"),
+  historyRow("kv", "key", "a key or a folder"),
+  historyRow("health/service", "service", "a service's instances and their health"),
+  historyRow("catalog/node", "node", "a node, its services and its checks"),
+  historyRow("config", "entry", "configuration entries"),
+  historyRow("session", "session", "sessions"),
+  {
+    method: "DELETE",
+    path: "/v1/history/kv/*",
+    tail: "key",
+    params: ["recurse"],
+    summary: "Forgets the old values of a key or a folder",
+    handle: explained(forget),
+  },
+  {
+    method: "GET",
+    path: "/v1/history/undo/kv/*",
+    tail: "key",
+    params: ["to"],
+    summary: "Lists what an undo of a folder would bring back, and the keys that it must skip",
+    handle: explained(previewUndo),
+  },
+  {
+    method: "PUT",
+    path: "/v1/history/undo/kv/*",
+    tail: "key",
+    params: ["recurse", "to", "cas"],
+    summary: "Puts a key or a folder back as it was at a moment",
+    handle: explained(undoKeys),
+  },
+  {
+    method: "PUT",
+    path: "/v1/history/undo/restore",
+    params: ["of", "cas"],
+    summary: "Brings back the state that the last restore replaced",
+    handle: explained(undoRestore),
+  },
+];
+
+async function read(c: Context, of: HistorySubject): Promise<Reply> {
+  const { query } = c;
+  const recurse = of === "kv" && rangeOf(c).recurse;
+  const name = of.includes("/") ? c.requireTail(`Missing ${of.split("/")[1]} name`) : c.tail;
+  const bounds = { since: query.get("since") ?? "", until: query.get("until") ?? "", limit: limitOf(c, LIMIT_DEFAULT) };
+  return await c.read(
+    historyRead,
+    { of, name, recurse, kinds: kindsOf(c), ...bounds },
+    {
+      form: "",
+      list: "rows",
+      encode({ rows, start, next }, headers) {
+        const Begins = { Index: start.index, Time: timeOf(start.atMs) };
+        return c.reply({ Rows: rows.filter(isUnblocked(c)), Begins, Next: next } satisfies History, 200, headers);
+      },
+    },
+    { shared: false },
+  );
+}
+
+function rangeOf(c: Context): KeyRange {
+  const recurse = c.query.has("recurse");
+  return { key: recurse ? c.tail : c.requireTail("Missing key name"), recurse };
+}
+
+function indexIn({ query }: Context, name: string, meaning: string): number {
+  const value = query.get(name) ?? "";
+  if (/^\d{1,15}$/.test(value)) return Number(value);
+  throw new OperationalError("invalid-request", `Set ?${name}= to ${meaning}`);
+}
+
+async function forget(c: Context): Promise<Reply> {
+  const range = rangeOf(c);
+  refuseBlocked(blockedPaths(c), `/v1/kv/${range.key}`, range.recurse);
+  await c.command(historyForget, range);
+  return TRUE;
+}
+
+/** How to read the range at the moment of an undo. */
+function undoRead(c: Context, range: KeyRange): QueryOptions {
+  refuseBlocked(blockedPaths(c), `/v1/kv/${range.key}`, range.recurse);
+  const at = c.query.get("to");
+  if (!at) throw new OperationalError("invalid-request", "Set ?to= to the moment to go back to");
+  return { ...READ_NOW, at };
+}
+
+async function previewUndo(c: Context): Promise<Reply> {
+  const { index, shared } = await c.ask(keptKeys, c.tail, undoRead(c, { key: c.tail, recurse: true }));
+  const Skipped = shared.read.value.skipped.map(({ key, recurse }) => ({ Key: key, Recurse: recurse }));
+  const encode = ({ entries }: KeptKeys): Reply =>
+    c.reply({
+      Index: index,
+      Entries: entries.map((entry) => ({
+        ...entry,
+        Value: entry.Value.length === 0 ? null : encodeBase64(entry.Value),
+      })),
+      Skipped,
+    } satisfies UndoPreview);
+  return await listReply(c, shared.read.value, { form: "", list: "entries", encode });
+}
+
+/** The range as it was. A folder may lack the keys in `skipped`. */
+async function pastEntries(c: Context, range: KeyRange, options: QueryOptions): Promise<KeptKeys> {
+  try {
+    return { entries: (await entriesOf(c, range, options)).entries, skipped: [] };
+  } catch (error) {
+    if (!range.recurse || (error as OperationalError).status !== 410) throw error;
+    // Servers of version 0.2.0 lack this query, so it comes second.
+    const { shared } = await Promise.resolve(c.ask(keptKeys, range.key, options)).catch((other: unknown) => {
+      throw (other as OperationalError).code === "unsupported" ? error : other;
+    });
+    return shared.read.value;
+  }
+}
+
+async function undoKeys(c: Context): Promise<Reply> {
+  const range = rangeOf(c);
+  const past = undoRead(c, range);
+  const cas = indexIn(c, "cas", "the X-Consul-Index of a read of the same key or folder");
+  const then = await pastEntries(c, range, past);
+  const now = await entriesOf(c, range, READ_NOW);
+  // Only the leader can tell whether an empty folder has changed.
+  if (now.index !== cas && now.entries.length > 0) return c.reply(false);
+  const writes = await soon(turnsOf(c.agent.timers), undoWrites(now.entries, then), {
+    asker: c.asker,
+    name: historyUndo.name,
+  });
+  const headers = then.skipped.length === 0 ? [] : ["X-Proconsul-Skipped", String(then.skipped.length)];
+  return c.reply(await c.command(historyUndo, { ...range, cas, writes }), 200, headers);
+}
+
+/** The writes that lead back. Both lists are sorted by key. @throws OperationalError `payload-too-large` */
+function* undoWrites(now: readonly KVEntry[], { entries: then, skipped }: KeptKeys): Work<KeyWrite[]> {
+  const isSkipped = skipTest(skipped);
+  const [deletions, sets] = [[] as KeyWrite[], [] as KeyWrite[]];
+  let bytes = 0;
+  for (let [n, t] = [0, 0]; n < now.length || t < then.length;) {
+    const key = t === then.length || (n < now.length && now[n]!.Key < then[t]!.Key) ? now[n]!.Key : then[t]!.Key;
+    const present = now[n]?.Key === key ? now[n++] : undefined;
+    const old = then[t]?.Key === key ? then[t++] : undefined;
+    yield rowWorth(old);
+    if (present !== undefined && (isSkipped(key) || hasNewHolder(present.Session, old?.Session))) continue;
+    if (old === undefined) deletions.push({ key, value: null, flags: 0 });
+    else if (present?.Flags === old.Flags && equal(present.Value, old.Value)) continue;
+    else sets.push({ key, value: old.Value, flags: old.Flags });
+    bytes += key.length + (old?.Value.length ?? 0);
+  }
+  const count = deletions.length + sets.length;
+  if (count <= UNDO_KEYS_MAX && bytes <= UNDO_BYTES_MAX) return deletions.concat(sets);
+  throw new OperationalError(
+    "payload-too-large",
+    `This undo would write ${count} keys and ${bytes} bytes, but the limits are ${UNDO_KEYS_MAX} and ${UNDO_BYTES_MAX}: undo one subfolder at a time`,
+  );
+}
+
+async function entriesOf(
+  c: Context,
+  { key, recurse }: KeyRange,
+  options: QueryOptions,
+): Promise<{ index: number; entries: readonly KVEntry[] }> {
+  const { index, shared } = await (recurse ? c.ask(kvList, key, options) : c.ask(kvGet, key, options));
+  if (shared.isFiltered === true)
+    throw new OperationalError(
+      "permission-denied",
+      "Permission denied: an undo needs write access to the whole folder",
+    );
+  return { index, entries: ([] as KVEntry[]).concat(shared.read.value ?? []) };
+}
+
+async function undoRestore(c: Context): Promise<Reply> {
+  refuseBlocked(blockedPaths(c), "/v1/snapshot", false);
+  const of = indexIn(c, "of", "the index of the restore, from /v1/history?kind=restore");
+  return c.reply(await c.act(restoreUndo, { of, cas: indexIn(c, "cas", "the X-Consul-Index of /v1/history") }));
+}

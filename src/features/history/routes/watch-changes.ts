@@ -1,0 +1,118 @@
+// /v1/watch/changes: the journal as a stream. Its state is the most recent rows, and each change adds more.
+import { type FeedState, type FeedStep, type Followed, type Place, putRow } from "../../../http/change-feed.ts";
+import type { Context } from "../../../http/context.ts";
+import { continues, ensureHistoryId, Querier } from "../../../http/watch-querier.ts";
+import { batches, textsOf, worked } from "../../../http/watch-rows.ts";
+import type { Answer } from "../../../rpc/answer.ts";
+import { OperationalError } from "../../../types/error.ts";
+import type { JournalRow } from "../../../types/journal.ts";
+import { stringifyJson } from "../../../util/json.ts";
+import { timeOf } from "../endpoints/journal-rows.ts";
+import { journalPage, type JournalPage, type PlacedRow } from "../endpoints/journal.ts";
+import { isUnblocked, kindsOf, limitOf } from "./selection.ts";
+
+const LIMIT_DEFAULT = 1000;
+/** A stream reads back at most this many pages: about 10,000 small rows. */
+const PAGES_MAX = 17;
+const NEWEST = Number.MAX_SAFE_INTEGER;
+
+/** The journal, as one request follows it. */
+export class FollowedJournal implements Followed {
+  readonly #context: Context;
+  readonly #querier: Querier;
+  readonly #isWanted: (row: JournalRow) => boolean;
+  readonly #limit: number;
+
+  /** @throws OperationalError for invalid parameters. */
+  constructor(c: Context) {
+    this.#context = c;
+    this.#querier = new Querier(c);
+    this.#isWanted = selectionOf(c);
+    this.#limit = limitOf(c, LIMIT_DEFAULT);
+  }
+
+  get lastContactMs(): number {
+    return this.#querier.lastContactMs;
+  }
+
+  async state(signal: AbortSignal): Promise<FeedState> {
+    let answer = await this.#page(0, NEWEST, 0, signal);
+    if (answer.shared.read.value.identity === "" && (await ensureHistoryId(this.#context)))
+      answer = await this.#page(0, NEWEST, 0, signal);
+    const { rows, from, fromMs, place, isFiltered } = await this.#readBack(answer, 0, this.#limit, signal);
+    const cut = rows.splice(0, Math.max(0, rows.length - this.#limit)).at(-1);
+    const begins = { Index: cut?.Index ?? from, Time: cut?.Time ?? timeOf(fromMs) };
+    const filtered = this.#context.filterHeaders({ isFiltered }).length > 0 ? `,"Filtered":true` : "";
+    return {
+      place,
+      batches: batches(this.#context, rows, rowText),
+      fields: `,"Begins":${stringifyJson(begins, false)}${filtered}`,
+    };
+  }
+
+  resume(place: Place, signal: AbortSignal): Promise<FeedStep> {
+    return this.#since(place, 0, signal);
+  }
+
+  next(place: Place, signal: AbortSignal): Promise<FeedStep> {
+    return this.#since(place, place.index, signal);
+  }
+
+  async #since(place: Place, waitIndex: number, signal: AbortSignal): Promise<FeedStep> {
+    const answer = await this.#page(place.index, NEWEST, waitIndex, signal);
+    const { start, until } = answer.shared.read.value;
+    if (!isSameHistory(answer, place) || start.index > place.index) return { place, rows: null };
+    const { rows, from } = await this.#readBack(answer, place.index, Infinity, signal);
+    if (from > place.index) return { place, rows: null };
+    const texts = await worked(this.#context, textsOf(rows.values(), rowText), signal);
+    return { place: { ...place, index: Math.max(until, place.index) }, rows: texts };
+  }
+
+  /** Reads earlier pages until it reaches `after` or the journal's start, or has more than `limit` rows. */
+  async #readBack(newest: Answer<JournalPage>, after: number, limit: number, signal: AbortSignal): Promise<Collected> {
+    let page = newest.shared.read.value;
+    const place = { identity: page.identity, index: Math.max(1, page.until), fingerprint: newest.shared.fingerprint };
+    let rows = page.rows.filter(this.#isWanted);
+    let isFiltered = newest.shared.isFiltered === true;
+    let { from } = page;
+    for (
+      let pages = 1;
+      pages < PAGES_MAX && from > Math.max(after, page.start.index) && rows.length <= limit;
+      pages++
+    ) {
+      const answer = await this.#page(after, from, 0, signal);
+      page = answer.shared.read.value;
+      // Another server may have answered, and it may be behind.
+      if (!isSameHistory(answer, place) || page.until < from)
+        throw new OperationalError("refused", "the server or the token changed while the journal was read: try again");
+      rows = [...page.rows.filter(this.#isWanted), ...rows];
+      isFiltered ||= answer.shared.isFiltered === true;
+      from = Math.min(from, page.from);
+    }
+    return { rows, from, fromMs: page.fromMs, place, isFiltered };
+  }
+
+  #page(after: number, until: number, waitIndex: number, signal: AbortSignal): Promise<Answer<JournalPage>> {
+    return this.#querier.ask(journalPage, { after, until }, waitIndex, signal);
+  }
+}
+
+interface Collected extends Pick<JournalPage, "from" | "fromMs"> {
+  readonly rows: PlacedRow[];
+  readonly place: Place;
+  readonly isFiltered: boolean;
+}
+
+const isSameHistory = (answer: Answer<JournalPage>, place: Place): boolean =>
+  answer.shared.read.value.identity === place.identity && continues(answer, place);
+
+function selectionOf(c: Context): (row: JournalRow) => boolean {
+  const kinds = kindsOf(c);
+  const prefix = c.query.get("prefix") ?? "";
+  const isShown = isUnblocked(c);
+  return (row) => (kinds.length === 0 || kinds.includes(row.Kind)) && row.Key.startsWith(prefix) && isShown(row);
+}
+
+function rowText({ Position, ...row }: PlacedRow): string {
+  return putRow(`${row.Index}.${Position}`, row.Index, stringifyJson(row, false));
+}

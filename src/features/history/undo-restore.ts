@@ -1,0 +1,35 @@
+// The action behind `undo restore`.
+import { toWrite } from "../../acl/rights.ts";
+import type { AgentAction } from "../../agent/actions/action.ts";
+import { RESTORE_TIMEOUT_MS } from "../../agent/actions/snapshots.ts";
+import { malformedCall } from "../../rpc/legacy-calls.ts";
+import { CONFIG_TOPIC } from "../../state/tables/config.ts";
+import type { Journal } from "./journal/journal.ts";
+import { notKept } from "./journal/rows.ts";
+
+/**
+ * Restores the store that the restore at index `of` replaced. Returns false if a key or a configuration entry has
+ * changed after the index `cas`. The catalog is not compared, because agents change it all the time.
+ */
+export const restoreUndo: AgentAction<{ of: number; cas: number }, boolean> = {
+  kind: "action",
+  at: "leader",
+  isWrite: true,
+  name: "history.undo-restore",
+  needs: () => [toWrite("acl")],
+  timeoutMs: RESTORE_TIMEOUT_MS,
+  async run({ serverRole }, args, origin) {
+    if (!Number.isSafeInteger(args?.of) || !Number.isSafeInteger(args.cas)) throw malformedCall();
+    const { server } = serverRole;
+    const snapshot = await (server.store.recorder as Journal).replacedBy(args.of);
+    if (snapshot === null)
+      throw notKept(
+        `The leader does not have the state from before a restore at index ${args.of}. Servers that applied the last ` +
+          "restore keep that state for a week, unless one of its keys is forgotten.",
+      );
+    const { state } = server;
+    if (Math.max(state.kvTouched(""), state.topicIndex(CONFIG_TOPIC)) > args.cas) return false;
+    await serverRole.restore(snapshot, origin);
+    return true;
+  },
+};

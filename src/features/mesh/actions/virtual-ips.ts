@@ -1,0 +1,18 @@
+// Starts virtual IPs when one is first asked for. Until then the group can stay at level 1, and can be downgraded.
+import { toRead, toWrite } from "../../../acl/rights.ts";
+import type { AgentAction } from "../../../agent/actions/action.ts";
+
+/** Sets the range from the leader's configuration, if the given service is waiting for an address. */
+export const virtualIpEnsure: AgentAction<string, void> = {
+  kind: "action",
+  at: "leader",
+  isWrite: false,
+  name: "virtual-ip.ensure",
+  needs: (service) => [{ ...toWrite("mesh"), or: toRead("service", service) }],
+  async run({ config: { connect, advertiseAddress }, server, serverRole }, service) {
+    if (!connect.enabled || !server.state.awaitsVirtualIp(service).value) return;
+    await serverRole.forming.reachLevel(2, "assigning virtual IPs");
+    const cidr = advertiseAddress.includes(":") ? connect.virtualIpCidrV6 : connect.virtualIpCidrV4;
+    await server.write({ type: "virtual-ip.start", cidr });
+  },
+};

@@ -1,0 +1,320 @@
+// Compiles routers, splitters and resolvers into a graph that ends in targets:
+// https://developer.hashicorp.com/consul/docs/manage-traffic/discovery-chain
+// Redirects and default subsets are applied, and nested splitters become one.
+import type { ConfigEntryInput } from "../../../state/command.ts";
+import { OperationalError } from "../../../types/error.ts";
+import type { UserMap } from "../../../types/records.ts";
+import { utf8 } from "../../../util/bytes.ts";
+import { parseDuration } from "../../../util/duration.ts";
+import { fnv1a64 } from "../../../util/fnv.ts";
+import { quote } from "../../../util/quote.ts";
+import { userMap } from "../../../util/user-map.ts";
+import { type ChainReference, type EntryView, LAYER_7, protocolOf } from "./chain.ts";
+import { items, WILDCARD } from "./rule.ts";
+
+/** Settings of one upstream that replace those of the entries. */
+export interface ChainOverrides {
+  OverrideProtocol?: string;
+  OverrideConnectTimeout?: string;
+  OverrideMeshGateway?: { Mode?: string };
+}
+
+/** The chain to compile. */
+export interface ChainRequest {
+  service: string;
+  /** The datacenter of targets that name none. */
+  datacenter: string;
+  trustDomain: string;
+  overrides: ChainOverrides;
+}
+
+/** A set of instances. It has either a datacenter or a peer. */
+interface Place {
+  service: string;
+  subset: string;
+  datacenter: string;
+  peer: string;
+}
+
+interface ResolverEntry {
+  DefaultSubset?: string;
+  Subsets?: UserMap<object>;
+  Redirect?: ChainReference;
+  Failover?: UserMap<ChainReference & { Policy?: object }>;
+  ConnectTimeout?: string;
+  RequestTimeout?: string;
+  PrioritizeByLocality?: object;
+  LoadBalancer?: { Policy?: string };
+}
+
+interface HeaderChanges {
+  Add?: UserMap;
+  Set?: UserMap;
+  Remove?: string[];
+}
+
+interface SplitEntry extends ChainReference {
+  Weight: number;
+  RequestHeaders?: HeaderChanges;
+  ResponseHeaders?: HeaderChanges;
+}
+
+interface Split {
+  Definition: SplitEntry;
+  Weight: number;
+  NextNode: string;
+}
+
+type ChainNode = Pick<ResolverEntry, "LoadBalancer"> & {
+  Type: string;
+  Name: string;
+  Routes?: object[];
+  Splits?: Split[];
+  Resolver?: object;
+};
+
+const CONNECT_TIMEOUT = "5s";
+const TENANCY = { Namespace: "default", Partition: "default" };
+/** Limits the number of splits, which multiplies when nested splitters share targets. */
+const SPLITS_MAX = 10_000;
+const NESTING_MAX = 100;
+/** The fields of a resolver that do not affect traffic. */
+const NEUTRAL_FIELDS: ReadonlySet<string> = new Set(["Kind", "Name", "Meta", "CreateIndex", "ModifyIndex"]);
+
+/** Returns the chain in the API's format. @throws OperationalError if the entries contradict each other. */
+export const compileChain = (request: ChainRequest, view: EntryView): object => new Compiler(request, view).chain();
+
+class Compiler {
+  readonly #request: ChainRequest;
+  readonly #view: EntryView;
+  readonly #nodes = userMap<ChainNode>();
+  readonly #targets = userMap<object>();
+  /** The overrides that changed something. */
+  readonly #applied = new Set<string>();
+  #splitCount = 0;
+
+  constructor(request: ChainRequest, view: EntryView) {
+    this.#request = request;
+    this.#view = view;
+  }
+
+  chain(): object {
+    const { service, datacenter, overrides } = this.#request;
+    const own = protocolOf(this.#view, service);
+    const Protocol = this.#overridden(own, overrides.OverrideProtocol);
+    const start = this.#placeOf(service, {});
+    const StartNode = LAYER_7.has(Protocol) ? this.#router(start) : this.#resolver(start);
+    const isDefault = StartNode.startsWith("resolver:") && isNeutral(this.#resolverEntry(service));
+    const defaults = this.#view("service-defaults", service);
+    const extensions = [this.#view("proxy-defaults", "global"), defaults].flatMap((entry) =>
+      items(entry ?? {}, "EnvoyExtensions"),
+    );
+    const hash = fnv1a64(utf8([...this.#applied].sort().join()))
+      .toString(16)
+      .padStart(16, "0")
+      .slice(-8);
+    return present({
+      ServiceName: service,
+      ...TENANCY,
+      Datacenter: datacenter,
+      CustomizationHash: this.#applied.size > 0 && hash,
+      Default: isDefault,
+      Protocol,
+      ServiceMeta: defaults?.["Meta"],
+      EnvoyExtensions: extensions.length > 0 && extensions,
+      StartNode,
+      Nodes: this.#nodes,
+      Targets: this.#targets,
+    });
+  }
+
+  #router(start: Place): string {
+    const { service } = start;
+    const entry = this.#view("service-router", service);
+    if (entry === null) return this.#splitter(start);
+    const fallback = { Match: { HTTP: { PathPrefix: "/" } }, Destination: { Service: service, ...TENANCY } };
+    const Routes = [...items<{ Destination?: ChainReference }>(entry, "Routes"), fallback].map((Definition) => ({
+      Definition,
+      NextNode: this.#splitter(this.#placeOf(service, Definition.Destination ?? {})),
+    }));
+    return this.#add({ Type: "router", Name: `${service}.default.default`, Routes });
+  }
+
+  #splitter(place: Place): string {
+    const Splits = this.#splits(place, 0);
+    if (Splits === null) return this.#resolver(place);
+    // A proxy hashes a request before choosing a split, so the splitter needs the load balancer policy too.
+    const LoadBalancer = Splits.map(({ NextNode }) => this.#nodes[NextNode]?.LoadBalancer).find(
+      (each) => each?.Policy === "ring_hash" || each?.Policy === "maglev",
+    );
+    return this.#add({ Type: "splitter", Name: `${place.service}.default.default`, Splits, LoadBalancer });
+  }
+
+  /** The flattened splits of a place, or null if no splitter applies. */
+  #splits({ service, subset }: Place, depth: number): Split[] | null {
+    const entry = subset === "" ? this.#view("service-splitter", service) : null;
+    if (entry === null) return null;
+    return items<SplitEntry>(entry, "Splits").flatMap((outer) => {
+      if (++this.#splitCount > SPLITS_MAX || depth > NESTING_MAX) throw this.#fault("has too many nested splits");
+      const next = this.#placeOf(service, outer);
+      const inner = next.service === service ? null : this.#splits(next, depth + 1);
+      return (
+        inner?.map((split) => nested(outer, split)) ?? [
+          { Definition: outer, Weight: outer.Weight, NextNode: this.#resolver(next) },
+        ]
+      );
+    });
+  }
+
+  #resolver(wanted: Place): string {
+    const place = this.#redirected(wanted);
+    const entry = this.#resolverEntry(place.service);
+    const Target = this.#target(place);
+    const failover = ownValue(entry.Failover, place.subset) ?? entry.Failover?.[WILDCARD];
+    const references =
+      failover === undefined
+        ? []
+        : (failover.Targets ?? failover.Datacenters?.map((Datacenter) => ({ ...failover, Datacenter })) ?? [failover]);
+    const Targets = references
+      .map((each) => this.#target(this.#redirected(moved(place, each))))
+      .filter((id) => id !== Target);
+    const Policy = failover?.Policy ?? this.#view("proxy-defaults", "global")?.["FailoverPolicy"];
+    const Resolver = present({
+      ConnectTimeout: this.#connectTimeout(entry),
+      // Consul gives this duration in nanoseconds, but the one above as text.
+      RequestTimeout: entry.RequestTimeout && parseDuration(entry.RequestTimeout),
+      Default: isNeutral(entry),
+      Target,
+      Failover: Targets.length > 0 && present({ Targets, Policy }),
+    });
+    return this.#add({ Type: "resolver", Name: Target, Resolver, LoadBalancer: entry.LoadBalancer });
+  }
+
+  /** Follows redirects, then applies the default subset. */
+  #redirected(from: Place): Place {
+    const seen = new Set<string>();
+    let place = from;
+    while (place.peer === "") {
+      const id = idOf(place);
+      if (seen.has(id)) throw this.#fault(`has a circular resolver redirect: ${[...seen, id].join(" -> ")}`);
+      seen.add(id);
+      const { Redirect = {}, DefaultSubset = "" } = this.#resolverEntry(place.service);
+      const next = moved(place, Redirect);
+      if (idOf(next) === id) return { ...place, subset: place.subset || DefaultSubset };
+      place = next;
+    }
+    return place;
+  }
+
+  #target(place: Place): string {
+    const { service, subset, datacenter, peer } = place;
+    const { trustDomain, overrides } = this.#request;
+    const entry = peer === "" ? this.#resolverEntry(service) : {};
+    const Subset = subset === "" ? {} : ownValue(entry.Subsets, subset);
+    if (Subset === undefined)
+      throw this.#fault(`needs the subset ${quote(subset)}, which service ${quote(service)} does not have`);
+    const [defaults, common] = [this.#view("service-defaults", service), this.#view("proxy-defaults", "global")];
+    const external = peer === "" ? defaults?.["ExternalSNI"] : undefined;
+    const Mode =
+      external === undefined &&
+      this.#overridden(gatewayMode(defaults) || gatewayMode(common), overrides.OverrideMeshGateway?.Mode);
+    const DialedDirectly = external === undefined && [defaults, common].some(isDialedDirectly);
+    const Name = peer === "" && `${subsetPrefix(subset)}${service}.default.${datacenter}.internal.${trustDomain}`;
+    const ID = idOf(place);
+    this.#targets[ID] = present({
+      ID,
+      Service: service,
+      ServiceSubset: subset,
+      ...TENANCY,
+      Datacenter: datacenter,
+      Peer: peer,
+      MeshGateway: present({ Mode }),
+      Subset,
+      TransparentProxy: present({ DialedDirectly }),
+      ConnectTimeout: this.#connectTimeout(entry),
+      External: external !== undefined,
+      SNI: external ?? Name,
+      Name,
+      PrioritizeByLocality: entry.PrioritizeByLocality ?? common?.["PrioritizeByLocality"],
+    });
+    return ID;
+  }
+
+  #add(node: ChainNode): string {
+    const key = `${node.Type}:${node.Name}`;
+    this.#nodes[key] = present(node) as ChainNode;
+    return key;
+  }
+
+  #placeOf(service: string, reference: ChainReference): Place {
+    return moved({ service, subset: "", datacenter: this.#request.datacenter, peer: "" }, reference);
+  }
+
+  #resolverEntry(service: string): ResolverEntry {
+    return (this.#view("service-resolver", service) ?? {}) as ResolverEntry;
+  }
+
+  #connectTimeout({ ConnectTimeout = CONNECT_TIMEOUT }: ResolverEntry): string {
+    return this.#overridden(ConnectTimeout, this.#request.overrides.OverrideConnectTimeout);
+  }
+
+  #overridden(own: string, override: string = own): string {
+    if (override !== own) this.#applied.add(override);
+    return override;
+  }
+
+  #fault(what: string): OperationalError {
+    return new OperationalError("refused", `discovery chain ${quote(this.#request.service)} ${what}`);
+  }
+}
+
+/** Applies a reference. A subset belongs to its service, so it does not carry over to another. */
+function moved(
+  from: Place,
+  { Service = from.service, ServiceSubset, Datacenter = from.datacenter, Peer = "" }: ChainReference,
+): Place {
+  if (Peer !== "") return { service: Service, subset: "", datacenter: "", peer: Peer };
+  return {
+    service: Service,
+    subset: ServiceSubset ?? (Service === from.service ? from.subset : ""),
+    datacenter: Datacenter,
+    peer: "",
+  };
+}
+
+/** A split of an inner splitter, as a share of the outer one. Weights have two decimals. */
+function nested(outer: SplitEntry, { Definition: inner, Weight, NextNode }: Split): Split {
+  const Definition = { ...inner };
+  for (const field of ["RequestHeaders", "ResponseHeaders"] as const) {
+    const [first, second] = [outer[field], inner[field]];
+    if (first === undefined) continue;
+    Definition[field] =
+      second === undefined
+        ? first
+        : {
+            Add: { ...first.Add, ...second.Add },
+            Set: { ...first.Set, ...second.Set },
+            Remove: [...new Set([...(first.Remove ?? []), ...(second.Remove ?? [])])],
+          };
+  }
+  return { Definition, Weight: Math.round(outer.Weight * Weight) / 100, NextNode };
+}
+
+const subsetPrefix = (subset: string): string => (subset === "" ? "" : `${subset}.`);
+
+const idOf = ({ service, subset, datacenter, peer }: Place): string =>
+  `${subsetPrefix(subset)}${service}.default.default.${peer === "" ? datacenter : `external.${peer}`}`;
+
+const isNeutral = (entry: ResolverEntry): boolean => Object.keys(entry).every((field) => NEUTRAL_FIELDS.has(field));
+
+const gatewayMode = (entry: ConfigEntryInput | null): string =>
+  (entry?.["MeshGateway"] as { Mode?: string } | undefined)?.Mode ?? "";
+
+const isDialedDirectly = (entry: ConfigEntryInput | null): boolean =>
+  (entry?.["TransparentProxy"] as { DialedDirectly?: boolean } | undefined)?.DialedDirectly === true;
+
+const ownValue = <T>(map: UserMap<T> | undefined, key: string): T | undefined =>
+  map !== undefined && Object.hasOwn(map, key) ? map[key] : undefined;
+
+/** Drops the fields that Consul omits when they are empty. */
+const present = (fields: object): object => Object.fromEntries(Object.entries(fields).filter(([, value]) => value));

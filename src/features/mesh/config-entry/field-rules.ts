@@ -1,0 +1,48 @@
+// Constraints on single values in configuration entries, such as enumerations and percentages. The allowed
+// values come from https://developer.hashicorp.com/consul/docs/reference/config-entry and, for settings that Consul
+// passes to Envoy, from Envoy's documentation.
+import { quote } from "../../../util/quote.ts";
+import { count, type Field, lowerText, text, whole } from "./field-types.ts";
+
+/** Adds a rule to a field. `fault` returns the problem, or null. An absent value is checked as its zero value. */
+const ruled = <T>(field: Field, fault: (value: T) => string | null): Field => ({
+  ...field,
+  check(value, path, faults) {
+    field.check(value, path, faults);
+    const said = fault(value as T);
+    if (said !== null) faults.push(`${path} ${said}`);
+  },
+});
+
+/** Drops the rules of a field and its parts, where Consul stores any value of the right type. */
+export const unchecked = (field: Field): Field => ({ ...field, check: () => {} });
+
+/** One of these words, or empty. */
+export const oneOf = (field: Field, ...words: readonly string[]): Field =>
+  ruled<string>({ ...field, type: { words: ["", ...words] } }, (value) =>
+    value === "" || words.includes(value) ? null : `must be one of ${words.join(", ")}, not ${quote(value)}`,
+  );
+
+/** A non-empty string. */
+export const required: Field = ruled<string>(text, (value) => (value === "" ? "is required" : null));
+
+/** A non-negative integer. Its type is signed in Consul, so the uint32 limit does not apply. */
+export const natural: Field = ruled<number>(whole, (value) => (value < 0 ? `cannot be negative: ${value}` : null));
+
+/** An integer percentage. */
+export const percentage: Field = ruled<number>(count, (value) =>
+  value > 100 ? `must be between 0 and 100, not ${value}` : null,
+);
+
+/** The protocols that a service can use. */
+export const PROTOCOLS: readonly string[] = ["tcp", "http", "http2", "grpc"];
+/** One of `PROTOCOLS`, converted to lower case. */
+export const protocol: Field = oneOf(lowerText, ...PROTOCOLS);
+
+/** Selects the gateways used to reach a service in another datacenter. */
+export const meshGatewayMode: Field = oneOf(text, "none", "local", "remote");
+
+/** Consul's names for TLS versions, oldest first. `TLS_AUTO` means no particular version. */
+export const TLS_VERSIONS: readonly string[] = ["TLS_AUTO", "TLSv1_0", "TLSv1_1", "TLSv1_2", "TLSv1_3"];
+/** One of `TLS_VERSIONS`. */
+export const tlsVersion: Field = oneOf(text, ...TLS_VERSIONS);

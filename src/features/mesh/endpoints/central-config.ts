@@ -1,0 +1,47 @@
+// Reads the central defaults of proxies, for `?merge-central-config` and `enable_central_service_config`.
+import { everything, keyOf, type QueryEndpoint } from "../../../endpoint/endpoint.ts";
+import type { Read, ServiceInstance } from "../../../state/read.ts";
+import type { StateStore } from "../../../state/store.ts";
+import { joined } from "../../page/service-summary.ts";
+import { storedEntryNeeds } from "../config-entry/needs.ts";
+import {
+  MergeBudget,
+  type ProxyDefaults,
+  proxyNames,
+  type ProxyNames,
+  upstreamOverrides,
+  withProxyDefaults,
+} from "../config-entry/proxy-merge.ts";
+
+/** The defaults that apply to one proxy. */
+export const proxyDefaultsGet: QueryEndpoint<ProxyNames, ProxyDefaults> = {
+  kind: "query",
+  name: "mesh.proxy-defaults",
+  needs: ({ service }, state) => storedEntryNeeds(state, "service-defaults", service, "read"),
+  visible: everything,
+  run(state, { service, upstreams }) {
+    const global = state.configEntry("proxy-defaults", "global");
+    const own = state.configEntry("service-defaults", service);
+    const names = [...upstreams, ...upstreamOverrides(own.value).map(({ Name }) => String(Name))];
+    const reads = names.map((name) => state.configEntry("service-defaults", name));
+    const protocols = reads.flatMap(({ value }, at) =>
+      value?.Protocol ? [[names[at]!, String(value.Protocol)] as const] : [],
+    );
+    return joined({ global: global.value, own: own.value, protocols }, global, own, ...reads);
+  },
+  key: ({ service, upstreams }) => keyOf("mesh.proxy-defaults", service, ...upstreams),
+};
+
+/** Applies the defaults to the proxies and gateways in a read, which then also depends on the config entries. */
+export function withCentralConfig<T extends Pick<ServiceInstance, "Service">>(
+  state: StateStore,
+  read: Read<readonly T[]>,
+): Read<readonly T[]> {
+  const budget = new MergeBudget();
+  const rows = read.value.map((row) => {
+    const names = proxyNames(row.Service);
+    if (names === null) return row;
+    return { ...row, Service: withProxyDefaults(row.Service, proxyDefaultsGet.run(state, names).value, budget) };
+  });
+  return joined(rows, read, state.configEntries("proxy-defaults"), state.configEntries("service-defaults"));
+}

@@ -1,0 +1,18 @@
+// The lists of cluster peering, which are always empty. They are queries, so that a tool's blocking query waits.
+import { toRead } from "../../../acl/rights.ts";
+import { everything, type QueryEndpoint } from "../../../endpoint/endpoint.ts";
+
+const emptyList = (name: string): QueryEndpoint<null, readonly never[]> => ({
+  kind: "query",
+  name,
+  needs: () => [toRead("peering")],
+  visible: everything,
+  run: () => ({ value: [], index: 1, topics: [] }),
+  key: () => name,
+});
+
+/** The peerings. */
+export const peeringList: QueryEndpoint<null, readonly never[]> = emptyList("mesh.peerings");
+
+/** The services that peers export to this cluster. */
+export const importedServices: QueryEndpoint<null, readonly never[]> = emptyList("mesh.imported-services");

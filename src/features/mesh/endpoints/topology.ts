@@ -1,0 +1,184 @@
+// Web UI endpoints for gateways, intentions and topology. Proconsul runs no mesh, so the answers come from the catalog
+// and the configuration entries.
+import { ALL_RIGHTS, type Rights, toRead } from "../../../acl/rights.ts";
+import { catalogRows, CatalogView } from "../../../endpoint/catalog-view.ts";
+import { keyOf, type QueryEndpoint } from "../../../endpoint/endpoint.ts";
+import { keep, seesService } from "../../../endpoint/visible.ts";
+import { type Shown, wideQuery } from "../../../endpoint/wide.ts";
+import { sameData } from "../../../state/equal.ts";
+import type { Intention } from "../../../types/intention.ts";
+import type { NodeService, UserMap } from "../../../types/records.ts";
+import type { Work } from "../../../util/work.ts";
+import { joined, proxied, type ServiceSummary, Summaries } from "../../page/service-summary.ts";
+import { type GatewayLink, gatewayLinks } from "./gateways.ts";
+import { allIntentions, decidingIntention, seesIntention } from "./intention.ts";
+
+export interface GatewayServices {
+  links: readonly GatewayLink[];
+  services: readonly ServiceSummary[];
+}
+
+/** The services of a gateway. */
+export const uiGatewayServices: QueryEndpoint<string, GatewayServices> = {
+  kind: "query",
+  name: "ui.gateway-services",
+  needs: (gateway) => [toRead("service", gateway)],
+  ...wideQuery<string, GatewayServices>({
+    rows: catalogRows,
+    read(state, gateway, rights) {
+      const view = CatalogView.read(state);
+      return { ...view, value: shownBehind(view.value, gateway, rights) };
+    },
+  }),
+  key: (gateway) => keyOf("ui.gateway-services", gateway),
+};
+
+function* shownBehind(view: CatalogView, gateway: string, rights: Rights): Work<Shown<GatewayServices>> {
+  const whole = yield* servicesBehind(view, gateway, ALL_RIGHTS);
+  const shown = rights === ALL_RIGHTS ? whole : yield* servicesBehind(view, gateway, rights);
+  if (sameData(shown, whole)) return { value: whole, isFiltered: false };
+  // As in Consul, a service is left out if it has instances and all of them are hidden.
+  const running = new Set(whole.services.filter(({ InstanceCount }) => InstanceCount > 0).map(({ Name }) => Name));
+  const services = shown.services.filter(({ Name, InstanceCount }) => InstanceCount > 0 || !running.has(Name));
+  return { value: { ...shown, services }, isFiltered: true };
+}
+
+function* servicesBehind(view: CatalogView, gateway: string, rights: Rights): Work<GatewayServices> {
+  const links = (yield* view.links(rights)).value.filter((each) => each.gateway === gateway);
+  const wanted = new Set(links.map(({ service }) => service));
+  const summaries = new Summaries();
+  for (const service of wanted) summaries.of(service);
+  yield* view.visitInstances(rights, (instance) => {
+    if (wanted.has(instance.Service.Service)) summaries.add(instance);
+  });
+  return { links, services: yield* summaries.list() };
+}
+
+/** The intentions whose destination is `*` or one of the gateway's services. */
+export const uiGatewayIntentions: QueryEndpoint<string, readonly Intention[]> = {
+  kind: "query",
+  name: "ui.gateway-intentions",
+  needs: (gateway) => [toRead("service", gateway)],
+  visible: (rows, rights) => keep(rows, (row) => seesIntention(rights, row)),
+  run(state, gateway) {
+    const [links, all] = [gatewayLinks(state), allIntentions(state)];
+    const services = new Set(links.value.filter((each) => each.gateway === gateway).map(({ service }) => service));
+    const rows =
+      services.size === 0
+        ? []
+        : all.value.filter(({ DestinationName }) => DestinationName === "*" || services.has(DestinationName));
+    return joined(rows, links, all);
+  },
+  key: (gateway) => keyOf("ui.gateway-intentions", gateway),
+};
+
+export interface TopologyService extends ServiceSummary {
+  Source: string;
+  Intention: {
+    /** No intention matches. The API does not show this field. */
+    isDefault?: true;
+    DefaultAllow: boolean;
+    Allowed: boolean;
+    HasPermissions: boolean;
+    ExternalSource: string;
+    HasExact: boolean;
+  };
+}
+export interface ServiceTopology {
+  Protocol: string;
+  TransparentProxy: boolean;
+  Upstreams: readonly TopologyService[];
+  Downstreams: readonly TopologyService[];
+  FilteredByACLs: boolean;
+}
+
+/** A service's upstreams and downstreams, according to proxy registrations. */
+export const uiServiceTopology: QueryEndpoint<string, ServiceTopology> = {
+  kind: "query",
+  name: "ui.service-topology",
+  needs: (service) => [toRead("service", service)],
+  ...wideQuery<string, ServiceTopology>({
+    rows: catalogRows,
+    read(state, service, rights) {
+      const [view, rules] = [CatalogView.read(state), allIntentions(state)];
+      const defaults = state.configEntry("service-defaults", service);
+      const proxyDefaults = state.configEntry("proxy-defaults", "global");
+      const config = (proxyDefaults.value?.["Config"] ?? {}) as UserMap<unknown>;
+      const protocol = ((defaults.value?.["Protocol"] || config["protocol"]) ?? "tcp") as string;
+      const mesh = { view: view.value, rules: rules.value, protocol };
+      return joined(shownTopology(mesh, service, rights), view, rules, defaults, proxyDefaults);
+    },
+  }),
+  key: (service) => keyOf("ui.service-topology", service),
+};
+
+/** What a topology is computed from. */
+interface Mesh {
+  readonly view: CatalogView;
+  readonly rules: readonly Intention[];
+  readonly protocol: string;
+}
+
+function* shownTopology(mesh: Mesh, service: string, rights: Rights): Work<Shown<ServiceTopology>> {
+  const whole = yield* topologyOf(mesh, service, ALL_RIGHTS);
+  const shown = rights === ALL_RIGHTS ? whole : yield* topologyOf(mesh, service, rights);
+  const isFiltered = !sameData(shown, whole);
+  return { value: { ...shown, FilteredByACLs: isFiltered }, isFiltered };
+}
+
+function* topologyOf({ view, rules, protocol }: Mesh, service: string, rights: Rights): Work<ServiceTopology> {
+  const summaries = new Summaries();
+  const [upstreams, downstreams] = [new Set<string>(), new Set<string>()];
+  yield* view.visitInstances(rights, (instance) => {
+    summaries.add(instance);
+    const target = proxied(instance.Service);
+    for (const name of upstreamNames(instance.Service)) {
+      if (target === service) upstreams.add(name);
+      if (name === service && target !== "") downstreams.add(target);
+    }
+  });
+  const all = new Map((yield* summaries.list()).map((summary) => [summary.Name, summary]));
+  const rows = (names: Set<string>, decide: (name: string) => TopologyService["Intention"]): TopologyService[] =>
+    [...names]
+      .filter((name) => seesService(rights, name))
+      .sort()
+      .map((name) => ({
+        ...(all.get(name) ?? new Summaries().of(name)),
+        Source: "proxy-registration",
+        Intention: decide(name),
+      }));
+  return {
+    Protocol: protocol,
+    TransparentProxy: all.get(service)?.TransparentProxy ?? false,
+    Upstreams: rows(upstreams, (name) => decision(rules, service, name)),
+    Downstreams: rows(downstreams, (name) => decision(rules, name, service)),
+    FilteredByACLs: false,
+  };
+}
+
+function upstreamNames({ Proxy: proxy }: NodeService): string[] {
+  const list = (proxy["Upstreams"] ?? []) as { DestinationName?: string }[];
+  return list.map(({ DestinationName }) => DestinationName ?? "").filter((name) => name !== "");
+}
+
+/**
+ * Applies the matching intention with the highest precedence. If none matches, the result is "allowed" until
+ * `withDefaultIntention` replaces it with the configured default.
+ */
+function decision(rules: readonly Intention[], source: string, destination: string): TopologyService["Intention"] {
+  const rule = decidingIntention(rules, source, destination);
+  return {
+    ...(rule === undefined ? { isDefault: true } : {}),
+    DefaultAllow: true,
+    Allowed: rule === undefined || rule.Action === "allow",
+    HasPermissions: rule?.Permissions !== undefined,
+    ExternalSource: "",
+    HasExact: rule !== undefined && rule.SourceName === source && rule.DestinationName === destination,
+  };
+}
+
+/** Applies the default intention, which comes from the servers' configuration and not from the store. */
+export function withDefaultIntention(service: TopologyService, DefaultAllow: boolean): TopologyService {
+  const { isDefault, ...decided } = service.Intention;
+  return { ...service, Intention: { ...decided, DefaultAllow, Allowed: isDefault ? DefaultAllow : decided.Allowed } };
+}

@@ -1,0 +1,58 @@
+// Reads a service's virtual IP, and sets its manual ones. The store assigns the others: see `state/virtual-ip.ts`.
+import { toRead, toWrite } from "../../../acl/rights.ts";
+import {
+  type CommandEndpoint,
+  everything,
+  keyOf,
+  type Prepared,
+  type QueryEndpoint,
+} from "../../../endpoint/endpoint.ts";
+import type { ManualVirtualIps, VirtualIpAssign } from "../../../state/command.ts";
+import { OperationalError } from "../../../types/error.ts";
+import { formatIp, networkContains, parseCidr, parseIp } from "../../../util/ip-address.ts";
+import { quote } from "../../../util/quote.ts";
+import { joined } from "../../page/service-summary.ts";
+
+const MANUAL_IPS_MAX = 8;
+
+/** A service's virtual IP, or "". If `isAwaited`, the service gets one once the leader has set the range. */
+export const virtualIpGet: QueryEndpoint<string, { address: string; isAwaited: boolean }> = {
+  kind: "query",
+  name: "virtual-ip.get",
+  needs: (service) => [toRead("service", service)],
+  visible: everything,
+  run(state, service) {
+    const [ips, awaits] = [state.virtualIp(service), state.awaitsVirtualIp(service)];
+    return joined({ address: ips.value?.Address ?? "", isAwaited: awaits.value }, ips, awaits);
+  },
+  key: (service) => keyOf("virtual-ip.get", service),
+};
+
+/** Replaces a service's manual virtual IPs. */
+export const virtualIpSet: CommandEndpoint<Omit<VirtualIpAssign, "type">, ManualVirtualIps> = {
+  kind: "command",
+  name: "virtual-ip.set",
+  needs: () => [toWrite("mesh")],
+  prepare({ state }, { service, addresses: given }): Prepared<ManualVirtualIps> {
+    if (given.length > MANUAL_IPS_MAX)
+      throw refused(`cannot associate more than ${MANUAL_IPS_MAX} manual virtual IPs with the same service`);
+    const cidr = state.virtualIpRange;
+    const addresses = given.map((address) => {
+      const ip = parseIp(address);
+      if (ip === null) throw refused(`${quote(address)} is not a valid IP address`);
+      if (cidr !== null && networkContains(parseCidr(cidr)!, ip))
+        throw refused(`${address} is in ${cidr}, which is for automatic virtual IPs: choose an address outside it`);
+      return formatIp(ip);
+    });
+    if (cidr === null) return { answer: { isFound: false, takenFrom: [] } };
+    return {
+      command: { type: "virtual-ip.assign", service, addresses },
+      reply(result) {
+        if (!result.ok) throw refused(result.error.message);
+        return result.value as ManualVirtualIps;
+      },
+    };
+  },
+};
+
+const refused = (message: string): OperationalError => new OperationalError("refused", message);

@@ -1,0 +1,93 @@
+// /v1/discovery-chain and /v1/exported-services, which are computed from configuration entries, and virtual IPs:
+// https://developer.hashicorp.com/consul/api-docs/discovery-chain
+import { record, tenancy } from "../../../http/body.ts";
+import type { Context } from "../../../http/context.ts";
+import type { Reply } from "../../../http/reply.ts";
+import { READ_PARAMS, type RouteRow } from "../../../http/route-table.ts";
+import { newRequest, READ_STALE } from "../../../rpc/request.ts";
+import { OperationalError } from "../../../types/error.ts";
+import { list, string } from "../../../util/decode.ts";
+import { caFirstTrustDomain, readRoots } from "../../ca/actions.ts";
+import { caRoots } from "../../ca/endpoints.ts";
+import { virtualIpEnsure } from "../actions/virtual-ips.ts";
+import type { ChainOverrides } from "../config-entry/chain-compiler.ts";
+import { meshGatewayMode } from "../config-entry/field-rules.ts";
+import { durationText, type Field, lowerText, struct, unknownKey } from "../config-entry/field-types.ts";
+import { discoveryChain, exportedServiceList } from "../endpoints/chains-and-exports.ts";
+import { virtualIpSet } from "../endpoints/virtual-ip.ts";
+import { withMesh } from "./settings.ts";
+
+const CHAIN = { path: "/v1/discovery-chain/*", tail: "service", params: ["compile-dc", ...READ_PARAMS] };
+
+/** The routes of discovery chains, exported services and virtual IPs. */
+export const meshDataRoutes: readonly RouteRow[] = [
+  { ...CHAIN, method: "GET", summary: "Compiles a service's discovery chain", handle: withMesh((c) => chain(c, {})) },
+  {
+    ...CHAIN,
+    method: "POST",
+    summary: "Compiles a service's discovery chain with overrides",
+    handle: withMesh(async (c) => chain(c, await c.json(overridesOf, "Request decoding failed"))),
+  },
+  {
+    method: "GET",
+    path: "/v1/exported-services",
+    params: ["filter", ...READ_PARAMS],
+    summary: "Lists the services that the exported-services entry names",
+    handle: (c) => c.readJson(exportedServiceList, c.query.get("filter") ?? ""),
+  },
+  {
+    method: "PUT",
+    path: "/v1/internal/service-virtual-ip",
+    params: [],
+    summary: "Replaces the manual virtual IPs of a service",
+    handle: withMesh(setVirtualIps),
+  },
+];
+
+const virtualIpBody = record({ Service: string, ManualVIPs: list(string) }, tenancy);
+
+async function setVirtualIps(c: Context): Promise<Reply> {
+  const { Service: service, ManualVIPs: addresses } = await c.json(virtualIpBody);
+  let outcome = await c.command(virtualIpSet, { service, addresses });
+  if (!outcome.isFound) {
+    // This may be the first use of virtual IPs.
+    await c.act(virtualIpEnsure, service);
+    outcome = await c.command(virtualIpSet, { service, addresses });
+  }
+  const UnassignedFrom = outcome.takenFrom.map((Name) => ({ ServiceName: { Name }, Peer: "" }));
+  return c.reply({ Found: outcome.isFound, UnassignedFrom });
+}
+
+/** The body of a request for a discovery chain. */
+export const overrideFields: Field = struct({
+  OverrideProtocol: lowerText,
+  OverrideConnectTimeout: durationText,
+  OverrideMeshGateway: struct({ Mode: meshGatewayMode }),
+});
+
+function overridesOf(body: unknown): ChainOverrides {
+  const unknown: string[] = [];
+  const overrides = overrideFields.read(body, "", unknown);
+  const faults = unknown.map(unknownKey);
+  overrideFields.check(overrides, "", faults);
+  if (faults.length > 0) throw new Error(faults.join("; "));
+  return overrides as ChainOverrides;
+}
+
+async function chain(c: Context, overrides: ChainOverrides): Promise<Reply> {
+  const service = c.requireTail("Missing chain name");
+  const datacenter = c.query.get("compile-dc") || c.datacenter || c.agent.datacenter;
+  const trustDomain = await trustDomainOf(c);
+  return c.readJson(discoveryChain, { service, datacenter, trustDomain, overrides });
+}
+
+async function trustDomainOf(c: Context): Promise<string> {
+  const roots = await c.agent.route.query(newRequest(caRoots, null, c, READ_STALE));
+  try {
+    return roots.shared.read.value.TrustDomain || (await c.act(caFirstTrustDomain, null));
+  } catch (error) {
+    if (!(error instanceof OperationalError) || error.code !== "unsupported") throw error;
+    // A server of version 0.2.0 knows its trust domain only after it has created the authority.
+    return (await readRoots(c.agent, c, READ_STALE)).shared.read.value.TrustDomain;
+  }
+}

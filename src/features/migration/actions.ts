@@ -1,0 +1,90 @@
+// The actions of a migration from Consul. Their work is done in src/features/migration/live.
+import { toRead, toWrite } from "../../acl/rights.ts";
+import type { AgentAction } from "../../agent/actions/action.ts";
+import type { Agent } from "../../agent/agent.ts";
+import { noToken } from "../../endpoint/endpoint.ts";
+import type { MigrationOutcome, MigrationStatus } from "../../types/migration.ts";
+import { type ConsulCall, type ConsulReply, migrationOf, type MigrationServer, type StepArgs } from "./link.ts";
+
+const STEP_TIMEOUT_MS = 10 * 60_000;
+const RELAY_TIMEOUT_MS = 60_000;
+
+const serverOf = async (agent: Agent): Promise<MigrationServer> =>
+  (await migrationOf(agent).load()).server as MigrationServer;
+
+/** Reports the phase and the progress. */
+export const migrationStatus: AgentAction<null, MigrationStatus> = {
+  kind: "action",
+  at: "leader",
+  isWrite: false,
+  name: "migration.status",
+  needs: () => [toRead("operator")],
+  // The names come from Consul's snapshot, so they need the same permission as a snapshot.
+  visible(status, rights) {
+    if (rights.meets(toWrite("acl"))) return status;
+    const hide = (): string => "<hidden>";
+    return {
+      ...status,
+      Errors: status.Errors.map(hide),
+      Unmoved: status.Unmoved.map(({ Locks }) => ({ Node: hide(), Locks })),
+      StrayWrites: status.StrayWrites.map(hide),
+      LeftOut: status.LeftOut.map(hide),
+    };
+  },
+  run: async (agent) => (await serverOf(agent)).status(),
+};
+
+/** Takes a step. It can replace all data and tokens on either side. */
+export const migrationStep: AgentAction<StepArgs, MigrationOutcome> = {
+  kind: "action",
+  at: "leader",
+  isWrite: true,
+  name: "migration.step",
+  needs: () => [toWrite("operator"), toWrite("acl")],
+  timeoutMs: STEP_TIMEOUT_MS,
+  endsWithServer: true,
+  run: async (agent, args) => (await serverOf(agent)).step(args),
+};
+
+/** Passes a read to Consul, which checks the asker's token. */
+export const migrationRead: AgentAction<ConsulCall, ConsulReply | null> = {
+  kind: "action",
+  at: "server",
+  isWrite: false,
+  readsStore: true,
+  name: "migration.read",
+  needs: noToken,
+  timeoutMs: RELAY_TIMEOUT_MS,
+  endsWithServer: true,
+  run: async (agent, call, { asker }) => (await serverOf(agent)).read(call, asker),
+};
+
+/** Passes a write to Consul. It runs on the leader, so that the switch can wait for it. */
+export const migrationWrite: AgentAction<ConsulCall, ConsulReply | null> = {
+  ...migrationRead,
+  at: "leader",
+  isWrite: true,
+  name: "migration.write",
+  run: async (agent, call, { asker }) => (await serverOf(agent)).write(call, asker),
+};
+
+/** Tells the leader whether this server is still sending a snapshot to Consul. */
+export const migrationRestoring: AgentAction<null, boolean> = {
+  kind: "action",
+  at: "server",
+  isWrite: false,
+  name: "migration.restoring",
+  needs: noToken,
+  timeoutMs: 3000,
+  run: async (agent) => (await serverOf(agent)).isRestoring,
+};
+
+const RELAYED_PATHS =
+  /^\/v1\/(?:kv|txn|session|catalog|health|query|config|coordinate|discovery-chain|watch|peerings?|(?:ex|im)ported-services|connect\/intentions|acl(?!\/explain)|internal\/(?:acl|ui(?!\/self|\/metrics-proxy)))(?:\/|$)/;
+
+/** True if Consul serves this path in the `front` phase. The other paths concern an agent or the servers themselves. */
+export function isRelayedPath(path: string): boolean {
+  // Consul routes by the decoded path.
+  const decoded = path.replaceAll(/%[0-7][\da-f]/gi, decodeURIComponent);
+  return RELAYED_PATHS.test(path) && RELAYED_PATHS.test(decoded);
+}

@@ -1,0 +1,31 @@
+// Collects and prints what a conversion could not carry over.
+import type { LeftOut } from "../../../types/left-out.ts";
+import { quote } from "../../../util/quote.ts";
+
+export type { LeftOut };
+
+const NAMES_MAX = 5;
+
+/** Counts losses by kind. */
+export class Losses {
+  readonly #kinds = new Map<string, LeftOut>();
+
+  add(What: string, name = ""): void {
+    const kind = this.#kinds.get(What) ?? { What, Count: 0, Names: [] };
+    this.#kinds.set(What, kind);
+    kind.Count++;
+    if (name !== "" && kind.Names.length < NAMES_MAX) kind.Names.push(name);
+  }
+
+  list(): LeftOut[] {
+    return [...this.#kinds.values()];
+  }
+}
+
+/** One line for each kind, such as `peerings: 2 ("east", "west")`. */
+export function leftOutLines(list: readonly LeftOut[]): string[] {
+  return list.map(({ What, Count, Names }) => {
+    const names = [...Names.map(quote), ...(Count > Names.length ? ["..."] : [])];
+    return `${What}: ${Count}${Names.length === 0 ? "" : ` (${names.join(", ")})`}`;
+  });
+}

@@ -1,0 +1,17 @@
+// The entry point of the migration's code. See DESIGN.md.
+import type { Agent } from "../../../agent/agent.ts";
+import type { MigrationCode } from "../link.ts";
+import type { ConsulTransport } from "./consul.ts";
+import { serveClient } from "./front.ts";
+import { ownCommand, ownQuery } from "./own-requests.ts";
+import { ServerMigration } from "./server.ts";
+
+/** @param transport null if the agent has no `migration` block. */
+export function startMigration(agent: Agent, transport: ConsulTransport | null): MigrationCode {
+  return {
+    server: agent.config.server ? new ServerMigration(agent, transport) : null,
+    serve: (request) => serveClient(agent, request),
+    query: (request, here) => ownQuery(agent, request, here),
+    command: (request, here) => ownCommand(agent, request, here),
+  };
+}

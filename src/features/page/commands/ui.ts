@@ -1,0 +1,46 @@
+// `ui`: opens the web page, signed in, for any Proconsul or Consul agent.
+import type { Command } from "../../../cli/command.ts";
+import { CliError, UsageError } from "../../../cli/command.ts";
+import { connectionOf } from "../../../cli/connection.ts";
+import { errorText } from "../../../cli/error-text.ts";
+
+/** The `ui` command. */
+export const ui: Command = {
+  name: "ui",
+  synopsis: "Opens the web page, signed in",
+  help: `Serves the web page on 127.0.0.1 and opens it in a browser, until it is
+interrupted. Requests go to the agent with this command's token and
+certificates. The agent may be a Consul, and does not need -ui.
+
+The printed link signs in one browser, once.`,
+  flags: [
+    { name: "port", type: "string", placeholder: "number", usage: "Port to listen on. The default is a free one." },
+    { name: "no-browser", type: "bool", usage: "Only print the link." },
+  ],
+  http: true,
+  async run(call) {
+    const { io, flags } = call;
+    const port = flags.string("port", "0");
+    if (!/^\d+$/.test(port) || Number(port) > 65_535) throw new UsageError("-port must be a number from 0 to 65535");
+    if (io.serve === undefined) throw new CliError("This runtime cannot listen on a port");
+    const agent = await connectionOf(io, flags);
+    await (await call.client()).status.leader().catch((error: unknown) => {
+      throw new CliError(`Error connecting to Consul agent: ${errorText(error)}`, { cause: error });
+    });
+    const secret = (): string => Array.from(io.random(24), (byte) => byte.toString(16).padStart(2, "0")).join("");
+    const code = secret();
+    const { pageProxy } = await import("./page-proxy.ts");
+    const server = await io.serve(Number(port), pageProxy(agent, code, secret())).catch((error: Error) => {
+      throw new CliError(`Cannot listen on port ${port}: ${error.message}. Choose another with -port.`);
+    });
+    const link = `http://127.0.0.1:${server.port}/ui/${encodeURIComponent(agent.datacenter ?? "")}#code=${code}`;
+    await call.interruptible((signal) => {
+      call.print(link);
+      call.warn(`Showing ${agent.address}. Press Ctrl-C to stop.`);
+      if (!flags.bool("no-browser")) io.browse?.(link);
+      return new Promise((resolve) => signal.addEventListener("abort", resolve));
+    });
+    server.close();
+    return 0;
+  },
+};

@@ -1,0 +1,61 @@
+// What the web page needs to know about all keys, without downloading them.
+import { type Rights, toList } from "../../acl/rights.ts";
+import { anyToken, type QueryEndpoint } from "../../endpoint/endpoint.ts";
+import { keep, seesKey, seesTree } from "../../endpoint/visible.ts";
+import type { Shown } from "../../endpoint/wide.ts";
+import { keysOf, type OrderedMapView } from "../../state/ordered-map.ts";
+import type { Lock } from "../../state/reads/kv.ts";
+import type { Work } from "../../util/work.ts";
+
+/** A lock reveals the name of its key, so the asker must be allowed to list that name. */
+const visibleLocks = (locks: readonly Lock[], rights: Rights): readonly Lock[] =>
+  keep(locks, ({ Key }) => seesKey(rights, Key) && rights.meets(toList(Key)));
+
+/** All locked keys. */
+export const uiLocks: QueryEndpoint<null, readonly Lock[]> = {
+  kind: "query",
+  name: "ui.locks",
+  needs: anyToken,
+  visible: visibleLocks,
+  run: (state) => state.kvLocks(),
+  key: () => "ui.locks",
+};
+
+/** How many keys and locks the asker may see. */
+export const uiKeyCounts: QueryEndpoint<null, { Keys: number; Locks: number }> = {
+  kind: "query",
+  name: "ui.key-counts",
+  needs: () => [toList("")],
+  visible(counts, rights, _args, state) {
+    const Keys = seesTree(rights, "")
+      ? counts.Keys
+      : keep(state.kvKeys("", "").value, (key) => seesKey(rights, key)).length;
+    const Locks = visibleLocks(state.kvLocks().value, rights).length;
+    return Keys === counts.Keys && Locks === counts.Locks ? counts : { Keys, Locks };
+  },
+  run(state) {
+    const locks = state.kvLocks();
+    return { ...locks, value: { Keys: state.kvCount(), Locks: locks.value.length } };
+  },
+  wide: {
+    rows: (state, _args, max) => state.kvCountInMemory("", max),
+    read(state, _args, rights) {
+      const locks = state.kvLocks();
+      return { ...locks, value: counted(state.kvSnapshot(), locks.value, rights) };
+    },
+  },
+  key: () => "ui.key-counts",
+};
+
+function* counted(
+  keys: OrderedMapView<unknown>,
+  locks: readonly Lock[],
+  rights: Rights,
+): Work<Shown<{ Keys: number; Locks: number }>> {
+  const value = { Keys: keys.size, Locks: visibleLocks(locks, rights).length };
+  for (const key of seesTree(rights, "") ? [] : keysOf(keys, "", null)) {
+    if (!seesKey(rights, key)) value.Keys -= 1;
+    yield 1;
+  }
+  return { value, isFiltered: value.Keys < keys.size || value.Locks < locks.length };
+}

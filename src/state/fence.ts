@@ -1,0 +1,101 @@
+// The commands of a migration from Consul, and the rule that freezes the store meanwhile. See features/migration/DESIGN.md.
+
+import type { Migration } from "../types/migration.ts";
+import type { HealthCheck, NodeService } from "../types/records.ts";
+import type { Form } from "../util/shape-check.ts";
+import type { Change } from "./change.ts";
+import { nodeConcerns, writeCheck } from "./check.ts";
+import type { Command, CopiedRow, MigrationCopy, MigrationSet, Refusal } from "./command.ts";
+import type { IndexTable } from "./index-table.ts";
+import type { RowTable, SingleRowTable } from "./row-table.ts";
+import { type ListedTable, TABLE_BY_NAME, type TableName } from "./schema.ts";
+import type { Transaction } from "./transaction.ts";
+import { assignVirtualIps } from "./virtual-ip.ts";
+
+/** The tables that are copied from Consul. A row refers only to rows of earlier tables. */
+export const COPIED_TABLES: readonly TableName[] = [
+  "aclPolicies",
+  "aclRoles",
+  "aclAuthMethods",
+  "aclBindingRules",
+  "aclTokens",
+  "aclBootstrap",
+  "nodes",
+  "services",
+  "checks",
+  "sessions",
+  "queries",
+  "config",
+  "kv",
+];
+
+/** True if the copied tables accept no writes, apart from the copy itself. */
+export const isFrozen = (migration: Migration | null): boolean =>
+  migration !== null && migration.Phase !== "lead" && migration.Phase !== "done";
+
+/** Says whether these changes move the fence. The record is the first row that such a command writes. */
+export function fenceMove(changes: readonly Change[]): { hasFrozenOrThawed: boolean } | null {
+  const first = changes[0];
+  return first?.table === "migration" ? { hasFrozenOrThawed: isFrozen(first.before) !== isFrozen(first.after) } : null;
+}
+
+/** The refusal of a request that the store may not serve in this phase. */
+export const FENCED: Refusal = {
+  code: "migrating",
+  message: 'This request is not available in this phase of the migration from Consul: see "proconsul migrate status"',
+};
+
+const OWN_COMMANDS = /^(?:migration|level|autopilot|ca|federation|tombstone|timeline)\./;
+
+/** True if the command concerns the servers themselves, so that a frozen store still applies it. */
+export const ignoresFreeze = ({ type }: Command): boolean => OWN_COMMANDS.test(type);
+
+/** The store's index for a command that would normally get `index`. A migration jumps ahead to Consul's indexes. */
+export const indexAfterJump = (index: number, command: Command | null): number =>
+  command?.type === "migration.set" || command?.type === "migration.copy" ? Math.max(index, command.minIndex) : index;
+
+/** The form of a row in `migration.copy`. */
+export const copiedRowForm: Form<CopiedRow> = ([name, key, row]) => {
+  const table = TABLE_BY_NAME.get(name);
+  if (table === undefined || !COPIED_TABLES.includes(table.name) || typeof key !== "string") return "";
+  return row === null ? null : (table.form(row) ?? (table.key(row) === key ? null : ""));
+};
+
+/** Replaces the record. Returns false if the epoch has changed. */
+export function migrationSet(tx: Transaction, topics: IndexTable, command: MigrationSet): boolean {
+  const { migration, kv, floor } = tx.tables;
+  if ((migration.record?.Epoch ?? 0) !== command.epoch) return false;
+  tx.write({ table: "migration", key: "", before: migration.record, after: command.record });
+  if (command.raisesIndexes) {
+    // Copied instances were not registered here, so they have no virtual IPs yet.
+    assignVirtualIps(tx);
+    kv.reap(tx.index, Infinity);
+    floor.raise(tx.index);
+    for (const [topic] of Array.from(topics.snapshot().scan())) topics.touch(topic, tx.index);
+  }
+  return true;
+}
+
+/** Writes rows exactly as given, with their own indexes. Returns false if the epoch has changed. */
+export function migrationCopy(tx: Transaction, { epoch, rows }: MigrationCopy): boolean {
+  if (tx.tables.migration.record?.Epoch !== epoch) return false;
+  for (const [name, key, after] of rows) {
+    const table = TABLE_BY_NAME.get(name) as ListedTable;
+    const before = rowOf(tx, table, key);
+    if (before === null && after === null) continue;
+    if (name === "services") tx.writeService(key, before as NodeService | null, after as NodeService | null);
+    else if (name === "checks") writeCheck(tx, before as HealthCheck | null, after as HealthCheck | null);
+    else if (name === "nodes")
+      tx.write({ table: name, key, before, after, concerns: nodeConcerns(tx.tables, key) } as Change);
+    else tx.write({ table: name, key, before, after } as Change);
+  }
+  // Only Consul decides which sessions end.
+  tx.doomed.length = 0;
+  return true;
+}
+
+function rowOf({ tables }: Transaction, table: ListedTable, key: string): object | null {
+  if (table.name === "kv") return tables.kv.entries.get(key) ?? null;
+  const rows = tables.open(table) as RowTable<object> | SingleRowTable<object>;
+  return "records" in rows ? (rows.records.get(key) ?? null) : rows.record;
+}
