@@ -12,21 +12,17 @@ const root = fileURLToPath(new URL("../", import.meta.url));
 /** Imports go only down this list. */
 const ORDER: readonly string[] = [
   "runtimes",
-  "cli",
   "index",
+  "features",
+  "cli",
   "http",
-  "migration",
   "agent",
   "server",
-  "login",
   "rpc",
   "host",
-  "pki",
   "platform",
-  "archive",
   "codec",
   "replicator",
-  "consul",
   "endpoint",
   "check",
   "dns",
@@ -41,18 +37,46 @@ const ORDER: readonly string[] = [
   "version",
   "types",
 ];
+/** The same for the files and folders of src/agent. */
+const AGENT_ORDER: readonly string[] = [
+  "watch",
+  "actions",
+  "agent.ts",
+  "dns",
+  "serving",
+  "pool-events.ts",
+  "client-role.ts",
+  "role.ts",
+  "peer-network.ts",
+  "wan",
+  "keys",
+  "local",
+  "pool",
+  "acl",
+  "events.ts",
+  "tokens.ts",
+  "telemetry",
+  "http-exchange.ts",
+  "unsupported-settings.ts",
+  "agent-options.ts",
+  "part.ts",
+];
+/** Files whose types refer to each other. This figure only goes down. */
+const IN_TYPE_CYCLES_MAX = 8;
+/** Imports from the core into a feature. This figure only goes down. */
+const FEATURE_IMPORTS_MAX = 70;
 /** The only packages that src uses, and where. */
 const PACKAGES: Record<string, readonly string[]> = {
   "@noble/hashes": ORDER,
-  "@peculiar/asn1-csr": ["pki"],
-  "@peculiar/asn1-ecc": ["pki"],
-  "@peculiar/asn1-pkcs8": ["pki"],
-  "@peculiar/asn1-rsa": ["pki"],
-  "@peculiar/asn1-schema": ["pki"],
-  "@peculiar/asn1-x509": ["pki"],
-  hono: ["http"],
-  jose: ["login"],
-  re2js: ["http", "endpoint", "acl", "filter"],
+  "@peculiar/asn1-csr": ["features"],
+  "@peculiar/asn1-ecc": ["features"],
+  "@peculiar/asn1-pkcs8": ["features"],
+  "@peculiar/asn1-rsa": ["features"],
+  "@peculiar/asn1-schema": ["features"],
+  "@peculiar/asn1-x509": ["features"],
+  hono: ["http", "features"],
+  jose: ["features"],
+  re2js: ["endpoint", "filter"],
 };
 /** The files that every runtime's folder must have. */
 const RUNTIME_FILES = ["dns.ts", "http.ts", "index.ts", "main.ts", "peers.ts"];
@@ -133,10 +157,27 @@ test("imports: every folder of src has its place in the order", () => {
 test("imports: none climbs the order of the folders", () => {
   const climbing = imports.filter(({ from, to }) => {
     const [above, below] = [layerOf(from), layerOf(to)];
-    return below !== null && above !== below && rankOf(below) <= rankOf(above);
+    return below !== null && below !== "features" && above !== below && rankOf(below) <= rankOf(above);
   });
   assert.deepEqual(
     climbing.map(({ from, to }) => `${from} imports ${to}`),
+    [],
+  );
+});
+
+test("imports: the core imports no feature", () => {
+  const wrong = imports.filter(
+    ({ from, to }) => layerOf(to) === "features" && rankOf(layerOf(from)) > rankOf("features"),
+  );
+  assert.ok(wrong.length <= FEATURE_IMPORTS_MAX, wrong.map(({ from, to }) => `${from} imports ${to}`).join("\n"));
+});
+
+test("imports: none climbs the order of src/agent, types included", () => {
+  const rank = (path: string): number => AGENT_ORDER.indexOf(path.split("/")[2]!);
+  const inside = imports.filter(({ from, to }) => layerOf(from) === "agent" && layerOf(to) === "agent");
+  const wrong = inside.filter(({ from, to }) => rank(from) === -1 || rank(to) < rank(from));
+  assert.deepEqual(
+    wrong.map(({ from, to }) => `${from} imports ${to}`),
     [],
   );
 });
@@ -188,20 +229,37 @@ test("imports: the client needs nothing beside it but types and helpers", () => 
   );
 });
 
-test("imports: no file imports itself by way of others", () => {
-  const graph = new Map<string, string[]>(product.map((path) => [path, []]));
-  for (const { from, to, typeOnly } of imports) if (!typeOnly && graph.has(to)) graph.get(from)?.push(to);
-  const state = new Map<string, "open" | "done">();
-  const cycles: string[] = [];
-  const visit = (path: string, trail: readonly string[]): void => {
-    if (state.get(path) === "open") cycles.push([...trail.slice(trail.indexOf(path)), path].join(" → "));
-    if (state.has(path)) return;
-    state.set(path, "open");
-    for (const next of graph.get(path) ?? []) visit(next, [...trail, path]);
-    state.set(path, "done");
+/** The groups of files that reach each other through these imports, by Tarjan's algorithm. */
+function cyclesOf(edges: readonly Import[]): string[][] {
+  const graph = Map.groupBy(edges, ({ from }) => from);
+  const [lowest, stack, cycles] = [new Map<string, number>(), [] as string[], [] as string[][]];
+  const visit = (path: string): number => {
+    if (lowest.has(path)) return lowest.get(path)!;
+    const depth = stack.push(path) - 1;
+    lowest.set(path, depth);
+    for (const { to } of graph.get(path) ?? []) lowest.set(path, Math.min(visit(to), lowest.get(path)!));
+    if (lowest.get(path) === depth) {
+      const group = stack.splice(depth);
+      for (const each of group) lowest.set(each, Infinity);
+      if (group.length > 1) cycles.push(group);
+    }
+    return lowest.get(path)!;
   };
-  for (const path of graph.keys()) visit(path, []);
-  assert.deepEqual(cycles, []);
+  for (const path of product) visit(path);
+  return cycles;
+}
+
+test("imports: no values form a cycle", () => {
+  assert.deepEqual(cyclesOf(imports.filter(({ typeOnly }) => !typeOnly)), []);
+});
+
+test("imports: few types form a cycle, and none of those leaves its folder", () => {
+  const cycles = cyclesOf(imports);
+  assert.deepEqual(
+    cycles.filter((group) => new Set(group.map(dirname)).size > 1),
+    [],
+  );
+  assert.ok(cycles.flat().length <= IN_TYPE_CYCLES_MAX, JSON.stringify(cycles));
 });
 
 test("files: none in src or runtimes passes 500 lines", () => {

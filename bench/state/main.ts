@@ -3,8 +3,8 @@
 //   node --expose-gc bench/state/main.ts [keys, default 1000000]      (bun and deno run it too)
 
 import process from "node:process";
-import { createOrderedMap } from "../../src/state/bplus-tree.ts";
 import type { Unindexed } from "../../src/state/command.ts";
+import { createOrderedMap } from "../../src/state/ordered-map.ts";
 import { StateStore } from "../../src/state/store.ts";
 import { Watches } from "../../src/state/watch.ts";
 import type { HealthCheck, Node, NodeService, Session } from "../../src/types/records.ts";

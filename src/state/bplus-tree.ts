@@ -495,8 +495,3 @@ function leastKey<V>(node: TreeNode<V>): string {
   while (below.children !== null) below = below.children[0]!;
   return below.keys[0]!;
 }
-
-/** Creates an in-memory map. `weigh` returns a value's weight, which must be constant and at least 0. */
-export function createOrderedMap<V>(weigh?: (value: V) => number): OrderedMap<V> {
-  return new BPlusTree<V>(weigh);
-}

@@ -1,8 +1,7 @@
 // The catalog at one index, for reads that take several turns. Taking it costs constant time.
 import type { HealthCheck, Node, NodeService } from "../types/records.ts";
-import { createOrderedMap } from "./bplus-tree.ts";
 import { fold, under } from "./key.ts";
-import { collect, type OrderedMapSnapshot, valuesOf } from "./ordered-map.ts";
+import { collect, createOrderedMap, type OrderedMapSnapshot, valuesOf } from "./ordered-map.ts";
 import type { InstanceHealth } from "./read.ts";
 import type { Tables } from "./tables.ts";
 import { CHECKS_TOPIC } from "./tables/checks.ts";

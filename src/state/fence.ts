@@ -1,4 +1,5 @@
-// The commands of a migration from Consul, and the rule that freezes the store meanwhile. See features/migration/DESIGN.md.
+// The commands of the `migration` table, and the fence that its record puts around the store. Every server obeys them,
+// whichever features it has.
 
 import type { Migration } from "../types/migration.ts";
 import type { HealthCheck, NodeService } from "../types/records.ts";

@@ -1,8 +1,7 @@
 // Holds the index of the last change to each topic, except KV topics. When a topic's subject is deleted, its entry
 // remains as a tombstone until it is reaped.
 
-import { createOrderedMap } from "./bplus-tree.ts";
-import type { OrderedMap, OrderedMapSnapshot } from "./ordered-map.ts";
+import { createOrderedMap, type OrderedMap, type OrderedMapSnapshot } from "./ordered-map.ts";
 import { StoredQueue } from "./stored-indexes.ts";
 import { StoredMap } from "./stored-map.ts";
 import type { StateStorage } from "./stored-tables.ts";

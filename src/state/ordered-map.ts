@@ -2,6 +2,7 @@
 // Keys are ordered by UTF-16 code unit, as `<` orders strings on every engine. Consul orders by UTF-8 bytes, which
 // differs only between U+E000..U+FFFF and the higher planes.
 
+import { BPlusTree } from "./bplus-tree.ts";
 import { prefixEnd } from "./key.ts";
 
 const KEYS_A_PAGE = 64;
@@ -73,4 +74,9 @@ export function* keysOf(map: OrderedMapView<unknown>, from: string, to: string |
 /** True when a key begins with the prefix. */
 export function hasPrefix<V>(map: OrderedMapView<V>, prefix: string): boolean {
   return map.first(prefix)?.[0].startsWith(prefix) === true;
+}
+
+/** Creates an in-memory map. `weigh` returns a value's weight, which must be constant and at least 0. */
+export function createOrderedMap<V>(weigh?: (value: V) => number): OrderedMap<V> {
+  return new BPlusTree<V>(weigh);
 }

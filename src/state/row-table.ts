@@ -1,8 +1,7 @@
 // Building blocks for tables that are held in memory: rows by key, secondary indexes, and tables with a single row.
 
-import { createOrderedMap } from "./bplus-tree.ts";
 import { join, prefixEnd, under } from "./key.ts";
-import { collect, hasPrefix, type OrderedMap } from "./ordered-map.ts";
+import { collect, createOrderedMap, hasPrefix, type OrderedMap } from "./ordered-map.ts";
 import type { Table, TableSnapshot } from "./table-descriptor.ts";
 
 /**

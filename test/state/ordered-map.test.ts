@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { BPlusTree, createOrderedMap } from "../../src/state/bplus-tree.ts";
-import { collect, hasPrefix, type OrderedMapView } from "../../src/state/ordered-map.ts";
+import { BPlusTree } from "../../src/state/bplus-tree.ts";
+import { collect, createOrderedMap, hasPrefix, type OrderedMapView } from "../../src/state/ordered-map.ts";
 import { random } from "./fixtures.ts";
 
 interface Item {

@@ -1,4 +1,4 @@
-// The endpoints of the core that other agents may call. Actions that run on the agent that was asked are not among them.
+// The core's endpoints that other agents may call. Actions that run on the agent that was asked are not among them.
 import { storeEndpoints } from "../../endpoint/registry.ts";
 import { sessionExpiry } from "../../features/page/session-expiry.ts";
 import type { AnyEndpoint } from "../../rpc/request.ts";

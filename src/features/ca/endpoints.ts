@@ -1,4 +1,4 @@
-// Reads the roots of the certificate authority. Everything that needs its key is an action: see `features/ca/actions.ts`.
+// Reads the roots of the certificate authority. Everything that needs its key is an action: see actions.ts.
 // https://developer.hashicorp.com/consul/api-docs/connect/ca
 import type { AgentConfig } from "../../config/config-types.ts";
 import { everything, noToken, type QueryEndpoint } from "../../endpoint/endpoint.ts";

@@ -1,4 +1,4 @@
-// Reads and validates the `Config` of auth methods, without network or cryptography. `src/features/login` does the rest.
+// Reads and validates the `Config` of auth methods, without network or cryptography. The verifiers do the rest.
 // https://developer.hashicorp.com/consul/docs/secure/acl/auth-method
 import type { AclAuthMethod } from "../../types/acl.ts";
 import { OperationalError } from "../../types/error.ts";

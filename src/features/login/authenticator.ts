@@ -1,4 +1,4 @@
-// Verifies the bearer token of a login with an auth method. `features/login/binding.ts` turns the result into a token's grants.
+// Verifies the bearer token of a login with an auth method. binding.ts turns the result into a token's grants.
 import { OperationalError } from "../../types/error.ts";
 import { TwoGenerationCache } from "../../util/two-generation-cache.ts";
 import { hasJwtForm, invalidMethod, type MethodDefinition, parseMethodConfig } from "./auth-method.ts";

@@ -2,11 +2,10 @@
 
 import type { CheckStatus, HealthCheck } from "../../types/records.ts";
 import { anyMap, type Form, integer, list, record, text } from "../../util/shape-check.ts";
-import { createOrderedMap } from "../bplus-tree.ts";
 import type { Unindexed } from "../command.ts";
 import { GroupIndex } from "../group-index.ts";
 import { exact, fold, join, keyOf, prefixEnd, under } from "../key.ts";
-import { collect, hasPrefix, type OrderedMap, valuesOf } from "../ordered-map.ts";
+import { collect, createOrderedMap, hasPrefix, type OrderedMap, valuesOf } from "../ordered-map.ts";
 import { RowTable } from "../row-table.ts";
 import { type TableDescriptor, withIndexes } from "../table-descriptor.ts";
 import { type AffectsServices, serviceTopic } from "../topic.ts";

@@ -2,10 +2,10 @@
 
 import type { KVEntry } from "../../types/records.ts";
 import { bytes, optional, record, text, uint64 } from "../../util/shape-check.ts";
-import { type BPlusTree, createOrderedMap } from "../bplus-tree.ts";
+import type { BPlusTree } from "../bplus-tree.ts";
 import { GroupIndex, type Groups } from "../group-index.ts";
 import { prefixEnd } from "../key.ts";
-import type { OrderedMap } from "../ordered-map.ts";
+import { createOrderedMap, type OrderedMap } from "../ordered-map.ts";
 import type { Read } from "../read.ts";
 import { StoredGroups, StoredQueue } from "../stored-indexes.ts";
 import { StoredMap } from "../stored-map.ts";

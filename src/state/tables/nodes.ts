@@ -2,11 +2,10 @@
 
 import type { Node } from "../../types/records.ts";
 import { type Form, map, nullable, record, text } from "../../util/shape-check.ts";
-import { createOrderedMap } from "../bplus-tree.ts";
 import type { Unindexed } from "../command.ts";
 import { GroupIndex } from "../group-index.ts";
 import { fold, prefixEnd } from "../key.ts";
-import type { OrderedMap } from "../ordered-map.ts";
+import { createOrderedMap, type OrderedMap } from "../ordered-map.ts";
 import { RowTable } from "../row-table.ts";
 import { type TableDescriptor, withIndexes } from "../table-descriptor.ts";
 import { type AffectsServices, nodeTopic } from "../topic.ts";

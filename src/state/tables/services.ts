@@ -3,11 +3,10 @@
 
 import type { NodeService } from "../../types/records.ts";
 import { anyMap, flag, type Form, integer, list, map, nullable, record, text } from "../../util/shape-check.ts";
-import { createOrderedMap } from "../bplus-tree.ts";
 import type { Unindexed } from "../command.ts";
 import { GroupIndex } from "../group-index.ts";
 import { fold, keyOf } from "../key.ts";
-import type { OrderedMap } from "../ordered-map.ts";
+import { createOrderedMap, type OrderedMap } from "../ordered-map.ts";
 import { RowTable } from "../row-table.ts";
 import { type TableDescriptor, withIndexes } from "../table-descriptor.ts";
 import { connectTarget, instanceTopics, nodeTopic } from "../topic.ts";

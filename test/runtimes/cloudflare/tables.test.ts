@@ -7,9 +7,8 @@ import { createTables, INLINE_BYTES_MAX, PART_BYTES } from "../../../runtimes/cl
 import { SqlTables } from "../../../runtimes/cloudflare/storage/tables.ts";
 import { decode, encode } from "../../../src/codec/value.ts";
 import { managementToken } from "../../../src/endpoint/acl/token-writes.ts";
-import { createOrderedMap } from "../../../src/state/bplus-tree.ts";
 import type { Command } from "../../../src/state/command.ts";
-import type { OrderedMapView } from "../../../src/state/ordered-map.ts";
+import { createOrderedMap, type OrderedMapView } from "../../../src/state/ordered-map.ts";
 import { TABLE_BY_NAME } from "../../../src/state/schema.ts";
 import { StateRestorer, StateStore } from "../../../src/state/store.ts";
 import { StoredMap } from "../../../src/state/stored-map.ts";

@@ -1,4 +1,4 @@
-// Reads and writes Consul's snapshot files. Import it lazily, because few agents ever need src/features/migration/consul.
+// Reads and writes Consul's snapshot files. Import it lazily, because few agents ever need this folder.
 import { ownTurn } from "../../../host/pacer.ts";
 import type { Timers } from "../../../host/timers.ts";
 import { packArchive, unpackArchive } from "../../../server/snapshots/saved-file.ts";
