@@ -1,8 +1,8 @@
 // Measures for how long a client's writes stand still during `migrate switch` and `migrate back`. It starts one Consul
 // server and three Proconsul servers. `consul` must be on the PATH.
 //   node bench/migration.ts [keys = 50000] [rounds = 3]
-import { Lab, type LabAgent } from "../test/consul/lab.ts";
-import { ROOT_TOKEN } from "../test/consul/sample.ts";
+import { Lab, type LabAgent } from "../test/features/migration/consul/lab.ts";
+import { ROOT_TOKEN } from "../test/features/migration/consul/sample.ts";
 import { buildForAll } from "../test/support/built.ts";
 
 const [keys = 50_000, rounds = 3] = process.argv.slice(2).map(Number);

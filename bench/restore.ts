@@ -10,9 +10,9 @@ import { randomBytes } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { backupCommand, STORAGES, unavailable } from "../test/archive/storages.ts";
-import { toolCommand } from "../test/conformance/agent-process.ts";
+import { backupCommand, STORAGES, unavailable } from "../test/features/backup/storages.ts";
 import { type AgentProcess, eventually, launchAgent, type RuntimeName, temporaryDir } from "../test/support/process.ts";
+import { toolCommand } from "../test/system/conformance/agent-process.ts";
 
 const { values: flags } = parseArgs({
   options: {

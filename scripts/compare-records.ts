@@ -5,11 +5,17 @@
 //   CONSUL_HTTP_TOKEN=<management token> node scripts/compare-records.ts http://127.0.0.1:8500 [--seed 1] [--rounds 4]
 import { parseArgs } from "node:util";
 import { Random } from "../src/util/random.ts";
-import { type Change, changes, matters } from "../test/conformance/records/changes.ts";
-import { type RecordKind, recordKinds, roundTrip, type Send, withNeeds } from "../test/conformance/records/kinds.ts";
-import { startRecordAgent } from "../test/conformance/records/our-agent.ts";
-import { type Fields, Grower } from "../test/conformance/records/random-records.ts";
-import type { Place } from "../test/conformance/records/schema.ts";
+import { type Change, changes, matters } from "../test/system/conformance/records/changes.ts";
+import {
+  type RecordKind,
+  recordKinds,
+  roundTrip,
+  type Send,
+  withNeeds,
+} from "../test/system/conformance/records/kinds.ts";
+import { startRecordAgent } from "../test/system/conformance/records/our-agent.ts";
+import { type Fields, Grower } from "../test/system/conformance/records/random-records.ts";
+import type { Place } from "../test/system/conformance/records/schema.ts";
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,

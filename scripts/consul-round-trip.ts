@@ -2,8 +2,8 @@
 //
 //   node scripts/consul-round-trip.ts [--keys 50000]
 import { parseArgs } from "node:util";
-import { consulVersion, Lab } from "../test/consul/lab.ts";
-import { roundTrip } from "../test/consul/round-trip.ts";
+import { consulVersion, Lab } from "../test/features/migration/consul/lab.ts";
+import { roundTrip } from "../test/features/migration/consul/round-trip.ts";
 import { buildForAll } from "../test/support/built.ts";
 
 const keys = Number(parseArgs({ options: { keys: { type: "string", default: "50000" } } }).values.keys);

@@ -1,6 +1,6 @@
 // Builds a released version from git into one compressed file, so that tests can run it alongside the current version:
 //
-//   node scripts/keep-release.ts 6d2ec94 test/release/0.1.0.mjs.br
+//   node scripts/keep-release.ts 6d2ec94 test/system/upgrades/0.1.0.mjs.br
 //
 // The file is a module that exports the `proconsul` command (`main`), the library, and a few internals that tests
 // compare. It must never change after the release.

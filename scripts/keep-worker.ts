@@ -1,6 +1,6 @@
 // Builds a released version's Worker from git into one compressed file, for tests on Cloudflare's local runtime:
 //
-//   node scripts/keep-worker.ts 95ee2ee1 test/release/0.2.0.worker.json.br
+//   node scripts/keep-worker.ts 95ee2ee1 test/system/upgrades/0.2.0.worker.json.br
 //
 // The file holds the modules by name, as wrangler would deploy them. It must never change after the release.
 import { mkdirSync, readdirSync, readFileSync } from "node:fs";

@@ -1,12 +1,12 @@
 // Records a snapshot, its answers and an agent's data directory from the `consul` on the PATH, for the tests.
 //
-//   node scripts/record-consul.ts        writes test/consul/recorded/<version>.snap and .json
+//   node scripts/record-consul.ts        writes test/features/migration/consul/recorded/<version>.snap and .json
 import { globSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { stringifyJson } from "../src/util/json.ts";
-import { consulVersion, Lab, type LabAgent, PATIENCE_MS } from "../test/consul/lab.ts";
-import { answersOf, APP_TOKEN, fillSample } from "../test/consul/sample.ts";
+import { consulVersion, Lab, type LabAgent, PATIENCE_MS } from "../test/features/migration/consul/lab.ts";
+import { answersOf, APP_TOKEN, fillSample } from "../test/features/migration/consul/sample.ts";
 import { certificate } from "../test/support/certificate.ts";
 import { eventually } from "../test/support/eventually.ts";
 
@@ -38,7 +38,7 @@ async function recordDataDir({ ask, dataDir, base }: LabAgent): Promise<Record<s
 
 const version = consulVersion();
 if (version === null) throw new Error("There is no consul on the PATH.");
-const target = fileURLToPath(new URL(`../test/consul/recorded/${version}`, import.meta.url));
+const target = fileURLToPath(new URL(`../test/features/migration/consul/recorded/${version}`, import.meta.url));
 const lab = new Lab();
 try {
   const consul = await lab.server("consul", "old", { connect: { enabled: true } });

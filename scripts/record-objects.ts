@@ -1,8 +1,8 @@
 // Records the data that a released version writes to its Durable Objects, and the answers that it gives:
 //
-//   node scripts/record-objects.ts test/release/0.1.0.objects.json.br
+//   node scripts/record-objects.ts test/system/upgrades/0.1.0.objects.json.br
 //
-// The released Worker fills its tables (test/release/worker-data.ts) on Cloudflare's local runtime, with a client agent
+// The released Worker fills its tables (test/system/upgrades/worker-data.ts) on Cloudflare's local runtime, with a client agent
 // of the same version. The rows are then read from the runtime's files. The recording must never change after the
 // release.
 import { mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
@@ -14,12 +14,12 @@ import { DatabaseSync } from "node:sqlite";
 import { brotliCompressSync, constants } from "node:zlib";
 import { checkerName, type CheckerPlace } from "../runtimes/cloudflare/checker/checkers.ts";
 import { stringifyJson } from "../src/util/json.ts";
-import type { RecordedObject, Recording, RecordedValue } from "../test/release/recorded-objects.ts";
-import { releasedTool } from "../test/release/released.ts";
-import { releasedWorker } from "../test/release/released-worker.ts";
-import { answers, fill, VARIABLES } from "../test/release/worker-data.ts";
 import { Leaf, until } from "../test/runtimes/cloudflare/leaf-process.ts";
 import { LocalWorker } from "../test/runtimes/cloudflare/local-worker.ts";
+import type { RecordedObject, Recording, RecordedValue } from "../test/system/upgrades/recorded-objects.ts";
+import { releasedWorker } from "../test/system/upgrades/released-worker.ts";
+import { releasedTool } from "../test/system/upgrades/released.ts";
+import { answers, fill, VARIABLES } from "../test/system/upgrades/worker-data.ts";
 
 const [target] = process.argv.slice(2);
 if (target === undefined) {

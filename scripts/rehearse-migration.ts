@@ -3,8 +3,8 @@
 //
 //   node scripts/rehearse-migration.ts [--agents 10] [--keys 50000] [--rounds 2] [--seed 1] [--pause-ms 3000]
 import { parseArgs } from "node:util";
-import { consulVersion, Lab } from "../test/consul/lab.ts";
-import { Rehearsal } from "../test/consul/rehearsal.ts";
+import { consulVersion, Lab } from "../test/features/migration/consul/lab.ts";
+import { Rehearsal } from "../test/features/migration/consul/rehearsal.ts";
 import { buildForAll } from "../test/support/built.ts";
 
 const option = (fallback: number) => ({ type: "string", default: String(fallback) }) as const;

@@ -2,7 +2,7 @@
 //
 //   node test/run.ts [--slow] [--runtime node,bun,deno] [part of a path …]
 //
-// A file named *.node.test.ts, or in test/e2e, runs only on Node, because it starts other programs or is heavy. Every other
+// A file named *.node.test.ts runs only on Node, because it starts other programs or is heavy. Every other
 // *.test.ts runs on all three runtimes. A test that ran on Node but not on the others counts as failed, so a file that ends
 // early cannot pass. With --slow, the files named *.slow.ts run instead, on Node.
 //
@@ -16,10 +16,10 @@ import { buildForAll } from "./support/built.ts";
 import type { FileReport } from "./support/junit.ts";
 import { OTHERS, root, type Run, runUnder, runUnderNode } from "./support/runs.ts";
 
-const ONLY_NODE = /\.(?:node\.test|slow)\.ts$|^test\/e2e\//;
-const MOSTLY_WAITS = /^test\/(?:runtimes\/cloudflare\/.*|package\/readme|wire\/watch-stream)\.node\.test\.ts$/;
+const ONLY_NODE = /\.(?:node\.test|slow)\.ts$/;
+const MOSTLY_WAITS = /\/(?:cloudflare\/.*|package\/readme|wire-format\/watch-stream)\.node\.test\.ts$/;
 /** These allow no failed request, which servers cannot promise while other tests starve them. They run last, alone. */
-const NEEDS_QUIET = /\/(?:replacement|tls-rollout|auto-certificates)\.slow\.ts$/;
+const NEEDS_QUIET = /\/(?:replacement|rollout|auto-certificates)\.slow\.ts$/;
 const LOG_LINES = 60;
 const SLOWEST = 5;
 /** Limits the list, because a runtime that exits early misses thousands of tests. */

@@ -291,7 +291,7 @@ test("files: names are kebab-case", () => {
 });
 
 test("tests: those that start agents in processes of their own run once, under Node", () => {
-  const starts = new Set(["test/conformance/agent-process.ts", "test/support/process.ts"]);
+  const starts = new Set(["test/system/conformance/agent-process.ts", "test/support/process.ts"]);
   const tests = sourcesIn("test");
   // A file also counts as starting agents if it imports one that does.
   for (let size = 0; size !== starts.size;) {
@@ -299,9 +299,7 @@ test("tests: those that start agents in processes of their own run once, under N
     for (const path of tests)
       if (importsOf(path).some(({ to, typeOnly }) => !typeOnly && starts.has(to))) starts.add(path);
   }
-  const thrice = [...starts].filter(
-    (path) => path.endsWith(".test.ts") && !path.endsWith(".node.test.ts") && !path.startsWith("test/e2e/"),
-  );
+  const thrice = [...starts].filter((path) => path.endsWith(".test.ts") && !path.endsWith(".node.test.ts"));
   assert.deepEqual(thrice, [], "name them *.node.test.ts");
 });
 

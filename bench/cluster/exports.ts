@@ -3,8 +3,8 @@
 //   node bench/cluster/exports.ts [--seconds 300] [--keys 300000] [--clients 4]
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
-import { GroupProcesses, type ServerProcess } from "../../test/e2e/group.ts";
-import { lengthOf, longestGap, SteadyWriter } from "../../test/e2e/steady-writer.ts";
+import { GroupProcesses, type ServerProcess } from "../../test/system/clusters/group.ts";
+import { lengthOf, longestGap, SteadyWriter } from "../../test/system/clusters/steady-writer.ts";
 import { quantile } from "../turns.ts";
 import { ask, download, fill } from "./fill.ts";
 

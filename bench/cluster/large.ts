@@ -3,8 +3,8 @@
 //   node bench/cluster/large.ts [--keys 400000]
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
-import { GroupProcesses, type ServerProcess } from "../../test/e2e/group.ts";
-import { lengthOf, longestGap, SteadyWriter } from "../../test/e2e/steady-writer.ts";
+import { GroupProcesses, type ServerProcess } from "../../test/system/clusters/group.ts";
+import { lengthOf, longestGap, SteadyWriter } from "../../test/system/clusters/steady-writer.ts";
 import { ask, fill } from "./fill.ts";
 
 const { values: flags } = parseArgs({ options: { keys: { type: "string", default: "400000" } } });

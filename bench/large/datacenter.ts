@@ -1,7 +1,7 @@
 // One durable server with a large catalog and many keys, on a core of its own. It needs Linux.
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { type AgentProcess, startAgentProcess } from "../../test/conformance/agent-process.ts";
+import { type AgentProcess, startAgentProcess } from "../../test/system/conformance/agent-process.ts";
 import { RUN, root } from "../agent/servers.ts";
 import { ask, download, fill, transact } from "../cluster/fill.ts";
 

@@ -1,7 +1,7 @@
 // The metrics reference, from what running servers register.
 import type { Platform } from "../../src/platform.ts";
 import type { Labels } from "../../src/util/instrument.ts";
-import { MemoryObjects } from "../../test/archive/support.ts";
+import { MemoryObjects } from "../../test/features/backup/support.ts";
 import { startTestAgent, type TestAgent } from "../../test/support/agent.ts";
 import { fakeHost } from "../../test/support/host.ts";
 import { code, codeList, page, plain, table } from "./markdown.ts";

@@ -1,4 +1,4 @@
-// What the `acl` commands send and refuse. The recordings in test/conformance cover most of their output.
+// What the `acl` commands send and refuse. The recordings in test/system/conformance cover most of their output.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { text, utf8 } from "../../src/util/bytes.ts";

@@ -1,4 +1,4 @@
-// Tests `new worker` on real folders, and how it finds its own package. test/package runs the projects that it writes.
+// Tests `new worker` on real folders, and how it finds its own package. test/system/package runs the projects that it writes.
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";

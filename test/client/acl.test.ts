@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { runCli } from "../../src/cli/run.ts";
 import { type AclArea, createClient } from "../../src/client/admin.ts";
 import { FakeIo } from "../cli/fake-io.ts";
-import { NOW, signer } from "../login/support.ts";
+import { NOW, signer } from "../features/login/support.ts";
 import { startTestAgent, type TestAgent } from "../support/agent.ts";
 
 const ROOT = "11111111-2222-3333-4444-555555555555";

@@ -25,7 +25,7 @@ interface Recorded {
   additionals: string[] | number | "any";
 }
 
-const conformance = new URL("../conformance/", import.meta.url);
+const conformance = new URL("../system/conformance/", import.meta.url);
 const golden = JSON.parse(readFileSync(new URL("golden/dns.json", conformance), "utf8")) as Record<string, Recorded>;
 const scenarioFile = pathToFileURL(fileURLToPath(new URL("scenarios/dns.mjs", conformance))).href;
 const { default: area } = (await import(scenarioFile)) as {

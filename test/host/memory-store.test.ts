@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MemoryBlobs, MemoryLogStore } from "../../src/host/memory-store.ts";
-import { blobsSuite } from "../runtimes/storage/blobs-suite.ts";
-import { entry } from "../runtimes/storage/log-model.ts";
-import { logStoreSuite } from "../runtimes/storage/log-store-suite.ts";
+import { blobsSuite } from "../runtimes/node/storage/blobs-suite.ts";
+import { entry } from "../runtimes/node/storage/log-model.ts";
+import { logStoreSuite } from "../runtimes/node/storage/log-store-suite.ts";
 
 logStoreSuite("memory", async () => {
   const store = new MemoryLogStore();

@@ -1,4 +1,4 @@
-// The served OpenAPI document. test/docs checks that it is up to date, and scripts/fuzz-api.ts that replies match it.
+// The served OpenAPI document. test/system/docs checks that it is up to date, and scripts/fuzz-api.ts that replies match it.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { startTestAgent } from "../support/agent.ts";

@@ -1,13 +1,13 @@
 // A made-up datacenter in trouble, on real agents: a server, a client agent, and another one that has been killed.
 import assert from "node:assert/strict";
 import { buildPage } from "../../scripts/page.ts";
+import { eventually } from "../support/eventually.ts";
 import {
   type AgentProcess,
   type AgentProcessOptions,
   startAgentProcess,
   toolCommand,
-} from "../conformance/agent-process.ts";
-import { eventually } from "../support/eventually.ts";
+} from "../system/conformance/agent-process.ts";
 import { PATIENCE_MS } from "./browser.ts";
 
 export const ROOT_TOKEN = "5b1e7f0a-1c2d-4e3f-8a9b-0c1d2e3f4a5b";

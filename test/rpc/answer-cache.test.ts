@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { AnswerCache } from "../../src/rpc/answer-cache.ts";
 import type { Answer, CacheUse, QueryOptions } from "../../src/rpc/answer.ts";
 import { OperationalError } from "../../src/types/error.ts";
-import { VirtualTime } from "../agent/local-fixture.ts";
+import { VirtualTime } from "../agent/local/local-fixture.ts";
 
 const HOUR_MS = 3_600_000;
 const NOW: QueryOptions = { consistency: "default", index: 0, waitMs: 0 };

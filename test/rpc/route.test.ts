@@ -15,7 +15,7 @@ import { Route } from "../../src/rpc/route.ts";
 import { ServerList } from "../../src/rpc/server-list.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import { Random } from "../../src/util/random.ts";
-import { VirtualTime } from "../agent/local-fixture.ts";
+import { VirtualTime } from "../agent/local/local-fixture.ts";
 import { testConfig } from "../support/agent.ts";
 
 test("route: a read to which no server has an answer in time is given up", async () => {

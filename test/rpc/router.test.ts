@@ -6,7 +6,7 @@ import { DatacenterRouter } from "../../src/rpc/datacenter-router.ts";
 import type { Peer, PeerClient } from "../../src/rpc/peer-door.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import { Random } from "../../src/util/random.ts";
-import { VirtualTime } from "../agent/local-fixture.ts";
+import { VirtualTime } from "../agent/local/local-fixture.ts";
 
 const ends: [string, OperationalError][] = [
   ["broke off", new OperationalError("outcome-unknown", "the connection ended before its answer")],

@@ -2,7 +2,7 @@
 // classes, so its platform must throw that module's error class.
 import { createAgent } from "../../src/index.ts";
 import { OperationalError } from "../../src/types/error.ts";
-import { loadRelease, type Release } from "../release/released.ts";
+import { loadRelease, type Release } from "../system/upgrades/released.ts";
 
 let released: Release | null = null;
 

@@ -10,11 +10,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseJson } from "../../src/util/json.ts";
+import { childEnvironment, freePorts, type RuntimeName, runtimeCommand } from "../system/conformance/agent-process.ts";
 import { toolFile } from "./built.ts";
-import { childEnvironment, freePorts, type RuntimeName, runtimeCommand } from "../conformance/agent-process.ts";
 
 export { eventually, temporaryDir } from "./eventually.ts";
-export { type RuntimeName, RUNTIMES } from "../conformance/agent-process.ts";
+export { type RuntimeName, RUNTIMES } from "../system/conformance/agent-process.ts";
 
 export interface AgentOptions {
   /** Default `node`. */

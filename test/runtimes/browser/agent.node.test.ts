@@ -2,9 +2,9 @@
 // identity across restarts.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { findChromium, page, reporting, visit } from "../../client/runtimes/chromium.ts";
-import { bundle, startHarness } from "../../client/runtimes/harness.ts";
 import { eventually } from "../../support/process.ts";
+import { findChromium, page, reporting, visit } from "../../system/client-runtimes/chromium.ts";
+import { bundle, startHarness } from "../../system/client-runtimes/harness.ts";
 
 /** All traffic between the agents is encrypted. The page has Web Crypto because it is served from localhost. */
 const KEY = "cg8StVXbQJ0gPvMd9o7yrg==";

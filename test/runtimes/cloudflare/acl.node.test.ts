@@ -1,5 +1,5 @@
 // ACLs in workerd: which secret opens what, and that replicas and DNS obey the asker. Sleep, expiry and deployments are
-// in test/slow/cloudflare-acl.slow.ts.
+// in test/runtimes/cloudflare/acl.slow.ts.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { AclWorker, readKeys, SECRET } from "./acl-worker.ts";

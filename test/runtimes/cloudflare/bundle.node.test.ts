@@ -9,7 +9,7 @@ import { after, test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { gzipSync } from "node:zlib";
-import { childEnvironment } from "../../conformance/agent-process.ts";
+import { childEnvironment } from "../../system/conformance/agent-process.ts";
 import { codeIn, type WorkerCode } from "./local-worker.ts";
 
 const root = fileURLToPath(new URL("../../../", import.meta.url));

@@ -2,12 +2,12 @@
 // area's 160 commands would cost 30 s of CPU time. Other tests check that the program starts.
 import { spawn } from "node:child_process";
 import { resolve } from "node:path";
-import { type Ended } from "../../conformance/cli-step.ts";
-import type { Step } from "../../conformance/scenario.ts";
 import { nodeCliIo } from "../../../runtimes/node/cli-io.ts";
 import type { ChildExit, ChildHandle, SpawnOptions } from "../../../src/cli/io.ts";
 import { runCli } from "../../../src/cli/run.ts";
 import { VERSION } from "../../../src/version.ts";
+import { type Ended } from "../../system/conformance/cli-step.ts";
+import type { Step } from "../../system/conformance/scenario.ts";
 
 const io = nodeCliIo([], { version: VERSION, revision: "", buildDate: "" }, async () => 1);
 

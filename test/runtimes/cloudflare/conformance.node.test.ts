@@ -1,8 +1,8 @@
 // Compares a Worker with every recorded answer of a real Consul. Worker-specific differences are listed here and in
-// test/conformance/differences.md.
+// test/system/conformance/differences.md.
 import assert from "node:assert/strict";
 import { before, describe, test } from "node:test";
-import { acceptedDifferences } from "../../conformance/accepted.ts";
+import { acceptedDifferences } from "../../system/conformance/accepted.ts";
 import { bundle, type WorkerCode } from "./local-worker.ts";
 import { AREAS, replayWorker } from "./replay.ts";
 

@@ -7,7 +7,12 @@ import { FORWARD_PATH } from "../../../src/rpc/call.ts";
 import { decodeReply, encodeRequestHead } from "../../../src/rpc/envelope.ts";
 import { RequestIds } from "../../../src/rpc/request-ids.ts";
 import { concat } from "../../../src/util/bytes.ts";
-import { type AgentProcess, freePorts, startAgentProcess, toolCommand } from "../../conformance/agent-process.ts";
+import {
+  type AgentProcess,
+  freePorts,
+  startAgentProcess,
+  toolCommand,
+} from "../../system/conformance/agent-process.ts";
 import { until } from "./leaf-process.ts";
 import { bundle, HARNESS, LocalWorker, sleptThrough } from "./local-worker.ts";
 

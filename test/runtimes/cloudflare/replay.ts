@@ -7,10 +7,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
-import { acceptedDifferences } from "../../conformance/accepted.ts";
-import type { AgentProcess, AgentProcessOptions } from "../../conformance/agent-process.ts";
-import { isAclArea, type Outcome, replayArea } from "../../conformance/replay.ts";
-import { areaNames, loadArea } from "../../conformance/scenario.ts";
+import { acceptedDifferences } from "../../system/conformance/accepted.ts";
+import type { AgentProcess, AgentProcessOptions } from "../../system/conformance/agent-process.ts";
+import { isAclArea, type Outcome, replayArea } from "../../system/conformance/replay.ts";
+import { areaNames, loadArea } from "../../system/conformance/scenario.ts";
 import { runHere } from "./command-line.ts";
 import { bundle, LocalWorker, type WorkerCode } from "./local-worker.ts";
 

@@ -4,8 +4,8 @@ import { test } from "node:test";
 import { SqlBlobs } from "../../../runtimes/cloudflare/storage/blobs.ts";
 import { SqlLogStore } from "../../../runtimes/cloudflare/storage/log-store.ts";
 import { createTables, PART_BYTES } from "../../../runtimes/cloudflare/storage/schema.ts";
-import { blobsSuite } from "../storage/blobs-suite.ts";
-import { logStoreSuite } from "../storage/log-store-suite.ts";
+import { blobsSuite } from "../node/storage/blobs-suite.ts";
+import { logStoreSuite } from "../node/storage/log-store-suite.ts";
 import { FakeStorage } from "./fake-storage.ts";
 
 function storage(): FakeStorage {

@@ -6,7 +6,7 @@ import type { Peers } from "../../../src/platform.ts";
 import { PeerClient } from "../../../src/rpc/peer-door.ts";
 import { RequestIds } from "../../../src/rpc/request-ids.ts";
 import { type WitnessOrder, WITNESS_PATH } from "../../../src/server/witness/witness-orders.ts";
-import { GroupProcesses, type ServerProcess } from "../../e2e/group.ts";
+import { GroupProcesses, type ServerProcess } from "../../system/clusters/group.ts";
 import { until } from "./leaf-process.ts";
 import { bundle, LocalWorker, type WorkerCode } from "./local-worker.ts";
 

@@ -5,7 +5,7 @@ import { RunWriter } from "../../../src/features/backup/archive/run-writer.ts";
 import type { ArchivePlace } from "../../../src/platform.ts";
 import { StateStore } from "../../../src/state/store.ts";
 import type { Random } from "../../../src/util/random.ts";
-import { BACKUP, MemoryObjects } from "../../archive/support.ts";
+import { BACKUP, MemoryObjects } from "../../features/backup/support.ts";
 import type { FaultKind } from "../faults/fault-kind.ts";
 import type { SimAgent } from "../sim-agent.ts";
 import { between, chance, pick } from "../streams.ts";

@@ -7,7 +7,7 @@ import { runsOf, survey } from "../../../src/features/backup/archive/survey.ts";
 import { startsBy } from "../../../src/features/backup/archive/timelines.ts";
 import { continuousBackups } from "../../../src/features/backup/status.ts";
 import { OperationalError } from "../../../src/types/error.ts";
-import { keysOf, MemoryObjects } from "../../archive/support.ts";
+import { keysOf, MemoryObjects } from "../../features/backup/support.ts";
 import type { Reference } from "../check/reference.ts";
 import { rest } from "../event-queue.ts";
 import { between } from "../streams.ts";

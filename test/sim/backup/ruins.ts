@@ -12,7 +12,7 @@ import { keptChange } from "../../../src/features/history/journal/kept-records.t
 import { OperationalError } from "../../../src/types/error.ts";
 import type { Moment } from "../../../src/util/moment.ts";
 import type { Random } from "../../../src/util/random.ts";
-import { MemoryObjects } from "../../archive/support.ts";
+import { MemoryObjects } from "../../features/backup/support.ts";
 import type { Reference } from "../check/reference.ts";
 import { chance, pick } from "../streams.ts";
 import type { World } from "../world.ts";

@@ -1,0 +1,80 @@
+// When a leaf calls its anchor and when it stops, on virtual time.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { poolSettings } from "../../../src/agent/pool/gossip-settings.ts";
+import { encodeMessage } from "../../../src/agent/pool/leaf-messages.ts";
+import { LeafPool } from "../../../src/agent/pool/leaf-pool.ts";
+import { Logs } from "../../../src/agent/telemetry/logs.ts";
+import type { SocketListener } from "../../../src/platform.ts";
+import type { PeerClient } from "../../../src/rpc/peer-door.ts";
+import { testConfig } from "../../support/agent.ts";
+import { VirtualTime } from "../local/local-fixture.ts";
+
+const ANCHOR = "https://edge.example";
+
+/** A leaf whose anchor accepts it, with a count of its calls. */
+class Setting {
+  readonly time = new VirtualTime();
+  calls = 0;
+  /** How long the anchor takes to answer a call. */
+  slownessMs = 0;
+  readonly sockets: SocketListener[] = [];
+  readonly pool: LeafPool;
+
+  constructor() {
+    const { timers } = this.time;
+    const call = async (): Promise<Uint8Array> => {
+      this.calls += 1;
+      if (this.slownessMs > 0) await new Promise<void>((resolve) => void timers.after(this.slownessMs, resolve));
+      return new Uint8Array(0);
+    };
+    const retryJoin = { addresses: [ANCHOR], intervalMs: 1000, attemptsMax: 0 };
+    this.pool = new LeafPool({
+      ...poolSettings(testConfig({}), "lan"),
+      anchor: ANCHOR,
+      token: "",
+      retryJoin,
+      timers,
+      logs: new Logs({ report: () => {}, wall: () => this.time.now() }),
+      module: "agent.client",
+      client: { call } as unknown as PeerClient,
+      platform: { random: (length) => new Uint8Array(length) },
+      webSocket: (_url, _headers, listener) => {
+        this.sockets.push(listener);
+        return { send: () => {}, close: () => {} };
+      },
+      listener: { member: () => {}, userEvent: () => {}, nameLost: () => {}, joinExhausted: () => {} },
+      attached: () => {},
+    });
+  }
+
+  async letIn(): Promise<void> {
+    await this.time.advance(0);
+    this.sockets.at(-1)?.message(encodeMessage({ type: "welcome", members: [] }));
+    await this.time.advance(0);
+  }
+}
+
+test("leaf: one that has lost its anchor comes back to it, and one that was stopped does not", async () => {
+  for (const when of ["while it is in", "before it tries again", "while it tries again"]) {
+    const setting = new Setting();
+    const { pool, time } = setting;
+    await pool.start();
+    await setting.letIn();
+    setting.sockets[0]?.closed(1006, "");
+    await time.advance(1000);
+    assert.deepEqual([setting.calls, setting.sockets.length], [2, 2], "it comes back");
+    await setting.letIn();
+    if (when !== "while it is in") setting.sockets[1]?.closed(1006, "");
+    if (when === "while it tries again") {
+      setting.slownessMs = 500;
+      await time.advance(450);
+      assert.equal(setting.calls, 3);
+    }
+    const { calls } = setting;
+    await pool.stop();
+    await time.advance(60_000);
+    assert.deepEqual([setting.calls, setting.sockets.length], [calls, 2], when);
+    assert.equal(time.timers.pending, 0, when);
+  }
+});

@@ -1,0 +1,28 @@
+// Agents that find other agents automatically.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { OperationalError } from "../../../src/types/error.ts";
+import { startTestAgent } from "../../support/agent.ts";
+
+test("a server whose retry_join stood for itself alone finds the others when they are there", async () => {
+  const called = new Set<string>();
+  const hosts = ["10.0.0.1"];
+  const agent = await startTestAgent({
+    flags: ["-server", "-bootstrap-expect=3", "-data-dir=/none", "-advertise=10.0.0.1", "-retry-join=servers"],
+    platform: {
+      resolve: async () => hosts,
+      peers: {
+        call(address) {
+          called.add(address);
+          return Promise.reject(new OperationalError("unreachable", `${address}: not up yet`));
+        },
+      },
+    },
+  });
+  await agent.advance(60_000);
+  assert.equal(called.size, 0);
+  hosts.push("10.0.0.2");
+  await agent.advance(10_000);
+  assert.deepEqual([...called], ["10.0.0.2:8301"]);
+  await agent.stop();
+});

@@ -1,0 +1,95 @@
+// A group's level rises only when no server can still be running an older version.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { GroupLevel, spokenLevels } from "../../../src/agent/serving/group-level.ts";
+import type { Server } from "../../../src/server/server.ts";
+
+interface Fake {
+  leading: boolean;
+  state: { level: number };
+  group: { recovery: { isReadmitting: boolean } };
+  raft: { id: string; configuration: { servers: { id: string; witness?: true }[] } };
+  write(command: { level: number }): Promise<unknown>;
+}
+
+/** A group of these servers, led by "a", in a build that supports levels 1 and 2. */
+function leaderOf(...ids: string[]): { level: GroupLevel; server: Fake } {
+  const server: Fake = {
+    leading: true,
+    state: { level: 1 },
+    group: { recovery: { isReadmitting: false } },
+    raft: { id: "a", configuration: { servers: ids.map((id) => ({ id })) } },
+    write: async (command) => (server.state.level = command.level),
+  };
+  return { server, level: new GroupLevel(server as unknown as Server, 2, "life", () => {}) };
+}
+const says = (max: number, life: string): unknown => ({ min: 1, max, life, group: 1 });
+const round = (answers: Record<string, unknown>): ReadonlyMap<string, ReturnType<typeof spokenLevels>> =>
+  new Map(Object.entries(answers).map(([id, said]) => [id, spokenLevels(said)]));
+
+test("the group's level rises when every server has spoken the higher one twice in one life", async () => {
+  const { level, server } = leaderOf("a", "b", "c");
+  await level.heard(round({ b: says(2, "b1"), c: says(2, "c1") }));
+  assert.equal(server.state.level, 1, "asked once");
+  // One server restarted between the rounds. Either server may have run an older version in the meantime.
+  await level.heard(round({ b: says(2, "b2"), c: says(2, "c1") }));
+  assert.equal(server.state.level, 1, "another life");
+  await level.heard(round({ b: says(2, "b2"), c: says(2, "c1") }));
+  assert.equal(server.state.level, 2);
+});
+
+test("the group's level waits for a server that is down, of an older version, or not led from here", async () => {
+  const silent = leaderOf("a", "b", "c");
+  const old = leaderOf("a", "b", "c");
+  const follower = leaderOf("a", "b", "c");
+  follower.server.leading = false;
+  for (let i = 0; i < 3; i += 1) {
+    await silent.level.heard(round({ b: says(2, "b1") }));
+    // Version 0.1.0 reports no level.
+    await old.level.heard(round({ b: says(2, "b1"), c: undefined }));
+    await follower.level.heard(round({ b: says(2, "b1"), c: says(2, "c1") }));
+  }
+  for (const { server } of [silent, old, follower]) assert.equal(server.state.level, 1);
+});
+
+test("a server alone, or with a witness, needs nobody's word", async () => {
+  const { level, server } = leaderOf("a");
+  server.raft.configuration.servers.push({ id: "w", witness: true });
+  await level.heard(round({}));
+  assert.equal(server.state.level, 2);
+});
+
+test("the level stays where the configuration needs no more", async () => {
+  const { server } = leaderOf("a");
+  await new GroupLevel(server as unknown as Server, 1, "life", () => {}).heard(round({}));
+  assert.equal(server.state.level, 1);
+});
+
+test("a server that recovered a lost quorum waits for the survivors, though it is alone", async () => {
+  const { level, server } = leaderOf("a");
+  server.group.recovery.isReadmitting = true;
+  await level.heard(round({}));
+  assert.equal(server.state.level, 1);
+});
+
+test("who joins must speak the level that was proposed, applied or not", async () => {
+  const { level, server } = leaderOf("a");
+  server.write = () => Promise.reject(new Error("leadership lost"));
+  assert.equal(level.needed, 1);
+  await assert.rejects(level.heard(round({})));
+  assert.equal(level.needed, 2);
+});
+
+test("what is no form of levels counts as the silence of version 0.1.0", () => {
+  for (const said of [undefined, null, 1, {}, { min: 1, max: "2", life: "", group: 1 }])
+    assert.deepEqual(spokenLevels(said), { min: 1, max: 1, life: "", group: 1 });
+});
+
+test("rounds that overlap log the new level once", async () => {
+  const { server } = leaderOf("a");
+  server.write = ({ level }) => Promise.resolve().then(() => (server.state.level = level));
+  const lines: string[] = [];
+  const level = new GroupLevel(server as unknown as Server, 2, "life", (line) => void lines.push(line));
+  await Promise.all([level.heard(round({})), level.heard(round({}))]);
+  assert.equal(lines.length, 1);
+});

@@ -1,0 +1,121 @@
+// The journal's bounds with real processes: a hot key on a small disk, and a start with a wrong clock.
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { randomBytes } from "node:crypto";
+import { appendFileSync, readdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { test, type TestContext } from "node:test";
+import { pathToFileURL } from "node:url";
+import { toolFile } from "../../support/built.ts";
+import { type AgentProcess, eventually, RUNTIMES, startAgent, temporaryDir } from "../../support/process.ts";
+import { releasedTool } from "../../system/upgrades/released.ts";
+
+const canMount = process.platform === "linux" && process.getuid?.() === 0;
+/** The log stays small, as it does with small values. Large ones only make the journal grow sooner. */
+const config = { raft_snapshot_threshold: 8, raft_trailing_logs: 8 };
+
+async function put(agent: AgentProcess, key: string, value: string): Promise<number> {
+  assert.equal((await agent.send("PUT", `/v1/kv/${key}`, value)).text, "true");
+  return Number((await agent.send("GET", `/v1/kv/${key}?keys`)).headers.get("x-consul-index"));
+}
+
+const valueAt = async (agent: AgentProcess, key: string, index: number) =>
+  (await agent.send("GET", `/v1/kv/${key}?raw&at=${index}`)).text;
+const noise = () => randomBytes(75_000).toString("base64");
+
+/** Starts servers in one directory, which is an 80 MB disk if `isSmall`. */
+function home(t: TestContext, isSmall: boolean) {
+  const dir = temporaryDir();
+  if (isSmall) execFileSync("/bin/mount", ["-t", "tmpfs", "-o", "size=80m", "tmpfs", dir.path]);
+  let agent: AgentProcess | undefined;
+  t.after(async () => {
+    await agent?.kill9();
+    if (isSmall) execFileSync("/bin/umount", [dir.path]);
+    dir.remove();
+  });
+  const dataDir = join(dir.path, "data");
+  async function start(options: Parameters<typeof startAgent>[0]): Promise<AgentProcess> {
+    await agent?.kill9();
+    return (agent = await startAgent({ dataDir, config, ...options }));
+  }
+  return { path: dir.path, dataDir, start };
+}
+
+for (const runtime of RUNTIMES)
+  test(
+    `${runtime}: a hot key on an 80 MB disk stops no write, and other keys keep their history`,
+    { skip: !canMount },
+    async (t) => {
+      const { start } = home(t, true);
+      let agent = await start({ runtime });
+      const cold = await put(agent, "cold", "old");
+      await put(agent, "cold", "new");
+      const written: [number, string][] = [];
+      for (let count = 0; count < 700; count++) {
+        const value = noise();
+        written.push([await put(agent, "app/hot", value), value]);
+      }
+      assert.match(agent.log(), /changes so often.*app\/hot/);
+      assert.match(agent.log(), /gives up old history/);
+      agent = await start({ runtime });
+      assert.equal(await valueAt(agent, "cold", cold), "old");
+      assert.match(await valueAt(agent, "app/hot", written[20]![0]), /changed so often/);
+      assert.ok((await valueAt(agent, "app/hot", written.at(-5)![0])) === written.at(-5)![1]);
+    },
+  );
+
+test("0.2.0 starts on a journal from which a hot key's rows were dropped, and gives no wrong past", async (t) => {
+  const { start } = home(t, false);
+  const small = { config: { ...config, journal: { max_size: "8MB" } } };
+  let agent = await start(small);
+  await put(agent, "cold", "old");
+  const written: [number, string][] = [];
+  while (!/changes so often/.test(agent.log())) {
+    const value = noise();
+    written.push([await put(agent, "hot", value), value]);
+  }
+  for (const options of [{ ...small, tool: releasedTool("0.2.0") }, small]) {
+    agent = await start(options);
+    assert.equal((await agent.send("GET", "/v1/kv/cold?raw")).text, "old");
+    const statuses = new Set<number>();
+    for (const [index, value] of written.filter((_, at) => (written.length - at) % 16 === 1)) {
+      const { status, text } = await agent.send("GET", `/v1/kv/hot?raw&at=${index}`);
+      statuses.add(status);
+      assert.ok(status !== 200 || text === value, `another value at ${index}`);
+    }
+    assert.deepEqual([...statuses].toSorted(), [200, 410]);
+    await put(agent, "next", "x");
+  }
+});
+
+test("when something else fills the disk, history gives way and writes resume", { skip: !canMount }, async (t) => {
+  const { path, start } = home(t, true);
+  const agent = await start({});
+  const cold = await put(agent, "cold", "old");
+  for (let count = 0; count < 130; count++) await put(agent, "hot", noise());
+  assert.throws(() => {
+    for (;;) appendFileSync(join(path, "filler"), Buffer.alloc(65_536));
+  }, /ENOSPC/);
+  for (let count = 0; count < 20; count++)
+    await eventually("a write succeeds", async () => (await agent.send("PUT", "/v1/kv/hot", noise())).text === "true");
+  assert.match(agent.log(), /gives up old history/);
+  assert.equal(await valueAt(agent, "cold", cold), "old");
+});
+
+test("one start with the clock 100 days ahead deletes no history", async (t) => {
+  const { path, dataDir, start } = home(t, false);
+  const [shift, tool] = [join(path, "shift.mjs"), join(path, "ahead.mjs")];
+  writeFileSync(shift, "const { now } = Date; Date.now = () => now() + 100 * 86_400_000;");
+  writeFileSync(tool, [shift, toolFile()].map((file) => `await import("${pathToFileURL(file)}");`).join("\n"));
+  const files = () => readdirSync(dataDir).filter((name) => name.startsWith("journal%2F0")).length;
+  let index: number | undefined;
+  for (const options of [{}, { tool }, {}]) {
+    const agent = await start(options);
+    index ??= await put(agent, "a", "old");
+    const before = files();
+    for (let count = 0; count < 70; count++) await put(agent, "a", `${count}`);
+    await eventually("the journal has another file", () => files() > before);
+    assert.equal(await valueAt(agent, "a", index), "old");
+    assert.equal(/check the clock/.test(agent.log()), "tool" in options);
+  }
+});

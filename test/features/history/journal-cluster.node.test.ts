@@ -1,0 +1,82 @@
+// The journal and maintenance mode across servers, client agents and datacenters.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { type Client, createClient, type JournalRow } from "../../../src/client/admin.ts";
+import { aclOn, type Api, manage, newToken, ROOT } from "../../agent/acl/fixture.ts";
+import { Cluster, type Node } from "../../server/cluster.ts";
+
+const api = (node: Node): Api => ({ fetch: (...request) => node.cluster.run(node.fetch(...request)) });
+const clientOf = ({ running }: Node, token = ROOT): Client =>
+  createClient({ token, fetch: (url, init) => running!.fetch(new Request(url, init)) });
+const rowsAt = (node: Node, datacenter = ""): Promise<JournalRow[]> =>
+  node.cluster.run(clientOf(node).changes.recent({ kinds: ["kv"], consistency: "stale", datacenter }));
+
+for (const enabled of [false, true])
+  test(`a server that was away rebuilds the same rows at level ${enabled ? 2 : 1}`, async () => {
+    const cluster = await Cluster.start(3, { config: { acl: aclOn({ enabled }) } });
+    const leader = await cluster.untilLeader();
+    const follower = cluster.nodes.find((node) => node !== leader) as Node;
+    await cluster.run(Promise.all(["a", "b"].map((key) => manage(follower, "PUT", `kv/${key}`, "1"))));
+    await follower.crash();
+    await manage(api(leader), "PUT", "kv/c", "1");
+    await follower.restart();
+    await cluster.untilEqual();
+    await manage(api(follower), "PUT", "kv/d", "1");
+    await cluster.untilEqual();
+    const rows = await rowsAt(follower);
+    assert.equal(rows.map(({ Key }) => Key).join(""), "abcd");
+    assert.deepEqual(rows, await rowsAt(leader));
+    assert.deepEqual(
+      rows.map(({ By }) => By?.Agent),
+      [follower, follower, leader, follower].map(({ name }) => name),
+    );
+    await cluster.stop();
+  });
+
+test("a client agent reads the journal of another datacenter, and sets maintenance at an agent there", async () => {
+  const cluster = await Cluster.federate(["dc1", "dc2"], 1, { config: { primaryDatacenter: "dc1", acl: aclOn() } });
+  const asked = await cluster.join("client", "dc2");
+  const target = await cluster.join("client", "dc1");
+  await manage(api(asked), "PUT", "kv/a?dc=dc1", "1");
+  const [row] = await rowsAt(asked, "dc1");
+  assert.deepEqual([row?.By?.Agent, row?.By?.Address], [asked.name, "127.0.0.1"]);
+
+  await manage(api(target), "PUT", "agent/service/register", { ID: "w1", Name: "web" });
+  const { state } = cluster.leaderOf("dc1")!.server;
+  await cluster.until(() => state.healthService("web").value.length === 1, "web is registered");
+  const { secret } = await newToken(api(target), 'service "web" { policy = "write" }');
+  const set = (token: string, node: string, enable: boolean, serviceId?: string): Promise<void> =>
+    cluster.run(clientOf(asked, token).agent.maintenanceAt(node, enable, { serviceId, datacenter: "dc1" }));
+  const checks = async (node = target): Promise<string> =>
+    Object.keys((await manage(api(node), "GET", "agent/checks")).json()).join();
+  await assert.rejects(set("", target.name, true, "w1"), { status: 403 });
+  await assert.rejects(set(secret, target.name, true), { status: 403 });
+  await assert.rejects(set(ROOT, target.name, true, "w2"), { status: 404 });
+  await assert.rejects(set(ROOT, "nobody", true), { status: 404 });
+  await assert.rejects(set(ROOT, "", true), { status: 400 });
+  await set(secret, target.name, true, "w1");
+  assert.deepEqual([await checks(), await checks(asked)], ["_service_maintenance:w1", ""]);
+  await set(secret, target.name, false, "w1");
+  for (const node of [target, cluster.leaderOf("dc1")!]) {
+    await set(ROOT, node.name, true);
+    assert.equal(await checks(node), "_node_maintenance");
+  }
+  await target.crash();
+  await assert.rejects(set(ROOT, target.name, false), { status: 502 });
+  await cluster.until(
+    () => state.check(target.name, "serfHealth").value?.Status === "critical",
+    "the failure is recorded",
+    120_000,
+  );
+  const { value } = await cluster.run(clientOf(asked).history.node(target.name, { datacenter: "dc1" }));
+  assert.deepEqual(value.Rows[0]?.By, { Reason: "node failed" });
+  await cluster.stop();
+});
+
+test("maintenanceAt changes nothing at an agent that would ignore the node", async () => {
+  const { agent } = createClient({
+    fetch: async (url) =>
+      url.includes("enable") ? new Response() : new Response("Missing value for enable", { status: 400 }),
+  });
+  await assert.rejects(agent.maintenanceAt("other", true), { status: 501 });
+});

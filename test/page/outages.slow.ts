@@ -1,0 +1,105 @@
+// The web page in Chromium while servers die and return, and on a Worker.
+import assert from "node:assert/strict";
+import { after, before, test } from "node:test";
+import type { Browser } from "playwright-core";
+import { bundle, LocalWorker } from "../runtimes/cloudflare/local-worker.ts";
+import { eventually, startAgent } from "../support/process.ts";
+import { freePorts } from "../system/conformance/agent-process.ts";
+import { launchBrowser, PATIENCE_MS, Visitor } from "./browser.ts";
+import { ROOT_TOKEN, send, startPageAgent } from "./scene.ts";
+
+let browser: Browser;
+before(async () => void (browser = await launchBrowser()));
+after(() => browser?.close());
+
+test("page: follows a new leader, and says when there is no leader or no agent", async (t) => {
+  const start = async (node: string, ...args: string[]) => {
+    const config = { autopilot: { server_stabilization_time: "100ms", cleanup_dead_servers: false } };
+    // The role "client" gives it a data directory instead of -dev.
+    const agent = await startPageAgent({ node, role: "client", config, args: ["-server", "-ui", ...args] });
+    t.after(() => agent.stop());
+    return { ...agent, node, kill: () => process.kill(agent.pid as number, "SIGKILL") };
+  };
+  const first = await start("s1", "-bootstrap-expect=1");
+  const others = await Promise.all(
+    ["s2", "s3"].map((node) => start(node, `-retry-join=127.0.0.1:${first.ports["serf-lan"]}`)),
+  );
+  const leading = await eventually(
+    "three voters",
+    async () => {
+      const { Servers = [] } = JSON.parse(
+        await send(first, "GET", "operator/raft/configuration").catch(() => "{}"),
+      ) as { Servers?: { Node: string; Voter: boolean; Leader: boolean }[] };
+      return Servers.filter(({ Voter }) => Voter).length === 3 && Servers.find(({ Leader }) => Leader)?.Node;
+    },
+    PATIENCE_MS,
+  );
+  const [leader = first, watched = first, third = first] = [first, ...others].sort(
+    (a, b) => +(b.node === leading) - +(a.node === leading),
+  );
+  const write = (value: string) =>
+    eventually("a write", () => send(watched, "PUT", "kv/color", value).catch(() => null), PATIENCE_MS);
+  await write("blue");
+  await using visitor = await Visitor.open(browser, `${watched.base}/ui/dc1/kv/color`);
+  await visitor.sees("blue", ".code");
+
+  leader.kill();
+  await write("green");
+  await visitor.sees("green", ".code");
+  await visitor.sees("Edit", ".head");
+  third.kill();
+  await visitor.sees("No leader since");
+  await visitor.sees(/^Copy value$/, ".head .actions");
+  watched.kill();
+  await visitor.sees(/lost, \d+ \w+ ago/, "header");
+  await visitor.sees("green", ".code");
+
+  await watched.stop();
+  const [dns = 0, server = 0, serfLan = 0, serfWan = 0] = await freePorts(4);
+  const returned = await startAgent({ ports: { http: watched.ports.http as number, dns, server, serfLan, serfWan } });
+  t.after(() => returned.stop());
+  await write("red");
+  await visitor.sees("red", ".code");
+  await visitor.sees("Edit", ".head");
+});
+
+test("page: a Worker serves it without the secret, and then asks for it", async (t) => {
+  const worker = await LocalWorker.start({ code: await bundle(), bindings: { PROCONSUL_TOKEN: ROOT_TOKEN } });
+  t.after(() => worker.stop());
+  await using visitor = await Visitor.open(browser, worker.base);
+  await visitor.sees("Sign in", "h1");
+  await visitor.signIn(ROOT_TOKEN);
+  await visitor.sees(/No problems.*One Durable Object/);
+  await visitor.click("link", "Keys");
+  await visitor.sees("There are no keys here");
+  await send(worker, "PUT", "kv/color", "blue");
+  await visitor.click("link", "color");
+  await visitor.click("button", "Edit");
+  await visitor.page.fill("textarea", "green");
+  await visitor.click("button", "Save 1 line");
+  await visitor.sees("green", ".code [role=region]");
+  await visitor.page.clock.setFixedTime(Date.now() + 60_000);
+  await visitor.sees("asleep, wakes by itself", ".live");
+  await send(worker, "PUT", "kv/color", "red");
+  await visitor.sees(/^live$/, ".live");
+});
+
+test("page: a Worker follows ui_config", async () => {
+  for (const [CONFIG, served] of [
+    ['ui_config { content_path = "/ops/" }', ["/", "/ops/dc1/now"]],
+    ["ui_config { enabled = false }", []],
+    ["ui = false", []],
+  ]) {
+    const worker = await LocalWorker.start({ code: await bundle(), bindings: { PROCONSUL_TOKEN: ROOT_TOKEN, CONFIG } });
+    try {
+      for (const path of ["/", "/ops/dc1/now", "/ui/"])
+        assert.equal(
+          (await (await fetch(worker.base + path)).text()).includes("<title>"),
+          served.includes(path),
+          `${CONFIG}: ${path}`,
+        );
+    } finally {
+      await worker.stop();
+    }
+  }
+});

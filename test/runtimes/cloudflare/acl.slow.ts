@@ -1,0 +1,141 @@
+// ACLs on Cloudflare across sleep, expiry, deployments and datacenters.
+import assert from "node:assert/strict";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { describe, test, type TestContext } from "node:test";
+import { releasedWorker } from "../../system/upgrades/released-worker.ts";
+import { ACL_ON, AclWorker, readKeys, SECRET } from "./acl-worker.ts";
+import { Leaf, until } from "./leaf-process.ts";
+import { bundle, HARNESS, sleptThrough } from "./local-worker.ts";
+import { TestSocket } from "./socket.ts";
+
+async function start(t: TestContext, ...given: Parameters<typeof AclWorker.start>): Promise<AclWorker> {
+  const acl = await AclWorker.start(...given);
+  t.after(() => acl.worker.stop());
+  return acl;
+}
+
+/** Follows the keys under `k/` in every way that outlasts the object's sleep. */
+async function follow(acl: AclWorker, token: string) {
+  const index = (await acl.ask(token, "/v1/kv/k/?keys&stale")).headers.get("x-consul-index");
+  const poll = async (mode: string): Promise<string> =>
+    (await acl.ask(token, `/v1/kv/k/?keys&index=${index}${mode}`)).text();
+  const polls = Promise.all([poll(""), poll("&stale")]);
+  const stream = await acl.ask(token, "/v1/watch/kv/k/?recurse");
+  const socket = new TestSocket(`${acl.worker.base.replace("http", "ws")}/v1/watch/kv/k/?recurse&token=${token}`);
+  assert.match(await socket.next(), /k\/a/);
+  socket.send("next");
+  const event = async (name: string): Promise<string> => {
+    for (;;) {
+      const message = await socket.next();
+      if (message.startsWith(`{"Event":"${name}"`)) return message;
+      socket.send("next");
+    }
+  };
+  return { polls, stream: stream.text().catch(String), event };
+}
+
+async function assertEnded({ polls, stream, event }: Awaited<ReturnType<typeof follow>>): Promise<void> {
+  for (const text of [...(await polls), await stream, await event("end")]) assert.match(text, /ACL not found/);
+}
+
+const sleep = ({ worker }: AclWorker): Promise<void> => sleptThrough(() => worker.json("/test/instances"));
+
+// The timeout is shorter than the wait of a blocking query.
+describe("ACLs on Cloudflare", { concurrency: 3, timeout: 220_000 }, () => {
+  test("waiting requests end when their token expires while the object sleeps", async (t) => {
+    const acl = await start(t, { REPLICA_REGIONS: "enam" });
+    await acl.manage("/v1/kv/k/a", 1);
+    const { secret } = await acl.token(readKeys("k/"), { ExpirationTTL: "1m" });
+    const followed = await follow(acl, secret);
+    await sleep(acl);
+    await assertEnded(followed);
+    assert.equal(await acl.status(secret, "/v1/kv/k/?keys&stale"), 403);
+  });
+
+  test("waiting requests obey a change or a deletion after sleep", async (t) => {
+    const acl = await start(t, { REPLICA_REGIONS: "enam" });
+    for (const key of ["a", "b"]) await acl.manage(`/v1/kv/k/${key}`, 1);
+    const [changed, deleted] = [await acl.token(readKeys("k/")), await acl.token(readKeys("k/"))];
+    const [narrowed, ended] = [await follow(acl, changed.secret), await follow(acl, deleted.secret)];
+    await sleep(acl);
+    await changed.change(readKeys("k/b"));
+    assert.deepEqual(await narrowed.polls, ['["k/b"]', '["k/b"]']);
+    assert.deepEqual([...new Set((await narrowed.event("state")).match(/k\/[ab]/g))], ["k/b"]);
+    await sleep(acl);
+    await deleted.delete();
+    await assertEnded(ended);
+  });
+
+  for (const replicates of [false, true])
+    test(`a rotation ends the old secret everywhere, even after a restore (replication: ${replicates})`, async (t) => {
+      const dir = mkdtempSync(join(tmpdir(), "proconsul-rotation-"));
+      const CONFIG = `primary_datacenter = "dc1" acl { enabled = true enable_token_replication = ${replicates} }`;
+      const bindings = { DATACENTERS: "dc1,dc2", CONFIG };
+      const open = await start(t, { ...bindings, CONFIG: "" }, { dir });
+      await open.manage("/v1/kv/a", 1);
+      await open.worker.stop();
+      const before = await start(t, bindings, { dir });
+      const { secret } = await before.token(readKeys("a"));
+      await before.manage("/v1/kv/a?dc=dc2", 1);
+      const status = async (): Promise<string> => (await before.ask(SECRET, "/v1/acl/replication?dc=dc2")).text();
+      if (replicates)
+        await until("tokens are replicated", async () => /"ReplicatedTokenIndex":[1-9]/.test(await status()));
+      const body = await (await before.ask(SECRET, "/v1/snapshot")).arrayBuffer();
+      await before.worker.stop();
+      const acl = await start(t, { ...bindings, PROCONSUL_TOKEN: "new" }, { dir });
+      t.after(() => rmSync(dir, { recursive: true, force: true }));
+      const statuses = (dc: string): Promise<number[]> =>
+        Promise.all([SECRET, "new", secret].map((token) => acl.status(token, `/v1/kv/a?dc=${dc}`)));
+      for (const dc of ["dc2", "dc1"]) assert.deepEqual(await statuses(dc), [403, 200, 200], dc);
+      assert.equal(await acl.status("new", "/v1/snapshot", { method: "PUT", body }), 200);
+      assert.deepEqual(await statuses("dc1"), [403, 200, 200]);
+    });
+
+  for (const [own, other] of [
+    [ACL_ON, ""],
+    ["", ACL_ON],
+  ] as const)
+    test(`nothing is served if only the ${own === "" ? "object" : "Worker"} has ACLs`, async (t) => {
+      const others = { code: await bundle(HARNESS), classes: ["DatacenterObject"], bindings: { CONFIG: other } };
+      const acl = await start(t, { CONFIG: own, REPLICA_REGIONS: "enam" }, { others });
+      const reads = ["/v1/kv/a", "/v1/kv/a?stale", "/v1/kv/a?index=1", "/v1/watch/kv/a"];
+      for (const path of [...reads, "/dns-query?name=consul.service.consul", "/rpc/1/leaf"])
+        assert.equal(await acl.status(SECRET, path), 503, path);
+    });
+
+  test("objects of 0.1.0 serve nothing to a Worker with ACLs", async (t) => {
+    const others = { code: releasedWorker(), classes: ["DatacenterObject", "ReplicaObject"], bindings: { CONFIG: "" } };
+    const acl = await start(t, { REPLICA_REGIONS: "enam" }, { others });
+    const reads = ["", "?stale", "?index=1"].map((query) => `/v1/catalog/nodes${query}`);
+    for (const path of [...reads, "/v1/watch/catalog/nodes", "/dns-query?name=consul.service.consul"])
+      assert.equal(await acl.status("", path), 404, path);
+  });
+
+  test("a leaf joins with the gateway secret, which gives its clients no rights", async (t) => {
+    const token = "the-gateway-secret";
+    const acl = await start(t, { PROCONSUL_GATEWAY_TOKEN: token });
+    await acl.manage("/v1/kv/a", 1);
+    const { secret } = await acl.token(readKeys("a"));
+    const config = { acl: { enabled: true, default_policy: "deny" } };
+    const leaf = await Leaf.make({ anchor: acl.worker.base, token, node: "leaf", dc: "dc1", config });
+    t.after(() => leaf.dispose());
+    await leaf.start();
+    assert.equal(await leaf.text(`/v1/kv/a?raw&token=${secret}`), "1");
+    assert.match(await leaf.text("/v1/kv/a"), /Permission denied/);
+    assert.match(await leaf.text(`/v1/kv/a?token=${token}`), /ACL not found/);
+  });
+
+  test("a connected datacenter without ACLs does not become public", async (t) => {
+    const token = "the-far-secret-text";
+    const far = await start(t, { DATACENTERS: "far", CONFIG: "", PROCONSUL_TOKEN: token });
+    assert.equal(await far.status(token, "/v1/kv/a"), 404);
+    const remote = `remote_datacenters = [{ name = "far", address = "${far.worker.base}", token = "${token}" }]`;
+    const acl = await start(t, { CONFIG: `${ACL_ON}\n${remote}` });
+    await acl.manage("/v1/kv/a?dc=far", 1);
+    for (const asker of ["", "anonymous", "unknown"])
+      for (const path of ["/v1/kv/a?dc=far", "/dns-query?name=consul.service.far.consul"])
+        assert.equal(await acl.status(asker, path), 403);
+  });
+});

@@ -1,0 +1,39 @@
+// The messages that an agent prints when something is missing at its first start.
+import assert from "node:assert/strict";
+import { spawn, spawnSync } from "node:child_process";
+import { test } from "node:test";
+import { eventually, temporaryDir } from "../../support/process.ts";
+import { freePorts, toolCommand } from "../../system/conformance/agent-process.ts";
+
+const [program = "", ...tool] = toolCommand("node");
+
+test("first start: without anything, two lines say what to type", () => {
+  const { status, stderr } = spawnSync(program, [...tool, "agent"], { encoding: "utf8" });
+  assert.equal(status, 1);
+  assert.match(stderr, /data_dir cannot be empty/);
+  assert.match(stderr, /proconsul agent -dev/);
+  assert.match(stderr, /proconsul agent -server -bootstrap-expect=1 -data-dir=/);
+});
+
+test("first start: a server that nobody told to begin says why it has no leader", { timeout: 120_000 }, async () => {
+  const dir = temporaryDir();
+  const [server, lan] = await freePorts(2);
+  const ports = [
+    `-server-port=${server}`,
+    `-serf-lan-port=${lan}`,
+    "-serf-wan-port=-1",
+    "-http-port=-1",
+    "-dns-port=-1",
+  ];
+  const agent = spawn(program, [...tool, "agent", "-server", `-data-dir=${dir.path}`, "-bind=127.0.0.1", ...ports]);
+  let said = "";
+  for (const stream of [agent.stdout, agent.stderr]) stream.on("data", (chunk) => (said += String(chunk)));
+  try {
+    await eventually("it says so", () =>
+      /has no leader until they join\. Start it with -bootstrap-expect=1/.test(said),
+    );
+  } finally {
+    agent.kill("SIGKILL");
+    dir.remove();
+  }
+});

@@ -1,0 +1,22 @@
+// The pid file must not outlive the process, or it could be used to signal an unrelated one.
+import assert from "node:assert/strict";
+import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { startAgentProcess, toolCommand } from "../../system/conformance/agent-process.ts";
+
+test("pid file: names the agent while it runs, and is gone when it has ended", { timeout: 120_000 }, async () => {
+  const dir = mkdtempSync(join(tmpdir(), "proconsul-pid-"));
+  const path = join(dir, "pid");
+  const agent = await startAgentProcess(toolCommand("node"), { args: [`-pid-file=${path}`] });
+  try {
+    assert.equal(readFileSync(path, "utf8"), String(agent.pid));
+    process.kill(agent.pid as number, "SIGTERM");
+    for (const end = Date.now() + 30_000; existsSync(path); await sleep(20)) assert.ok(Date.now() < end, agent.log());
+  } finally {
+    await agent.stop();
+    rmSync(dir, { recursive: true, force: true });
+  }
+});

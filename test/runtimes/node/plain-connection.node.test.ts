@@ -1,0 +1,206 @@
+// Requests parsed directly from the socket and those passed to node:http must get the same replies, in order.
+import assert from "node:assert/strict";
+import { connect } from "node:net";
+import { buffer } from "node:stream/consumers";
+import { after, test } from "node:test";
+import { type HttpListener, listenHttp, listenNodeHttp } from "../../../runtimes/node/http.ts";
+import { agedReply, AgedReply, jsonReply, LAST_CONTACT, reply, type Reply } from "../../../src/http/reply.ts";
+import type { HttpRequest } from "../../../src/http/request.ts";
+import { utf8 } from "../../../src/util/bytes.ts";
+import { RawConnection, requestBytes } from "../../support/raw-http.ts";
+
+const OPTIONS = { address: "127.0.0.1", port: 0, connectionsPerClientMax: 10 };
+const AGED = jsonReply('"ü"', ["X-First", "1", LAST_CONTACT, "0", "X-Last", "2"]);
+
+let leave: () => void = () => {};
+const gone = new Promise<void>((resolve) => {
+  leave = resolve;
+});
+let drop: () => void = () => {};
+const dropped = new Promise<void>((resolve) => {
+  drop = resolve;
+});
+let half: () => void = () => {};
+async function answer(request: HttpRequest): Promise<Reply> {
+  const body = await request.body(1000);
+  if (request.target === "/written")
+    await new Promise<void>((resolve) => {
+      half = resolve;
+    });
+  // A stream that is returned only after its reader has disconnected.
+  if (request.target === "/late") {
+    await new Promise<void>((resolve) => void request.onGone(resolve));
+    return reply(200, [], new ReadableStream({ cancel: drop }));
+  }
+  if (request.target === "/held") return new Promise(() => void request.onGone(leave));
+  if (request.target === "/streamed")
+    return reply(
+      200,
+      [],
+      new ReadableStream({
+        start(controller) {
+          for (const piece of ["one ", "", "two"]) controller.enqueue(utf8(piece));
+          controller.close();
+        },
+      }),
+    );
+  if (request.target === "/large") return reply(200, [], "x".repeat(3_000_000));
+  if (request.target === "/latin") return reply(200, ["X-Name", "é"], "é");
+  if (request.target === "/bytes") return reply(200, [], body as Uint8Array<ArrayBuffer>);
+  return jsonReply(JSON.stringify([request.method, request.target, request.header("x-asked"), body.length, "ü"]));
+}
+const handle = (request: HttpRequest): Reply | Promise<Reply> =>
+  request.target === "/aged" ? agedReply(agedReply(AGED, 17), 42) : answer(request);
+
+const listeners: HttpListener[] = [];
+after(() => Promise.all(listeners.map((listener) => listener.close())));
+async function connected(listen: typeof listenHttp): Promise<RawConnection> {
+  const listener = await listen(handle, OPTIONS);
+  listeners.push(listener);
+  return new RawConnection(listener.port);
+}
+
+const CASES: readonly (readonly [what: string, bytes: string])[] = [
+  ["a GET", requestBytes("GET", "/a?b=c")],
+  ["a PUT with a body", requestBytes("PUT", "/a", "body", ["X-Asked:  yes \t"])],
+  ["a body in chunks", "PUT /a HTTP/1.1\r\nHost: h\r\nTransfer-Encoding: chunked\r\n\r\n3\r\nabc\r\n0\r\n\r\n"],
+  ["a target with bytes above ASCII", requestBytes("PUT", "/a?note=\xc3\xbc", "\xc3\xbc")],
+  ["a header twice", requestBytes("GET", "/a", "", ["X-Asked: 1", "X-Asked: 2"])],
+  ["bytes", requestBytes("PUT", "/bytes", "\x00\xff\r\n\r\n")],
+  ["a stream", requestBytes("GET", "/streamed")],
+  ["an answer larger than what is taken at once", requestBytes("GET", "/large")],
+  ["a header above ASCII", requestBytes("GET", "/latin")],
+  ["a reply with another last contact", requestBytes("GET", "/aged")],
+];
+
+for (const [what, bytes] of CASES)
+  test(`plain connections: ${what} is answered as node:http answers it, and so is what comes behind it`, async () => {
+    const clients = [await connected(listenHttp), await connected(listenNodeHttp)];
+    const answers = [];
+    for (const client of clients) {
+      client.write(requestBytes("GET", "/before") + bytes + requestBytes("GET", "/behind"));
+      const said = [await client.next(), await client.next(), await client.next()];
+      answers.push(
+        said.map((one) => ({
+          status: one?.status,
+          headers: one?.headerLines.filter((line) => !/^Date: /i.test(line)).sort(),
+          bytes: one?.body.length,
+          body: one?.body.toString("latin1", 0, 100),
+        })),
+      );
+      client.close();
+    }
+    assert.equal(answers[0]?.[2]?.status, 200);
+    assert.deepEqual(answers[0], answers[1]);
+  });
+
+/** Everything that a listener sends until it closes the connection. */
+async function untilClosed(listen: typeof listenHttp, bytes: string, handler = handle) {
+  const listener = await listen(handler, OPTIONS);
+  listeners.push(listener);
+  const socket = connect(listener.port, "127.0.0.1");
+  socket.write(bytes, "latin1");
+  return (await buffer(socket)).toString("latin1");
+}
+
+const closing = (bytes: string) => bytes.replace("\r\n", "\r\nConnection: Close\r\n");
+
+for (const [what, bytes] of CASES)
+  test(`plain connections: ${what} with Connection: close is answered as node:http answers it, and then closed`, async () => {
+    const linesOf = async (listen: typeof listenHttp) =>
+      (await untilClosed(listen, requestBytes("GET", "/before") + closing(bytes)))
+        .split("\r\n")
+        .filter((line) => !line.startsWith("Date: "))
+        .sort();
+    const lines = await linesOf(listenHttp);
+    assert.ok(lines.includes("Connection: close"));
+    assert.deepEqual(lines, await linesOf(listenNodeHttp));
+  });
+
+for (const target of ["/aged", "/a", "/streamed"])
+  test(`plain connections: a request behind ${target} with Connection: close does not run`, async () => {
+    const seen: string[] = [];
+    const said = await untilClosed(
+      listenHttp,
+      closing(requestBytes("GET", target)) + requestBytes("PUT", "/behind"),
+      (request) => {
+        seen.push(`${request.constructor.name} ${request.target}`);
+        return handle(request);
+      },
+    );
+    assert.deepEqual([seen, said.match(/HTTP\/1.1 \d+/g)], [[`PlainRequest ${target}`], ["HTTP/1.1 200"]]);
+  });
+
+test("plain connections: a shared reply has the same bytes each time, and its own Connection header", async () => {
+  const shared = reply(200, ["X-Name", "é"], "é");
+  const get = requestBytes("GET", "/");
+  const said = await untilClosed(listenHttp, get.repeat(3) + closing(get), () => shared);
+  const [first = "", ...others] = said.replaceAll(/Date: .*\r\n/g, "").split(/(?=HTTP\/1.1)/);
+  assert.match(first, /X-Name: é\r\n.*\r\n\r\n\xc3\xa9$/s);
+  assert.deepEqual(others, [first, first, first.replace(/keep-alive\r\n.*/, "close")]);
+});
+
+test("plain connections: a request that comes in two pieces is answered once", async () => {
+  const client = await connected(listenHttp);
+  const bytes = requestBytes("PUT", "/a", "body");
+  client.write(requestBytes("GET", "/first"));
+  assert.equal((await client.next())?.status, 200);
+  client.write(bytes.slice(0, -2));
+  assert.equal(await client.next(50), null);
+  client.write(bytes.slice(-2));
+  assert.match((await client.next())?.body.toString() ?? "", /"PUT","\/a",null,4/);
+  client.close();
+});
+
+test("plain connections: a header is Latin-1, whatever its body is", async () => {
+  const client = await connected(listenHttp);
+  client.write(requestBytes("GET", "/latin"));
+  const said = await client.next();
+  assert.deepEqual([said?.header("x-name"), said?.body.toString()], ["é", "é"]);
+  client.close();
+});
+
+test("a client that speaks TLS is told of, as nothing that it hears can say what is wrong", async () => {
+  const told: string[] = [];
+  const listener = await listenHttp(handle, { ...OPTIONS, spokeTls: (from) => told.push(from) });
+  listeners.push(listener);
+  await assert.rejects(fetch(`https://127.0.0.1:${listener.port}/`));
+  assert.deepEqual(told, ["127.0.0.1"]);
+});
+
+test("plain connections: a client that goes away before its answer is noticed, and one that is closed is not held", async () => {
+  const client = await connected(listenHttp);
+  client.write(requestBytes("GET", "/held"));
+  assert.equal(await client.next(50), null);
+  client.close();
+  await gone;
+  const late = await connected(listenHttp);
+  late.write(requestBytes("GET", "/late"));
+  assert.equal(await late.next(50), null);
+  late.close();
+  await dropped;
+  const held = await connected(listenHttp);
+  held.write(requestBytes("GET", "/held"));
+  assert.equal(await held.next(50), null);
+  await listeners.at(-1)?.close();
+  assert.equal(await held.ended(), true);
+});
+
+test("plain connections: a client that says no more gets the answers to what it said", async () => {
+  const client = await connected(listenHttp);
+  client.write(requestBytes("PUT", "/written", "a") + requestBytes("PUT", "/written", "bc") + "PUT /half");
+  client.socket.end();
+  for (const length of [1, 2]) {
+    assert.equal(await client.next(50), null);
+    half();
+    assert.match((await client.next())?.body.toString() ?? "", new RegExp(`"/written",null,${length}`));
+  }
+  assert.equal(await client.ended(), true);
+});
+
+test("an aged reply: made from the first one, whatever it was made from", () => {
+  const twice = agedReply(agedReply(AGED, 17), 42);
+  assert.ok(twice instanceof AgedReply && twice.origin === AGED);
+  assert.equal(twice.headers[twice.at], "42");
+  assert.equal(agedReply(twice, 42.3), twice);
+});

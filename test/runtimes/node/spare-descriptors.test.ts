@@ -1,0 +1,18 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+
+const failing = (code: string) => (): Promise<string> => Promise.reject(Object.assign(new Error(code), { code }));
+
+test("without a descriptor a file is opened with one that was held back, as long as there are any", async () => {
+  // Test files share modules, and any agent holds descriptors back. The query gives this test its own copy.
+  const { keepSpareDescriptors, withSpare } = await import("../../../runtimes/node/spare-descriptors.ts?own");
+  const again = (): string => "opened";
+  await assert.rejects(withSpare(failing("EMFILE"), again), { code: "EMFILE" });
+  keepSpareDescriptors();
+  await assert.rejects(withSpare(failing("ENOENT"), again), { code: "ENOENT" });
+  let opened = 0;
+  for (; opened < 100 && (await withSpare(failing("EMFILE"), again).catch(() => "")) === "opened"; opened++);
+  assert.ok(opened > 2 && opened < 100, `${opened}`);
+  keepSpareDescriptors();
+  assert.equal(await withSpare(failing("ENFILE"), again), "opened");
+});

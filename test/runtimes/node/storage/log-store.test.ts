@@ -1,0 +1,34 @@
+// The file-based store passes the shared suite on the real file system. It runs with the defaults, and with segments so
+// small that every operation crosses a boundary.
+import fs from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { nodeFileSystem } from "../../../../runtimes/node/storage/file-system.ts";
+import { type LogStoreOptions, openLogStore } from "../../../../runtimes/node/storage/log-store.ts";
+import { type LogPlace, logStoreSuite } from "./log-store-suite.ts";
+
+function place(options: LogStoreOptions): () => Promise<LogPlace> {
+  return async () => {
+    const dir = fs.mkdtempSync(join(tmpdir(), "proconsul-log-"));
+    return {
+      open: () => openLogStore(join(dir, "raft"), options),
+      remove: () => fs.promises.rm(dir, { recursive: true, force: true }),
+    };
+  };
+}
+
+const small = { segmentBytes: 4096, allocateBytes: 2048, reserveBytes: 512 };
+logStoreSuite("files", place({}));
+logStoreSuite("files, small segments", place(small));
+
+/** A program's own file system, with only the methods that 0.1.0 asked for. */
+const fileSystem = {
+  ...nodeFileSystem,
+  async open(path, mode) {
+    const file = await nodeFileSystem.open(path, mode);
+    return Object.fromEntries(
+      ["size", "read", "write", "datasync", "close"].map((name) => [name, file[name].bind(file)]),
+    );
+  },
+};
+logStoreSuite("files, without writeNow", place({ ...small, fileSystem }));

@@ -1,0 +1,92 @@
+// test/system/package/app-entries.ts also runs this file on the built package, on each runtime and in workerd.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { startTestAgent } from "../../../runtimes/testing/index.ts";
+import { createClient, text } from "../../../src/client/index.ts";
+
+test("test agent: a lock, a key and a service work at once", async () => {
+  await using agent = await startTestAgent();
+  const { client } = agent;
+  await using lock = await client.lock("leader");
+  assert.ok(lock.fence > 0);
+  await client.kv.put("greeting", "hello");
+  assert.equal(await (await agent.fetch("/v1/kv/greeting?raw")).text(), "hello");
+  await client.agent.registerService({ Name: "web", Address: "web.example.com", Port: 443 });
+  const { value } = await client.discover("web").ready();
+  assert.deepEqual(
+    value.map(({ address }) => address),
+    ["web.example.com"],
+  );
+});
+
+test("test agent: two agents share nothing", async () => {
+  await using one = await startTestAgent();
+  await using other = await startTestAgent({ config: { datacenter: "eu" } });
+  await one.client.kv.put("a", "1");
+  assert.equal((await other.client.kv.get("a")).value, null);
+  assert.deepEqual(await (await other.fetch("/v1/catalog/datacenters")).json(), ["eu"]);
+});
+
+test("test agent: its fetch takes what the global one takes, and serves an application's own client", async () => {
+  await using agent = await startTestAgent();
+  await agent.fetch(new Request("https://consul.example.com/v1/kv/a", { method: "PUT", body: "1" }));
+  assert.equal(await (await agent.fetch(new URL("http://other/v1/kv/a?raw"))).text(), "1");
+  for (const fetch of [agent, agent.fetch]) {
+    await using client = createClient({ fetch });
+    assert.equal((await client.kv.follow("a", text).ready()).value, "1");
+  }
+});
+
+test("test agent: a blocking query and a watch see a write", async () => {
+  await using agent = await startTestAgent();
+  const { kv } = agent.client;
+  await kv.put("a", "1");
+  const blocked = kv.get("a", { index: (await kv.get("a")).index });
+  const changes = kv.follow("a", text, { background: true }).changes();
+  assert.equal((await changes.next()).value?.value, "1");
+  await kv.put("a", "2");
+  assert.equal(new TextDecoder().decode((await blocked).value?.Value), "2");
+  assert.equal((await changes.next()).value?.value, "2");
+});
+
+test("test agent: an abort and a close end blocking queries and streams", async () => {
+  const agent = await startTestAgent();
+  const blocking = `/v1/kv/a?index=1000000`;
+  const stop = new AbortController();
+  const { signal } = stop;
+  const aborted = [agent.fetch(blocking, { signal }), (await agent.fetch("/v1/agent/monitor", { signal })).text()];
+  const closed = [agent.fetch(blocking), (await agent.fetch("/v1/agent/monitor")).text()];
+  const ends = [
+    ...aborted.map((each) => assert.rejects(each, /enough/)),
+    ...closed.map((each) => assert.rejects(each, /the agent is closed/)),
+  ];
+  stop.abort(new Error("enough"));
+  await agent.close();
+  await Promise.all(ends);
+  await agent.close();
+  await assert.rejects(agent.fetch("/v1/status/leader"), /the agent is closed/);
+});
+
+test("test agent: with ACLs, its client has the management token and its fetch has none", async () => {
+  const acl = { enabled: true, default_policy: "deny", tokens: { initial_management: "root" } };
+  await using agent = await startTestAgent({ config: { acl } });
+  assert.equal(await agent.client.kv.put("a", "1"), true);
+  assert.equal((await agent.fetch("/v1/kv/a")).status, 403);
+  await (await agent.client.lock("leader")).release();
+});
+
+test("test agent: HTTP checks use the given fetch", async () => {
+  const fetch = ({ url }: Request) => new Response(url, { status: 429 });
+  await using agent = await startTestAgent({ fetch });
+  await agent.client.agent.registerService({ Name: "web", Check: { HTTP: "https://web.invalid/up", Interval: "1s" } });
+  for (let index: number | bigint = 0; ;) {
+    const checks = await agent.client.health.checks("web", { index });
+    if (checks.value[0]?.Status === "warning") return assert.match(checks.value[0].Output, /web\.invalid\/up/);
+    index = checks.index;
+  }
+});
+
+test("test agent: a wrong setting is named", async () => {
+  await assert.rejects(startTestAgent({ config: { datacentre: "eu" } }), /datacentre/);
+  await assert.rejects(startTestAgent({ config: { server: false } }), /always a server/);
+});

@@ -1,0 +1,38 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { QueryEndpoint } from "../../../src/endpoint/endpoint.ts";
+import { ReadCache } from "../../../src/server/reads/read-cache.ts";
+import { StateStore } from "../../../src/state/store.ts";
+import { Watches } from "../../../src/state/watch.ts";
+
+/** An endpoint that returns the same answer for every key. */
+const giving = (value: unknown): QueryEndpoint<number, unknown> =>
+  ({ key: String, run: () => ({ value, index: 1, topics: ["nodes"] }) }) as Partial<
+    QueryEndpoint<number, unknown>
+  > as QueryEndpoint<number, unknown>;
+
+test("kept answers: many short ones, of long lists fewer, since any filter makes another answer", () => {
+  const state = new StateStore();
+  for (const [length, least, most] of [
+    [0, 512, 1024],
+    [1600, 4, 12],
+  ] as const) {
+    const watches = new Watches();
+    const cache = new ReadCache(watches, 1024);
+    const records = Array.from({ length }, () => 0);
+    for (let number = 0; number < 3000; number++) cache.run(state, giving(records), number);
+    // Each cached answer holds a watch on its source.
+    assert.ok(watches.size >= least && watches.size <= most, `${watches.size} answers of ${length} records`);
+  }
+});
+
+test("kept answers: of large values so few that their text fits into memory", () => {
+  const state = new StateStore();
+  const entry = { Key: "k", Value: new Uint8Array(512 * 1024) };
+  for (const value of [entry, [entry]]) {
+    const watches = new Watches();
+    const cache = new ReadCache(watches, 1024);
+    for (let number = 0; number < 3000; number++) cache.run(state, giving(value), number);
+    assert.ok(watches.size <= 64, `${watches.size} answers of 512 KiB`);
+  }
+});

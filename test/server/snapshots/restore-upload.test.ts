@@ -1,0 +1,74 @@
+// A large snapshot goes to the leader in parts, while it is still being uploaded.
+import assert from "node:assert/strict";
+import { after, before, describe, test } from "node:test";
+import { FORWARD_PATH, unknownEndpoint } from "../../../src/rpc/call.ts";
+import { encodeError } from "../../../src/rpc/envelope.ts";
+import { text } from "../../../src/util/bytes.ts";
+import { Cluster, type Node } from "../cluster.ts";
+
+const MIB = 1024 * 1024;
+const PIECE_BYTES = 64 * 1024;
+
+describe("the upload of a snapshot", () => {
+  let cluster: Cluster;
+  let [server, client]: Node[] = [];
+  let file: Uint8Array;
+  /** For each call with a part of the snapshot: its size, and how much of the file had been read. */
+  let calls: { bytes: number; readBytes: number }[] = [];
+  let readBytes = 0;
+  let isReleased = false;
+
+  const ask = (node: Node, path: string, init?: RequestInit): Promise<Response> =>
+    cluster.beside(Promise.resolve(node.running!.fetch(new Request(`http://agent/v1/${path}`, init))));
+  const marker = async (): Promise<string> => (await ask(server!, "kv/marker?raw")).text();
+  const restore = async (node: Node, bytes: Uint8Array): Promise<Response> => {
+    await ask(server!, "kv/marker", { method: "PUT", body: "after" });
+    [calls, readBytes] = [[], 0];
+    const body = new ReadableStream<Uint8Array>({
+      pull: (stream) =>
+        readBytes < bytes.length ? stream.enqueue(bytes.slice(readBytes, (readBytes += PIECE_BYTES))) : stream.close(),
+    });
+    return ask(node, "snapshot", { method: "PUT", body, duplex: "half" } as RequestInit);
+  };
+
+  before(async () => {
+    cluster = new Cluster({ seed: 7 });
+    await cluster.start("dc1", 1);
+    await cluster.untilLeaders();
+    [server, client] = [cluster.nodes[0], await cluster.join("client")];
+    await cluster.advance(2000);
+    for (let at = 0; at < 40; at++)
+      await ask(server!, `kv/k/${at}`, { method: "PUT", body: crypto.getRandomValues(new Uint8Array(PIECE_BYTES)) });
+    await ask(server!, "kv/marker", { method: "PUT", body: "before" });
+    file = new Uint8Array(await cluster.beside((await ask(server!, "snapshot")).arrayBuffer()));
+    const carry = cluster.carry.bind(cluster);
+    cluster.carry = async (sender, address, path, bytes, timeoutMs) => {
+      if (isReleased && text(bytes.subarray(0, 512)).includes("snapshot.upload"))
+        return encodeError(unknownEndpoint("snapshot.upload"));
+      if (path === FORWARD_PATH && bytes.length > PIECE_BYTES) calls.push({ bytes: bytes.length, readBytes });
+      return carry(sender, address, path, bytes, timeoutMs);
+    };
+  });
+  after(() => cluster.stop());
+
+  test("a client agent sends small parts, and the first before it has the whole file", async () => {
+    assert.equal((await restore(client!, file)).status, 200);
+    assert.equal(await marker(), "before");
+    assert.ok(calls.every(({ bytes }) => bytes < 1.5 * MIB));
+    assert.ok(calls[0]!.readBytes < file.length);
+    assert.deepEqual(await server!.running!.agent.platform.blobs.list("backups/"), []);
+  });
+
+  test("a file that turns out to be damaged at its end changes nothing", async () => {
+    const reply = await restore(server!, file.subarray(0, -100));
+    assert.match(`${reply.status} ${await reply.text()}`, /^500 failed to read snapshot file/);
+    assert.equal(await marker(), "after");
+  });
+
+  test("a released leader gets the snapshot in one call", async () => {
+    isReleased = true;
+    assert.equal((await restore(client!, file)).status, 200);
+    assert.equal(await marker(), "before");
+    assert.equal(calls.length, 1);
+  });
+});

@@ -1,0 +1,79 @@
+// When a server takes snapshots of its store.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { setImmediate } from "node:timers/promises";
+import { MemoryBlobs } from "../../../src/host/memory-store.ts";
+import { Timers } from "../../../src/host/timers.ts";
+import type { ServerInstruments } from "../../../src/server/server-metrics.ts";
+import { SnapshotTaker } from "../../../src/server/snapshots/snapshot-taker.ts";
+import { StateStore } from "../../../src/state/store.ts";
+import { OperationalError } from "../../../src/types/error.ts";
+import { VirtualClock } from "../../host/virtual-clock.ts";
+
+for (const [what, grown, bytes] of [
+  ["many entries", 100, 0],
+  ["a few large ones", 1, 100 * 1024 * 1024],
+] as const)
+  test(`a snapshot that finds no room is tried again after the interval, not with every entry: ${what}`, async () => {
+    const clock = new VirtualClock();
+    const timers = new Timers(clock);
+    clock.wake = () => timers.wake();
+    const blobs = new MemoryBlobs();
+    let tries = 0;
+    blobs.create = async () => {
+      tries += 1;
+      throw new OperationalError("disk-full", "no space is left");
+    };
+    const taker = new SnapshotTaker({
+      platform: { now: () => clock.now(), blobs },
+      timers,
+      snapshotThreshold: 10,
+      snapshotIntervalMs: 30_000,
+      log: () => {},
+      instruments: {} as ServerInstruments,
+      store: { state: new StateStore(), appliedIndex: grown, isStored: false, isRestoring: false, recorder: null },
+      consensus: () => ({
+        raft: { snapshotIndex: 0 },
+        pointAt: () => ({ index: 100, term: 1, configuration: { servers: [] }, configurationIndex: 1 }),
+      }),
+      taken: () => assert.fail("there was no room"),
+    });
+    taker.started();
+    for (let entry = 0; entry < 10; entry++) {
+      taker.commandDone(bytes);
+      await setImmediate();
+    }
+    assert.equal(tries, 1);
+    clock.advance(30_000);
+    await setImmediate();
+    assert.equal(tries, 2);
+    taker.stop();
+  });
+
+test("no snapshot is taken between the parts of a restore: a store without them could never take the rest", async () => {
+  const clock = new VirtualClock();
+  const store = { state: new StateStore(), appliedIndex: 1000, isStored: false, isRestoring: true, recorder: null };
+  let tries = 0;
+  const taker = new SnapshotTaker({
+    platform: { now: () => 0, blobs: new MemoryBlobs() },
+    timers: new Timers(clock),
+    snapshotThreshold: 10,
+    snapshotIntervalMs: 30_000,
+    log: () => {},
+    instruments: {} as ServerInstruments,
+    store,
+    consensus: () => ({
+      raft: { snapshotIndex: 0 },
+      pointAt: () => {
+        tries += 1;
+        throw new OperationalError("storage-failed", "as far as this test goes");
+      },
+    }),
+    taken: () => {},
+  });
+  await taker.take();
+  assert.equal(tries, 0);
+  store.isRestoring = false;
+  await taker.take();
+  assert.equal(tries, 1);
+});

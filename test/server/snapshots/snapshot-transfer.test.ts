@@ -1,0 +1,200 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { setImmediate } from "node:timers/promises";
+import { encode } from "../../../src/codec/value.ts";
+import { MemoryBlobs } from "../../../src/host/memory-store.ts";
+import { Timers } from "../../../src/host/timers.ts";
+import { PeerClient, PeerDoor } from "../../../src/rpc/peer-door.ts";
+import { RequestIds } from "../../../src/rpc/request-ids.ts";
+import type { Consensus } from "../../../src/server/consensus/consensus.ts";
+import { RaftTransport } from "../../../src/server/consensus/raft-transport.ts";
+import { SNAPSHOT_PATH, SnapshotReceiver, SnapshotSender } from "../../../src/server/snapshots/snapshot-transfer.ts";
+import { OperationalError } from "../../../src/types/error.ts";
+import { crc32c } from "../../../src/util/crc32c.ts";
+import { VirtualClock } from "../../host/virtual-clock.ts";
+
+const NAME = "snapshots/0000000000000005-1.snap";
+const POINT = { index: 5, term: 1, configuration: { servers: [] }, configurationIndex: 1 };
+
+const identityOf = (id: string) => ({ id, datacenter: "dc1", address: `${id}:8300` });
+const door = new PeerDoor(identityOf("b"), (error) => assert.ifError(error));
+const client = new PeerClient(
+  identityOf("a"),
+  { call: (_address, path, bytes) => door.handle(path, bytes, "10.0.0.1") },
+  new RequestIds((length) => new Uint8Array(length)),
+);
+
+test("a snapshot of several parts that is sent again is received again: the first one may have been refused", async () => {
+  const [here, there] = [new MemoryBlobs(), new MemoryBlobs()];
+  await here.write(NAME, new Uint8Array(5 * 1024 * 1024).fill(7));
+  const ended: string[] = [];
+  const receiver = new SnapshotReceiver({
+    blobs: there,
+    isEmpty: () => true,
+    decoder: () => ({ push: () => {}, finish: () => ({ point: POINT, store: null }) }),
+    received: (from, term, { index }) => ended.push(`received ${index} from ${from} in ${term}`),
+  });
+  door.serve(SNAPSHOT_PATH, (from, body) => receiver.handle(from.id, body));
+  for (let round = 0; round < 2; round++) {
+    await new Promise<void>((resolve) => {
+      const sender = new SnapshotSender({
+        client,
+        blobs: here,
+        timers: new Timers(new VirtualClock()),
+        address: () => "b:8300",
+        isVoter: () => false,
+        sent: (to, index, ok) => {
+          ended.push(`sent ${index} to ${to}: ${ok}`);
+          resolve();
+        },
+        log: () => {},
+      });
+      sender.send("b", 3);
+    });
+    await there.delete(NAME);
+  }
+  const once = ["received 5 from a in 3", "sent 5 to b: true"];
+  assert.deepEqual(ended, [...once, ...once]);
+});
+
+test("a newer snapshot does not go beside one that is on its way: each would have the other begin anew, without end", async () => {
+  const [here, there] = [new MemoryBlobs(), new MemoryBlobs()];
+  await here.write(NAME, new Uint8Array(5 * 1024 * 1024).fill(7));
+  const received: number[] = [];
+  const receiver = new SnapshotReceiver({
+    blobs: there,
+    isEmpty: () => true,
+    decoder: () => ({ push: () => {}, finish: () => ({ point: POINT, store: null }) }),
+    received: (_from, _term, { index }) => received.push(index),
+  });
+  let parts = 0;
+  await new Promise<void>((resolve, reject) => {
+    const sender = new SnapshotSender({
+      client,
+      blobs: here,
+      timers: new Timers(new VirtualClock()),
+      address: () => "b:8300",
+      isVoter: () => false,
+      sent: () => resolve(),
+      log: () => {},
+    });
+    door.serve(SNAPSHOT_PATH, async (from, body) => {
+      parts += 1;
+      if (parts === 2) {
+        await here.write("snapshots/0000000000000009-1.snap", new Uint8Array(5 * 1024 * 1024).fill(9));
+        sender.send("b", 3);
+      }
+      if (parts === 100) {
+        sender.stop();
+        reject(new Error("none of them arrives"));
+      }
+      return receiver.handle(from.id, body);
+    });
+    sender.send("b", 3);
+  });
+  assert.deepEqual(received, [5]);
+});
+
+test("a part that a cut of the network swallowed is sent again soon: nothing may be committed until it is there", async () => {
+  const blobs = new MemoryBlobs();
+  await blobs.write(NAME, new Uint8Array(8));
+  const clock = new VirtualClock();
+  const timers = new Timers(clock);
+  clock.wake = () => timers.wake();
+  const timeouts: number[] = [];
+  const swallowing = new PeerClient(
+    identityOf("a"),
+    {
+      call: (_address, _path, _bytes, timeoutMs) => {
+        timeouts.push(timeoutMs);
+        return Promise.reject(new OperationalError(timeouts.length === 1 ? "unreachable" : "timeout", "no answer"));
+      },
+    },
+    new RequestIds((length) => new Uint8Array(length)),
+  );
+  const sent: boolean[] = [];
+  const sender = new SnapshotSender({
+    client: swallowing,
+    blobs,
+    timers,
+    address: () => "b:8300",
+    isVoter: () => false,
+    sent: (_to, _index, ok) => sent.push(ok),
+    log: () => {},
+  });
+  sender.send("b", 3);
+  while (sent.length === 0) {
+    await setImmediate();
+    clock.advance(200);
+  }
+  assert.deepEqual(sent, [false]);
+  assert.deepEqual(timeouts, [2000, 2000, 4000, 8000, 8000, 8000, 8000, 8000, 8000, 8000]);
+});
+
+test("a server that holds nothing takes a snapshot when it is new, not when it had a vote and has lost its disk", async () => {
+  const blobs = new MemoryBlobs();
+  const received: number[] = [];
+  const receiver = new SnapshotReceiver({
+    blobs,
+    isEmpty: () => true,
+    decoder: () => ({ push: () => {}, finish: () => ({ point: POINT, store: null }) }),
+    received: (_from, _term, { index }) => received.push(index),
+  });
+  const data = new Uint8Array(8);
+  const part = { name: NAME, term: 1, offset: 0, isLast: true, checksum: crc32c(data), data };
+  await assert.rejects(receiver.handle("b", encode({ ...part, toVoter: true })), /has lost its data/);
+  assert.deepEqual([received, await blobs.list("")], [[], []]);
+  await receiver.handle("b", encode({ ...part, toVoter: false }));
+  assert.deepEqual(received, [5]);
+});
+
+test("of a snapshot whose sender was lost on the way nothing stays once another one's has come", async () => {
+  const blobs = new MemoryBlobs();
+  const create = blobs.create.bind(blobs);
+  const aborted: string[] = [];
+  blobs.create = async (name) => {
+    const writer = await create(name);
+    const abort = writer.abort.bind(writer);
+    writer.abort = async () => {
+      aborted.push(name);
+      await abort();
+    };
+    return writer;
+  };
+  const receiver = new SnapshotReceiver({
+    blobs,
+    isEmpty: () => true,
+    decoder: () => ({ push: () => {}, finish: () => ({ point: POINT, store: null }) }),
+    received: () => {},
+  });
+  const data = new Uint8Array(8);
+  const part = { name: NAME, term: 1, offset: 0, toVoter: false, isLast: false, checksum: crc32c(data), data };
+  const older = "snapshots/0000000000000004-1.snap";
+  await receiver.handle("lost", encode({ ...part, name: older }));
+  await receiver.handle("b", encode({ ...part, isLast: true }));
+  assert.deepEqual(aborted, [older]);
+});
+
+test("a snapshot that is refused, since all of it is here, does not take this server's own of the same entry with it", async () => {
+  const blobs = new MemoryBlobs();
+  const replication = new RaftTransport({
+    platform: { blobs, now: () => 0 },
+    timers: new Timers(new VirtualClock()),
+    client,
+    electionTimeoutMs: 500,
+    // The server has written its own snapshot, and is about to compact the log.
+    consensus: () => ({ raft: { snapshotIndex: 0, commitIndex: 5 } }) as Consensus,
+    address: () => null,
+    guard: () => {},
+    log: () => {},
+  });
+  await blobs.write(NAME, new Uint8Array(1));
+  replication.refused(5);
+  await setImmediate();
+  assert.deepEqual(await blobs.list(""), [NAME]);
+  // A snapshot that was refused because the disk is full is deleted immediately.
+  await blobs.write("snapshots/0000000000000009-1.snap", new Uint8Array(1));
+  replication.refused(9);
+  await setImmediate();
+  assert.deepEqual(await blobs.list(""), [NAME]);
+});

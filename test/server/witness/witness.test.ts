@@ -1,0 +1,103 @@
+// Tests the witness's host with valid and invalid calls (src/server/witness/witness.ts).
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { decodeBatch, encodeBatch, encodeMessage } from "../../../src/codec/raft-message.ts";
+import { decode, encode } from "../../../src/codec/value.ts";
+import { MemoryBlobs, MemoryLogStore } from "../../../src/host/memory-store.ts";
+import { Timers } from "../../../src/host/timers.ts";
+import { encodeConfiguration } from "../../../src/raft/configuration.ts";
+import type { AppendEntries, Entry, Message } from "../../../src/raft/types.ts";
+import { MESSAGE_PATH } from "../../../src/rpc/message-sender.ts";
+import { PeerClient } from "../../../src/rpc/peer-door.ts";
+import { RequestIds } from "../../../src/rpc/request-ids.ts";
+import { WITNESS_PATH } from "../../../src/server/witness/witness-orders.ts";
+import { Witness } from "../../../src/server/witness/witness.ts";
+
+interface Place {
+  readonly witness: Witness;
+  order(from: string, order: unknown): Promise<unknown>;
+  /** Sends messages as a server, and returns the replies. */
+  say(from: string, ...messages: Message[]): Promise<readonly Message[]>;
+}
+
+async function makePlace(log: MemoryLogStore, blobs: MemoryBlobs, now: () => number = () => 0): Promise<Place> {
+  const witness = await Witness.start({
+    platform: { now, log, blobs, random: (length) => new Uint8Array(length).fill(7) },
+    timers: new Timers({ now, wakeAt: () => {} }),
+    datacenter: "dc1",
+    trailingEntries: 0,
+    forget: () => Promise.resolve(),
+    log: () => {},
+    failed: (error) => assert.fail(String(error)),
+  });
+  const call = (from: string, path: string, body: Uint8Array): Promise<Uint8Array> => {
+    const peers = { call: (_at: string, at: string, bytes: Uint8Array) => witness.handle(at, bytes, "10.0.0.1") };
+    const identity = { id: from, datacenter: "dc1", address: `${from}:8300` };
+    const client = new PeerClient(identity, peers, new RequestIds((length) => new Uint8Array(length)));
+    return client.call({ id: "", address: "" }, path, body, 0);
+  };
+  return {
+    witness,
+    order: async (from, order) => ({ ...(decode(await call(from, WITNESS_PATH, encode(order))) as object) }),
+    say: async (from, ...messages) =>
+      decodeBatch(await call(from, MESSAGE_PATH, encodeBatch(messages.map(encodeMessage)))) ?? [],
+  };
+}
+
+test("witness: it belongs to the cluster that enlists it first, and keeps id and log", async () => {
+  const [log, blobs] = [new MemoryLogStore(), new MemoryBlobs()];
+  const first = await makePlace(log, blobs);
+  await assert.rejects(first.say("a"), /not enlisted yet/);
+  const { id } = (await first.order("a", { type: "enlist", cluster: "one" })) as { id: string };
+  await assert.rejects(first.order("x", { type: "enlist", cluster: "two" }), /belongs to another cluster \(one\)/);
+
+  const servers = ["a", "b", id].map((each) => ({ id: each, address: each, voter: true }));
+  const configuration = {
+    servers: servers.map((each) => (each.id === id ? { ...each, witness: true as const } : each)),
+  };
+  const entries: Entry[] = [
+    { index: 1, term: 1, kind: "config", data: encodeConfiguration(configuration) },
+    { index: 2, term: 2, kind: "command", data: new Uint8Array(3) },
+  ];
+  const append: AppendEntries = {
+    type: "append-entries",
+    term: 2,
+    prevIndex: 0,
+    prevTerm: 0,
+    commit: 2,
+    round: 1,
+    leaseMs: 0,
+    entries,
+  };
+  const [answer] = await first.say("a", append);
+  assert.equal(answer?.type === "append-response" && answer.success && answer.index, 2);
+
+  // Restart it much later. Its messages for a server are queued until that server calls.
+  const next = await makePlace(log, blobs, () => 10_000);
+  assert.equal(next.witness.id, id);
+  assert.equal(next.witness.raft.lastIndex, 2);
+  const asked = { type: "request-vote", term: 3, preVote: true, transfer: false, lastIndex: 1, lastTerm: 1 } as const;
+  assert.deepEqual(
+    (await next.say("b", asked)).map(({ type }) => type),
+    ["vote-response", "request-vote"],
+  );
+  assert.deepEqual(
+    (await next.say("a")).map(({ type }) => type),
+    ["request-vote"],
+  );
+  assert.deepEqual(await next.say("a"), []);
+  // Its group's cluster id may have changed.
+  assert.deepEqual(await next.order("a", { type: "enlist", cluster: "two" }), { id });
+});
+
+test("witness: what is no order is refused, and it goes on", async () => {
+  const { order } = await makePlace(new MemoryLogStore(), new MemoryBlobs());
+  for (const wrong of [null, 7, {}, { type: "lead" }])
+    await assert.rejects(order("a", wrong), /does not support this request/);
+  await assert.rejects(order("a", { type: "enlist" }), /requires a cluster id/);
+  await assert.rejects(order("a", { type: "read" }), /not the name of a snapshot/);
+  const name = "snapshots/0000000000000009-2.snap";
+  await assert.rejects(order("a", { type: "read", name, offset: -1 }), /no such part/);
+  await assert.rejects(order("a", { type: "read", name, offset: 0 }), /is gone/);
+  assert.deepEqual(await order("a", { type: "wanted" }), { snapshot: null });
+});

@@ -1,0 +1,74 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { createAgent } from "../../src/index.ts";
+import { OperationalError } from "../../src/types/error.ts";
+import { startTestAgent, testConfig, TestPlatform } from "./agent.ts";
+
+const CLIENT = ["-data-dir=/data"];
+const FILES = { ca_file: "ca.pem", cert_file: "cert.pem", key_file: "key.pem" };
+const SERVER = ["-server", "-bootstrap-expect=1", "-data-dir=/data"];
+
+const REFUSED: readonly [name: string, flags: readonly string[], settings: Record<string, unknown>, says: RegExp][] = [
+  ["joining what a cloud names", [...SERVER, "-retry-join=provider=aws tag_key=a tag_value=b"], {}, /^retry_join:/],
+  [
+    "joining datacenters that a cloud names",
+    [...SERVER, "-retry-join-wan=provider=aws tag_key=a tag_value=b"],
+    {},
+    /^retry_join_wan:/,
+  ],
+  ["HTTPS", SERVER, { ports: { https: 8501 } }, /^ports.https:/],
+  ["verifying who calls", SERVER, { ...FILES, verify_incoming: true }, /^tls.verify_incoming:/],
+  ["verifying servers", CLIENT, { ...FILES, verify_outgoing: true }, /^tls.verify_outgoing: this platform/],
+  [
+    "verifying servers' names",
+    CLIENT,
+    { ...FILES, verify_server_hostname: true },
+    /^tls.verify_server_hostname: this platform/,
+  ],
+  [
+    "verifying servers' names between agents alone",
+    SERVER,
+    { tls: { internal_rpc: { ...FILES, verify_server_hostname: true } } },
+    /^tls.verify_server_hostname:/,
+  ],
+  ["verifying by tls.https", SERVER, { tls: { https: { verify_outgoing: true } } }, /^tls.verify_outgoing:/],
+  ["certificates from servers", CLIENT, { ...FILES, auto_encrypt: { tls: true } }, /cannot apply TLS/],
+  [
+    "settings from servers",
+    CLIENT,
+    { ...FILES, verify_outgoing: true, auto_config: { enabled: true, intro_token: "x", server_addresses: ["a"] } },
+    /cannot apply TLS/,
+  ],
+];
+
+const unsupported =
+  (says: RegExp) =>
+  (error: unknown): boolean => {
+    assert.ok(error instanceof OperationalError);
+    assert.equal(error.code, "unsupported");
+    assert.match(error.message, says);
+    return true;
+  };
+
+for (const [name, flags, settings, says] of REFUSED)
+  test(`${name} is refused rather than ignored`, async () => {
+    await assert.rejects(startTestAgent({ flags, settings }), unsupported(says));
+  });
+
+test("what is refused is refused with a group of servers handed in, too", async () => {
+  for (const [settings, says] of [[{ ...FILES, verify_incoming: true }, /^tls.verify_incoming:/]] as const) {
+    const config = testConfig({ settings });
+    const made = createAgent({ config, platform: new TestPlatform({}), bootstrap: { servers: [] }, stopped: () => {} });
+    await assert.rejects(made, unsupported(says));
+  }
+});
+
+test("a reload refuses it as a start does", async () => {
+  const { running, stop } = await startTestAgent();
+  try {
+    const config = testConfig({ settings: { ...FILES, verify_outgoing: true } });
+    assert.throws(() => running.reload(config), unsupported(/^tls.verify_outgoing:/));
+  } finally {
+    await stop();
+  }
+});

@@ -1,0 +1,25 @@
+// Replays the recordings of the ACL areas. `npm test` runs the quick ones on Node, and the slow suite runs the rest.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { acceptedDifferences } from "./accepted.ts";
+import { type RuntimeName, toolCommand } from "./agent-process.ts";
+import { isAclArea, replayArea } from "./replay.ts";
+import { areaNames, loadArea } from "./scenario.ts";
+
+export const ACL_AREAS: readonly string[] = areaNames().filter(isAclArea);
+/** The areas that neither wait nor start a process for each step. */
+export const QUICK_ACL_AREAS: readonly string[] = ["acl", "acl-login", "acl-off", "acl-policies", "acl-tokens"];
+
+/** Declares a test: exactly the steps that differences.md lists differ from the recording. */
+export function testAclArea(name: string, runtime: RuntimeName): void {
+  test(`conformance: ${name} on ${runtime}`, async () => {
+    const area = await loadArea(name);
+    const outcomes = await replayArea(area, toolCommand(runtime));
+    const accepted = acceptedDifferences();
+    assert.equal(outcomes.length, area.golden.size);
+    assert.deepEqual(
+      outcomes.filter(({ id, differences }) => differences.length > 0 !== accepted.has(`${name}: ${id}`)),
+      [],
+    );
+  });
+}

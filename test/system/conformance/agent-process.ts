@@ -1,0 +1,213 @@
+// Runs an agent in its own process, on any runtime, for tests that drive the product as a user would.
+import { type ChildProcess, spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { createServer, type Server } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { fileURLToPath } from "node:url";
+import { compileCache, toolFile } from "../../support/built.ts";
+import "../../support/environment.ts";
+import type { Ended } from "./cli-step.ts";
+import type { Step } from "./scenario.ts";
+
+export type RuntimeName = "node" | "bun" | "deno";
+export const RUNTIMES: readonly RuntimeName[] = ["node", "bun", "deno"];
+
+const root = fileURLToPath(new URL("../../../", import.meta.url));
+const READY_MS = 60_000;
+
+/** The command that runs a JavaScript or TypeScript file on the project's copy of a runtime. */
+export function runtimeCommand(runtime: RuntimeName): string[] {
+  const program = join(root, "node_modules/.bin", runtime);
+  return runtime === "deno" ? [program, "run", "-A"] : [program];
+}
+
+/** The command that runs the tool. */
+export function toolCommand(runtime: RuntimeName): string[] {
+  return [...runtimeCommand(runtime), toolFile()];
+}
+
+/** The environment for child processes. The compile cache avoids stripping types on every start. */
+export function childEnvironment(more: Record<string, string> = {}): NodeJS.ProcessEnv {
+  return { ...process.env, NODE_COMPILE_CACHE: compileCache(), ...more };
+}
+
+export interface AgentProcess {
+  /** "http://127.0.0.1:<port>" */
+  readonly base: string;
+  /** By name: http, dns, server, serf-lan, serf-wan. */
+  readonly ports: Record<string, number>;
+  /** A temporary folder that holds its `agent.json`. It is deleted when the agent stops. */
+  readonly dir: string;
+  readonly pid?: number | undefined;
+  /**
+   * True if the server closes a connection after replying without reading the body (RFC 9112, 9.6). The close can race
+   * with the next request on that connection.
+   */
+  readonly hangsUp?: boolean;
+  /** Its output so far. */
+  log(): string;
+  stop(): Promise<void>;
+  /** Does what Ctrl-C does to a `group`, and waits for the end of its output. */
+  interrupt?(): Promise<unknown>;
+  /** Answers a DNS message, for agents that do not use UDP. */
+  dns?(query: Uint8Array<ArrayBuffer>): Promise<Buffer>;
+  /** Runs a command line, for setups where the command is not a separate process. */
+  cli?(words: readonly string[], step: Step): Promise<Ended>;
+}
+
+export interface AgentProcessOptions {
+  config?: Record<string, unknown>;
+  args?: readonly string[];
+  node?: string;
+  dc?: string;
+  token?: string;
+  /** A standalone `-dev` server (the default), or a client agent of the servers named in `args`. */
+  role?: "server" | "client";
+  /** Set this if the command starts the agent as a child, as `npm run` does, so that both are stopped. */
+  group?: boolean;
+  /** Passes no configuration file, for a command that may not read one. */
+  flagsOnly?: boolean;
+}
+
+/** These run when the test process exits, so that no agent outlives it. */
+const running = new Set<() => void>();
+process.on("exit", () => {
+  for (const kill of running) kill();
+});
+
+const PORTS = ["http", "dns", "server", "serf-lan", "serf-wan"];
+
+/** Starts `<command> agent -dev …` and waits until it leads and is in its own catalog. @throws Error with its log. */
+export async function startAgentProcess(
+  command: readonly string[],
+  options: AgentProcessOptions = {},
+): Promise<AgentProcess> {
+  const { config = {}, args = [], node = "n1", dc = "dc1", token, role = "server", group = false } = options;
+  const dir = mkdtempSync(join(tmpdir(), "proconsul-agent-"));
+  const found = await freePorts(PORTS.length);
+  const ports = Object.fromEntries(PORTS.map((name, at) => [name, found[at] as number]));
+  const file = join(dir, "agent.json");
+  writeFileSync(file, JSON.stringify(config));
+  const words = [
+    ...command.slice(1),
+    "agent",
+    ...(role === "server" ? ["-dev"] : [`-data-dir=${join(dir, "data")}`]),
+    `-node=${node}`,
+    `-datacenter=${dc}`,
+    "-bind=127.0.0.1",
+    "-client=127.0.0.1",
+    ...PORTS.map((name) => `-${name}-port=${ports[name]}`),
+    "-grpc-port=-1",
+    ...(options.flagsOnly ? [] : [`-config-file=${file}`]),
+    ...args,
+  ];
+  const child = spawn(command[0] as string, words, {
+    cwd: dir,
+    env: childEnvironment(),
+    stdio: ["ignore", "pipe", "pipe"],
+    detached: group,
+  });
+  const kill = (): void => void (group ? process.kill(-(child.pid as number), "SIGKILL") : child.kill("SIGKILL"));
+  if (child.pid !== undefined) running.add(kill);
+  child.once("exit", () => running.delete(kill));
+  let log = "";
+  const collect = (chunk: Buffer): void => void (log += chunk.toString());
+  child.stdout.on("data", collect);
+  child.stderr.on("data", collect);
+  child.on("error", (error) => (log += `${error}\n`));
+  const agent: AgentProcess = {
+    base: `http://127.0.0.1:${ports.http}`,
+    ports,
+    dir,
+    pid: child.pid,
+    log: () => log,
+    interrupt: () => {
+      process.kill(-(child.pid as number), "SIGINT");
+      return once(child, "close");
+    },
+    stop: async () => {
+      await end(child, kill);
+      rmSync(dir, { recursive: true, force: true });
+    },
+  };
+  const deadline = performance.now() + READY_MS;
+  // With ACLs on, the catalog may be hidden, so having a leader must do.
+  const asker = token ?? (config["acl"] === undefined ? undefined : "");
+  while (!(await isReady(agent.base, node, role === "client" || asker !== undefined, asker))) {
+    if (child.exitCode !== null || child.pid === undefined || performance.now() > deadline) {
+      await agent.stop();
+      throw new Error(
+        `the agent ${child.exitCode === null ? "did not become ready" : `ended with ${child.exitCode}`}:\n${log}`,
+      );
+    }
+    await sleep(50);
+  }
+  return agent;
+}
+
+/** @param isEnough true if the node only has to be in the catalog, and does not need a server's service. */
+async function isReady(base: string, node: string, isEnough: boolean, token: string | undefined): Promise<boolean> {
+  const headers: Record<string, string> = token === undefined ? {} : { "X-Consul-Token": token };
+  try {
+    const leader = (await (await fetch(`${base}/v1/status/leader`)).json()) as string;
+    const self = (await (await fetch(`${base}/v1/catalog/node/${node}`, { headers })).json()) as {
+      Services?: Record<string, unknown>;
+    } | null;
+    return leader !== "" && (isEnough ? self !== null || token !== undefined : self?.Services?.consul !== undefined);
+  } catch {
+    return false;
+  }
+}
+
+async function end(child: ChildProcess, kill: () => void): Promise<void> {
+  if (child.exitCode !== null || child.signalCode !== null || child.pid === undefined) return;
+  const gone = new Promise((resolve) => child.once("exit", resolve));
+  kill();
+  await gone;
+}
+
+/** Stay below the ephemeral range, where an outgoing connection can take any port at any time. */
+const PORT_MIN = 10_000;
+const PORT_MAX = 32_000;
+const BLOCK = 20;
+
+/** The ports of this process's blocks that it has not handed out yet. */
+const ownPorts: number[] = [];
+
+/** TCP ports that nothing listens on now, and that no other test gets while this process runs. */
+export async function freePorts(count: number): Promise<number[]> {
+  const found: number[] = [];
+  while (found.length < count) {
+    const port = ownPorts.pop();
+    if (port === undefined) await claimBlock();
+    else if (await isFree(port)) found.push(port);
+  }
+  return found;
+}
+
+/** Test files run side by side. A block belongs to the process that listens on its first port. */
+async function claimBlock(): Promise<void> {
+  const first = PORT_MIN + BLOCK * Math.floor((Math.random() * (PORT_MAX - PORT_MIN)) / BLOCK);
+  const claim = await listenOn(first);
+  if (claim === null) return;
+  claim.unref();
+  for (let port = first + 1; port < first + BLOCK; port++) ownPorts.push(port);
+}
+
+async function isFree(port: number): Promise<boolean> {
+  const server = await listenOn(port);
+  if (server !== null) await new Promise((closed) => server.close(closed));
+  return server !== null;
+}
+
+function listenOn(port: number): Promise<Server | null> {
+  const server = createServer();
+  return new Promise((resolve) => {
+    server
+      .once("error", () => resolve(null))
+      .listen({ port, host: "127.0.0.1", exclusive: true }, () => resolve(server));
+  });
+}

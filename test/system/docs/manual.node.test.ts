@@ -1,0 +1,73 @@
+// Checks that the links, messages, commands and files named in the manual exist. test/system/package runs its examples.
+import assert from "node:assert/strict";
+import { existsSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { test } from "node:test";
+import { commandTable } from "../../../src/cli/command-table.ts";
+import { flagsOf } from "../../../src/cli/help.ts";
+import { agentFlagSpecs } from "../../../src/config/agent-flags.ts";
+import { captures, pages, read, root, source } from "./files.ts";
+
+/** Asserts that `pattern` occurs in the manual, and that every occurrence is valid. */
+function assertAll(pattern: RegExp, isValid: (text: string, page: string) => boolean): void {
+  const found = pages.flatMap((page) => captures(read(page), pattern).map((text) => ({ page, text })));
+  assert.ok(found.length > 0);
+  assert.deepEqual(
+    found.filter(({ page, text }) => !isValid(text, page)).map(({ page, text }) => `${page}: ${text}`),
+    [],
+  );
+}
+
+const anchorsOf = (page: string): string[] =>
+  captures(read(page).replaceAll(/^```[^]*?^```/gm, ""), /^#+ (.*)$/gm).map((heading) =>
+    heading
+      .toLowerCase()
+      .replaceAll(/[^\w -]/g, "")
+      .replaceAll(" ", "-"),
+  );
+
+test("manual: links lead to existing files and headings", () => {
+  assertAll(/\]\((?!https?:)([^)\s]+)\)/g, (link, page) => {
+    const [file, anchor] = link.split("#");
+    const target = file ? join(dirname(page), file) : page;
+    return existsSync(join(root, target)) && (anchor === undefined || anchorsOf(target).includes(anchor));
+  });
+});
+
+test("manual: the README is short and links to every page", () => {
+  const readme = read("README.md");
+  assert.ok(readme.split("\n").length <= 150);
+  assert.deepEqual(
+    pages.filter((page) => page.startsWith("docs/") && !readme.includes(`](${page})`)),
+    [],
+  );
+});
+
+test("manual: every message in troubleshooting is in the source", () => {
+  const cells = captures(read("docs/operating/troubleshooting.md"), /^\| (`.*?) \|/gm);
+  const messages = cells.flatMap((cell) => captures(cell, /`(.*?)`/g));
+  assert.ok(messages.length > 30);
+  const pattern = (message: string): RegExp =>
+    new RegExp(message.replaceAll(/[.*+?^${}()|[\]\\]/g, "\\$&").replaceAll(/ ?… ?/g, ".+"));
+  assert.deepEqual(
+    messages.filter((message) => !pattern(message).test(source)),
+    [],
+  );
+});
+
+test("manual: commands and their options exist", () => {
+  const longestFirst = commandTable.toSorted((a, b) => b.name.length - a.name.length);
+  assertAll(/(?:^ *|[`(=]|\$ |npx )proconsul ([a-z](?:\\\n|[^\n`|#)&;])*)/gm, (line) => {
+    const command = longestFirst.find(({ name }) => `${line} `.startsWith(`${name} `));
+    if (command === undefined || command.hidden) return false;
+    if (command.run === undefined && /^ [a-z]/.test(line.slice(command.name.length))) return false;
+    const flags = command.name === "agent" ? agentFlagSpecs : flagsOf(command);
+    return captures(line, / -([a-z][\w-]*)/g).every((flag) => flag === "h" || flags.some(({ name }) => name === flag));
+  });
+});
+
+test("manual: benchmarks, tests and npm scripts exist", () => {
+  assertAll(/[ `]((?:bench|test|scripts|examples)\/[\w./-]+\.ts)\b/g, (path) => existsSync(join(root, path)));
+  const { scripts } = JSON.parse(read("package.json")) as { scripts: object };
+  assertAll(/npm run (?:-s )?([\w:]+)/g, (name) => name in scripts);
+});

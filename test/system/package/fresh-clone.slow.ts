@@ -1,0 +1,119 @@
+// The README's ways to start an agent, each from a fresh clone, with only that runtime on the PATH.
+import assert from "node:assert/strict";
+import { execFileSync, spawnSync } from "node:child_process";
+import { existsSync, mkdirSync, readdirSync, realpathSync, symlinkSync } from "node:fs";
+import { join } from "node:path";
+import { after, before, describe, test } from "node:test";
+import { temporaryDir } from "../../support/process.ts";
+import { startAgentProcess } from "../conformance/agent-process.ts";
+import { makeRepository, succeed } from "./built-package.ts";
+import { root, section } from "./console-examples.ts";
+
+/** What a first start may install, apart from a newer Node. */
+const INSTALLED_MB_MAX = 40;
+const which = (name) => realpathSync(execFileSync("sh", ["-c", `command -v ${name}`], { encoding: "utf8" }).trim());
+const megabytes = (path) => Number.parseInt(execFileSync("du", ["-sm", "--exclude=node-linux-*", path]).toString());
+
+describe("a fresh clone", () => {
+  const folder = temporaryDir();
+  const repository = join(folder.path, "repository");
+  let count = 0;
+  before(() => makeRepository(repository));
+  after(() => folder.remove());
+
+  async function programsOf(runtime) {
+    if (runtime === "bun") return { bun: realpathSync(join(root, "node_modules/.bin/bun")) };
+    if (runtime === "deno") return { deno: join(root, "node_modules/deno/deno") };
+    const others = { npm: which("npm"), sh: which("sh") };
+    if (runtime === "node 24") return { ...others, node: realpathSync(join(root, "node_modules/.bin/node")) };
+    const prefix = join(folder.path, runtime);
+    const name = `node-linux-${process.arch}@${runtime.slice("node ".length)}`;
+    if (!existsSync(prefix)) await succeed(["npm", "install", "--prefix", prefix, name], folder.path);
+    return { ...others, node: join(prefix, "node_modules/.bin/node") };
+  }
+
+  /** Clones the project. @returns its place, and the words that run a command there with only this runtime */
+  async function machineWith(runtime) {
+    const home = join(folder.path, String((count += 1)));
+    const [clone, bin, cache] = ["clone", "bin", "cache"].map((name) => join(home, name));
+    for (const path of [bin, cache]) mkdirSync(path, { recursive: true });
+    await succeed(["git", "clone", "-q", repository, clone], home);
+    for (const [name, path] of Object.entries(await programsOf(runtime))) symlinkSync(path, join(bin, name));
+    const variables = [`PATH=${bin}`, `DENO_DIR=${cache}`, `BUN_INSTALL_CACHE_DIR=${cache}`, "NO_COLOR=1"];
+    const words = (command) => ["env", "-C", clone, "DENO_NO_UPDATE_CHECK=1", ...variables, ...command.split(" ")];
+    return { clone, cache, words };
+  }
+
+  const ways = [
+    ["bun", "bun run agent"],
+    ["deno", "deno run -A agent.ts"],
+    ["deno", "deno task agent"],
+    ["node 20", "npm run agent"],
+    ["node 22.18", "npm run agent"],
+    ["node 24", "npm run agent"],
+  ];
+  for (const [runtime, command] of ways)
+    test(`on ${runtime}, \`${command}\` starts twice, keeps a key and serves the page`, async () => {
+      assert.ok(section("README.md", "Quick start").includes(command));
+      const { clone, cache, words } = await machineWith(runtime);
+      for (const isFirst of [true, false]) {
+        const typed = words(command.startsWith("npm") ? `${command} --` : command);
+        const agent = await startAgentProcess(typed, { group: true, flagsOnly: true });
+        try {
+          await fetch(`${agent.base}/v1/kv/greeting`, { method: "PUT", body: "hello" });
+          assert.equal(await (await fetch(`${agent.base}/v1/kv/greeting?raw`)).text(), "hello");
+          const page = /Web Page: (\S+)/.exec(agent.log())[1];
+          const script = /page-\w+\.js/.exec(await (await fetch(page)).text())[0];
+          assert.match(await (await fetch(page + script)).text(), /Preact/);
+          await agent.interrupt();
+          assert.equal(agent.log().includes("Installing"), isFirst, agent.log());
+          assert.doesNotMatch(agent.log(), /error|npm warn|exited with/i);
+        } finally {
+          await agent.stop();
+        }
+      }
+      // Deno keeps compiled sources beside its downloads.
+      const size = megabytes(join(clone, "node_modules")) + megabytes(runtime === "deno" ? join(cache, "npm") : cache);
+      assert.ok(size < INSTALLED_MB_MAX, `${size} MB`);
+      assert.equal(await succeed(["git", "status", "--porcelain"], clone), "");
+    });
+
+  test("on node 24, `npm ci --omit=dev && node agent.ts` installs nothing more", async () => {
+    const { clone, words } = await machineWith("node 24");
+    await succeed(words("npm ci --omit=dev --prefer-offline"), clone);
+    const agent = await startAgentProcess(words("node agent.ts"));
+    try {
+      assert.match(await (await fetch(`${agent.base}/ui/`)).text(), /page-\w+\.js/);
+      assert.doesNotMatch(agent.log(), /Installing/);
+    } finally {
+      await agent.stop();
+    }
+  });
+
+  test("starts at the same moment install once and all run", async () => {
+    const { clone, words } = await machineWith("bun");
+    // An empty node_modules turns off Bun's own installing.
+    mkdirSync(join(clone, "node_modules/.cache"), { recursive: true });
+    const printed = await Promise.all([1, 2, 3].map(() => succeed(words("bun run agent version"), clone)));
+    for (const text of printed) assert.match(text, /^Proconsul v/);
+    assert.deepEqual(
+      readdirSync(clone).filter((name) => name.startsWith(".setup")),
+      [],
+    );
+  });
+
+  const refusals = [
+    ["deno", "deno run agent.ts", /^Requires read access .* `deno run -A`[^\n]*\n$/],
+    ["deno", "deno run --allow-read agent.ts", /^Requires write access .* `deno run -A`[^\n]*\n$/],
+    ["bun", "BUN_CONFIG_REGISTRY=http://127.0.0.1:1 bun agent.ts", /Cannot install[^]*Check the network[^\n]*\n$/],
+  ];
+  for (const [runtime, command, expected] of refusals)
+    test(`\`${command}\` says what it lacks, and leaves nothing behind`, async () => {
+      const { clone, words } = await machineWith(runtime);
+      const [program, ...args] = words(command);
+      const { status, stderr } = spawnSync(program, args, { encoding: "utf8", stdio: ["ignore", "pipe", "pipe"] });
+      assert.match(stderr, expected);
+      assert.equal(status, 1);
+      assert.equal(await succeed(["git", "status", "--porcelain", "--ignored"], clone), "");
+    });
+});

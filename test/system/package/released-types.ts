@@ -1,0 +1,68 @@
+// A program that compiled against a released version still compiles: every export is still there, takes what it took,
+// and gives what it gave.
+import assert from "node:assert/strict";
+import { mkdirSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { test } from "node:test";
+import { type Declarations, declarationsIn, recordedTypes } from "../upgrades/recorded-types.ts";
+import { type BuiltPackage, runProgram } from "./built-package.ts";
+import { root } from "./console-examples.ts";
+
+/** A program only passes these from one of our functions to another. */
+const OPAQUE = /^(?:declare class|interface) (Agent|AgentConfig|AgentFlags|StateStore) .*\{$/gm;
+/** The bundler's shared files have a hash in their names. */
+const isEntry = (path: string): boolean => !/-[\w-]{8}\.d\.ts$/.test(path) && path !== "cli.d.ts";
+
+/** Classes with private fields are compared by name, and every version has its own. */
+function write(folder: string, declarations: Declarations): void {
+  for (const [path, text] of Object.entries(declarations)) {
+    mkdirSync(dirname(join(folder, path)), { recursive: true });
+    const comparable = text
+      .replaceAll("#private;", "")
+      .replaceAll(OPAQUE, "type $1 = any;\ndeclare class Hidden$1 {")
+      // In 0.1.0, `snapshot.restore` gave nothing.
+      .replace("Promise<LeftOut[]>", "Promise<any>")
+      // A later version may report new words here.
+      .replaceAll(/^type ErrorCode =|\bReplicationType:/gm, "$& string |");
+    writeFileSync(join(folder, path), comparable);
+  }
+}
+
+const exportedNames = (text: string): string[] =>
+  [...text.matchAll(/^export (?:type )?\{(.*?)\}/gm)].flatMap(([, list]) => list.match(/\w+(?=,|\s*$)/g) ?? []);
+
+/** Uses the current entry point in the place of the released one. */
+const programFor = (version: string, path: string, text: string): string => {
+  const entry = path.replace(/\.d\.ts$/, ".js");
+  return `import type * as Released from "./${version}/${entry}";
+import type * as Current from "./current/${entry}";
+export type { ${exportedNames(text).join(", ")} } from "./current/${entry}";
+declare const current: typeof Current;
+// The bundler declared this type as a class, but it was never exported as a value.
+export const released: Omit<typeof Released, "Discovery"> = current;
+`;
+};
+
+/** Declares the test. @param built the installed package, once the tests run */
+export function releasedTypesTest(built: () => Pick<BuiltPackage, "dir">): void {
+  test("package: its types can stand in for those of each released version", async () => {
+    const folder = join(built().dir, "released-types");
+    write(join(folder, "current"), declarationsIn(join(built().dir, "node_modules/proconsul/dist")));
+    const files = ["0.1.0", "0.2.0"].flatMap((version) => {
+      const declarations = recordedTypes(version);
+      write(join(folder, version), declarations);
+      return Object.keys(declarations)
+        .filter(isEntry)
+        .map((path) => {
+          const file = `${version}-${path.replaceAll("/", "-").replace(".d.ts", ".ts")}`;
+          writeFileSync(join(folder, file), programFor(version, path, declarations[path]));
+          return file;
+        });
+    });
+    assert.equal(files.length, 18);
+    const compilerOptions = { strict: true, noEmit: true, skipLibCheck: true, module: "Preserve", types: ["node"] };
+    writeFileSync(join(folder, "tsconfig.json"), JSON.stringify({ compilerOptions, files }));
+    const { code, out } = await runProgram([join(root, "node_modules/.bin/tsc"), "-p", folder], folder);
+    assert.equal(code, 0, out);
+  });
+}

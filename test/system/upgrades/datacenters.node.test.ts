@@ -1,0 +1,69 @@
+// Datacenters of different versions know each other, whichever of them is the primary.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { toolFile } from "../../support/built.ts";
+import { GroupProcesses, type ServerProcess } from "../clusters/group.ts";
+import { freePorts } from "../conformance/agent-process.ts";
+import { releasedTool } from "./released.ts";
+
+const PATIENCE_MS = 120_000;
+
+/** Asks again until the answer has the text. */
+async function until(server: ServerProcess, path: string, wanted: RegExp): Promise<void> {
+  const end = Date.now() + PATIENCE_MS;
+  for (;;) {
+    const text = await server.send("GET", path).then(
+      (reply) => reply.text,
+      (error: Error) => error.message,
+    );
+    if (wanted.test(text)) return;
+    assert.ok(Date.now() < end, `${server.name}: ${path}: ${text}\n${server.log.slice(-4000)}`);
+    await sleep(100);
+  }
+}
+
+for (const [name, tools] of [
+  ["the older one is the primary", [releasedTool(), toolFile()]],
+  ["the newer one is the primary", [toolFile(), releasedTool()]],
+] as const)
+  test(`release: two datacenters of different versions: ${name}`, async () => {
+    const wan = await freePorts(2);
+    const groups: GroupProcesses[] = [];
+    try {
+      for (const [at, tool] of tools.entries())
+        groups.push(
+          await GroupProcesses.start(["node"], {
+            tool,
+            words: [
+              `-datacenter=dc${at + 1}`,
+              `-node=server-${at + 1}`,
+              `-serf-wan-port=${wan[at]}`,
+              `-retry-join-wan=127.0.0.1:${wan[0]}`,
+              "-retry-interval-wan=1s",
+              "-hcl",
+              `primary_datacenter = "dc1" ${at === 0 ? "" : 'kv_replication = [{ from = "dc1", prefix = "shared/" }]'}`,
+            ],
+          }),
+        );
+      const [dc1, dc2] = groups.map(({ servers }) => servers[0]) as [ServerProcess, ServerProcess];
+      await until(dc1, "/v1/status/leader?dc=dc2", /^"127/);
+      await until(dc2, "/v1/status/leader?dc=dc1", /^"127/);
+      for (const [from, to] of [
+        [dc1, "dc2"],
+        [dc2, "dc1"],
+      ] as const) {
+        assert.equal((await from.send("PUT", `/v1/kv/from-${from.name}?dc=${to}`, "x")).text, "true");
+        assert.equal((await from.send("GET", `/v1/kv/from-${from.name}?dc=${to}&raw`)).text, "x");
+      }
+      // A secondary forwards configuration writes to the primary, and replicates all entries from it.
+      const entry = JSON.stringify({ Kind: "service-defaults", Name: "web", Protocol: "http" });
+      assert.equal((await dc2.send("PUT", "/v1/config", entry)).text, "true");
+      for (const server of [dc1, dc2]) await until(server, "/v1/config/service-defaults/web", /"Protocol": ?"http"/);
+      assert.equal((await dc1.send("PUT", "/v1/kv/shared/a", "1")).text, "true");
+      await until(dc2, "/v1/kv/shared/a?raw", /^1$/);
+      for (const { log, name: server } of [dc1, dc2]) assert.doesNotMatch(log, /this is a bug|\[ERROR\]/, server);
+    } finally {
+      await Promise.all(groups.map((group) => group.stop()));
+    }
+  });

@@ -1,0 +1,115 @@
+// Upgrading a Worker must preserve all data that version 0.1.0 wrote to its objects, and give the same answers. The
+// Worker and its objects run in this process on the recorded tables, with the clock set to the recording time.
+import assert from "node:assert/strict";
+import { after, before, test } from "node:test";
+import { CheckerObject } from "../../../runtimes/cloudflare/checker/checker-object.ts";
+import { DatacenterObject } from "../../../runtimes/cloudflare/datacenter/datacenter-object.ts";
+import type { ObjectNamespace, ObjectState } from "../../../runtimes/cloudflare/object-state.ts";
+import type { Environment } from "../../../runtimes/cloudflare/settings.ts";
+import { WitnessObject } from "../../../runtimes/cloudflare/witness/witness-object.ts";
+import { answer } from "../../../runtimes/cloudflare/worker/worker.ts";
+import type { FakeStorage } from "../../runtimes/cloudflare/fake-storage.ts";
+import { recordedObjects, storageOf } from "./recorded-objects.ts";
+import { type Asked, assertAnswers, VARIABLES } from "./worker-data.ts";
+
+const recording = recordedObjects();
+const { now } = Date;
+const { fetch: network } = globalThis;
+before(() => {
+  const ago = now() - recording.atMs;
+  Date.now = () => now() - ago;
+  // All HTTP checks pass, and no real request is sent.
+  globalThis.fetch = () => Promise.resolve(new Response("well"));
+});
+after(() => {
+  Date.now = now;
+  globalThis.fetch = network;
+});
+
+type Storages = ReadonlyMap<string, FakeStorage>;
+const recorded = (): Storages =>
+  new Map(Object.entries(recording.objects).map(([name, object]) => [name, storageOf(object)]));
+
+interface Started {
+  fetch(request: Request): Promise<Response>;
+}
+
+/** A Worker on these storages, started as after a deployment. */
+function deployed(storages: Storages): Asked {
+  const started = new Map<string, Started>();
+  const objects = (make: (state: ObjectState) => Started): ObjectNamespace => ({
+    idFromName: (name) => name,
+    get(id) {
+      const name = id as string;
+      const storage = storages.get(name);
+      assert.ok(storage !== undefined, `nobody asks for ${name}`);
+      const state = { storage, id: { name }, getWebSockets: () => [], abort: assert.fail } as unknown as ObjectState;
+      if (!started.has(name)) started.set(name, make(state));
+      return started.get(name) as Started;
+    },
+  });
+  const environment: Environment = {
+    ...VARIABLES,
+    DATACENTER: objects((state) => new DatacenterObject(state, environment, [])),
+    CHECKER: objects((state) => new CheckerObject(state, environment)),
+  };
+  return { fetch: (path, init) => answer(new Request(`http://localhost${path}`, init), environment) };
+}
+
+test("the tables that 0.1.0 wrote open whole, and again after this version has written to them", async () => {
+  const storages = recorded();
+  const worker = deployed(storages);
+  await assertAnswers(worker, recording.answers);
+
+  const text = async (path: string, init?: RequestInit): Promise<string> => (await worker.fetch(path, init)).text();
+  const put = (path: string, body = ""): Promise<string> => text(path, { method: "PUT", body });
+  assert.equal(await put("/v1/kv/new", "value"), "true");
+  const { ID: other } = JSON.parse(await put("/v1/session/create")) as { ID: string };
+  assert.equal(await put(`/v1/kv/locks/held?acquire=${other}`), "false", "the lock is still held");
+  await put(`/v1/session/destroy/${other}`);
+  assert.equal(await text("/v1/kv/new?raw"), "value");
+  assert.equal(await text("/v1/kv/new", { method: "DELETE" }), "true");
+  await assertAnswers(deployed(storages), recording.answers);
+});
+
+test("a checker goes on with the checks that 0.1.0 gave it", async () => {
+  const name = "dc1:c:weur:0";
+  const storage = recorded().get(name) as FakeStorage;
+  const state = { storage, id: { name } } as unknown as ObjectState;
+  const checker = new CheckerObject(state, { ...VARIABLES } as unknown as Environment);
+  const order = { set: [], remove: [], place: { datacenter: "dc1", region: "weur", shard: 0 } };
+  const answered = await checker.fetch(
+    new Request("https://checker/", { method: "POST", body: JSON.stringify(order) }),
+  );
+  const { tasks } = (await answered.json()) as { tasks: { id: string }[] };
+  assert.deepEqual(
+    tasks.map(({ id }) => id),
+    recording.objects[name]?.["task"]?.rows.map(([id]) => id),
+  );
+});
+
+test("tables that a newer version wrote are left as they are, and who asks is told to upgrade", async () => {
+  const storages = recorded();
+  for (const storage of storages.values()) storage.sql.exec("INSERT INTO meta (k, v) VALUES ('format', 2)");
+  const contents = (): unknown[] =>
+    [...storages.values()].map(({ sql }) =>
+      sql
+        .exec("SELECT name FROM sqlite_master WHERE type = 'table'")
+        .toArray()
+        .map(({ name }) => [name, sql.exec(`SELECT * FROM ${String(name)}`).toArray()]),
+    );
+  const before = contents();
+  const worker = deployed(storages);
+  for (const path of ["/v1/kv/app/flags", "/v1/kv/app/last?dc=dc2", "/dns-query?name=db.service.consul"]) {
+    const refused = await worker.fetch(path);
+    assert.equal(refused.status, 500);
+    assert.match(await refused.text(), /written by a newer version; upgrade this Worker/);
+  }
+  const witness = new WitnessObject({ storage: storages.get("dc1") as FakeStorage } as unknown as ObjectState);
+  const call = new Request("https://witness/witness/dc1/rpc/1/ping", { method: "POST", body: "x" });
+  assert.match(await (await witness.fetch(call)).text(), /upgrade this Worker/);
+  const name = "dc1:c:weur:0";
+  const state = { storage: storages.get(name), id: { name } } as unknown as ObjectState;
+  await new CheckerObject(state, VARIABLES as unknown as Environment).alarm();
+  assert.deepEqual(contents(), before);
+});

@@ -1,0 +1,47 @@
+// The released versions, as modules and as the `proconsul` command, for tests that run several versions together.
+// scripts/keep-release.ts created the files, from the commits 6d2ec94 and 95ee2ee1.
+import { createHash } from "node:crypto";
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
+import { pathToFileURL } from "node:url";
+import { brotliDecompressSync } from "node:zlib";
+import type { decode, encode } from "../../../src/codec/value.ts";
+import type { createAgent, OperationalError } from "../../../src/index.ts";
+import type { StateStore } from "../../../src/state/store.ts";
+
+/** The module's exports. It has its own classes, so `instanceof OperationalError` fails across versions. */
+export interface Release {
+  readonly createAgent: typeof createAgent;
+  readonly OperationalError: typeof OperationalError;
+  readonly StateStore: typeof StateStore;
+  readonly encode: typeof encode;
+  readonly decode: typeof decode;
+}
+
+export type Version = "0.1.0" | "0.2.0";
+
+/** The file that runs the released command, on any runtime. */
+export function releasedTool(version: Version = "0.1.0"): string {
+  const compressed = readFileSync(new URL(`${version}.mjs.br`, import.meta.url));
+  const name = createHash("sha256").update(compressed).digest("hex").slice(0, 16);
+  const dir = join(tmpdir(), `proconsul-${version}-${name}`);
+  const tool = join(dir, "cli.mjs");
+  if (existsSync(tool)) return tool;
+  // Create the folder atomically, because other test files may be doing the same.
+  const made = mkdtempSync(`${dir}-`);
+  mkdirSync(made, { recursive: true });
+  writeFileSync(join(made, "module.mjs"), brotliDecompressSync(compressed));
+  writeFileSync(join(made, "cli.mjs"), 'import { main } from "./module.mjs";\nawait main(process.argv.slice(2));\n');
+  try {
+    renameSync(made, dir);
+  } catch {
+    rmSync(made, { recursive: true });
+  }
+  return tool;
+}
+
+/** Version 0.1.0 as a module. */
+export async function loadRelease(): Promise<Release> {
+  return (await import(pathToFileURL(join(dirname(releasedTool()), "module.mjs")).href)) as Release;
+}
