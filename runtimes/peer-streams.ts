@@ -4,6 +4,7 @@
 // and its pending calls have an unknown outcome, as on a broken connection.
 import type { Peers } from "../src/platform.ts";
 import { OperationalError } from "../src/types/error.ts";
+import { backoffMs } from "../src/util/backoff.ts";
 import { PEER_BODY_BYTES_MAX } from "./peer-handle.ts";
 import { ANSWER, BEAT, CALL_BYTES_MAX, FAILED, type Frame, PART } from "./peer-frames.ts";
 import type { PeerLink } from "./peer-link.ts";
@@ -112,7 +113,7 @@ class Stream {
   readonly #pending = new Map<number, Pending>();
   #stream: OpenStream | null = null;
   #isOpening = false;
-  #retryMs = 0;
+  #failures = 0;
   #retryAtMs = 0;
   #beats: ReturnType<typeof setInterval> | undefined;
   #usedMs = 0;
@@ -142,7 +143,7 @@ class Stream {
           return;
         }
         this.#stream = stream;
-        this.#retryMs = 0;
+        this.#failures = 0;
         this.#usedMs = performance.now();
         stream.hold(false);
         this.#beats = setInterval(() => this.#beat(), BEAT_MS);
@@ -228,8 +229,7 @@ class Stream {
   }
 
   #failed(): void {
-    this.#retryMs = Math.min(RETRY_MAX_MS, Math.max(RETRY_MIN_MS, this.#retryMs * 2));
-    this.#retryAtMs = performance.now() + this.#retryMs;
+    this.#retryAtMs = performance.now() + backoffMs(this.#failures++, RETRY_MIN_MS, RETRY_MAX_MS);
   }
 
   #error(code: "timeout" | "outcome-unknown" | "unreachable", why: string): OperationalError {

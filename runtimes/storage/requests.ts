@@ -1,5 +1,6 @@
 // Sends a request to a web server or an object store, and repeats it after a passing failure. AWS says that some 500s
 // and 503s are normal: https://docs.aws.amazon.com/AmazonS3/latest/userguide/ErrorBestPractices.html
+import { backoffMs } from "../../src/util/backoff.ts";
 import { reasonOf } from "../../src/util/reason-of.ts";
 
 /** Sends the requests of a store. */
@@ -73,8 +74,8 @@ export async function send(sender: Sender, target: Target, request: StoreRequest
       const reason = reasonOf(error);
       failure = { reason, isPassing: !/certificate/i.test(reason) };
     }
-    const backoffMs = FIRST_PAUSE_MS * 2 ** (attempt - 1) * (0.5 + Math.random() / 2);
-    const pauseMs = Math.min(PAUSE_MS_MAX, Math.max(backoffMs, failure.pauseMs ?? 0));
+    const ownMs = backoffMs(attempt - 1, FIRST_PAUSE_MS) * (0.5 + Math.random() / 2);
+    const pauseMs = Math.min(PAUSE_MS_MAX, Math.max(ownMs, failure.pauseMs ?? 0));
     if (!failure.isPassing || attempt >= sender.attempts || performance.now() + pauseMs > untilMs)
       throw new Error(`${method} ${name}: ${failure.reason}`);
     await new Promise((resolve) => setTimeout(resolve, pauseMs));

@@ -218,7 +218,7 @@ export class Agent implements Topology {
     await this.handOver();
     await Promise.all([this.lan.pool.leave(), this.wan?.leave()]);
     const drainMs = this.config.server ? this.config.performance.leaveDrainTimeMs : 0;
-    if (drainMs > 0) await new Promise<void>((resolve) => void this.timers.after(drainMs, resolve));
+    if (drainMs > 0) await this.timers.sleep(drainMs);
   }
 
   /** Leaves, and stops the agent a moment later, so that the request to leave still gets its reply. */

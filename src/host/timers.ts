@@ -69,6 +69,20 @@ export class Timers {
     return this.at(this.#platform.now() + Math.max(0, delayMs), fire, lasting);
   }
 
+  /** Resolves after `delayMs`, or as soon as the signal aborts. */
+  sleep(delayMs: number, signal?: AbortSignal): Promise<void> {
+    return new Promise((resolve) => {
+      const done = (): void => {
+        this.cancel(timer);
+        signal?.removeEventListener("abort", done);
+        resolve();
+      };
+      const timer = this.after(delayMs, done);
+      if (signal?.aborted === true) done();
+      else signal?.addEventListener("abort", done);
+    });
+  }
+
   /**
    * Like `after(0)`, but lets waiting connections in first. Where a turn of the event loop accepts only one, they would
    * otherwise queue up behind long work, each for a whole turn of it.

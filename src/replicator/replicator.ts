@@ -3,6 +3,7 @@
 // exponential backoff and jitter, and `status` exposes the state and last error. It is modelled on Consul's ACL
 // replication (https://developer.hashicorp.com/consul/api-docs/acl#check-acl-replication).
 // Invariant: at most one call is in flight. Results of older calls are dropped and counted.
+import { backoffMs } from "../util/backoff.ts";
 import type { Random } from "../util/random.ts";
 import type { Kind, Plan } from "./kind.ts";
 
@@ -228,7 +229,7 @@ export class Replicator<Q, R, B> {
 
   #fail(now: number, reason: string): ReplicatorEffect<Q, B>[] {
     const { retryMinMs, retryMaxMs } = this.#timings;
-    const delayMs = Math.min(retryMaxMs, retryMinMs * 2 ** Math.min(this.#failures, 30));
+    const delayMs = backoffMs(this.#failures, retryMinMs, retryMaxMs);
     this.#failures += 1;
     this.#isCaughtUp = false;
     this.#lastErrorAt = now;

@@ -58,7 +58,7 @@ export class CallDrain {
           resolve();
         };
       });
-    if (this.#hasCallers) await new Promise<void>((resolve) => void timers.after(LINGER_MS, resolve));
+    if (this.#hasCallers) await timers.sleep(LINGER_MS);
   }
 
   readonly #ended = (): void => {

@@ -5,6 +5,7 @@
 import type { FetchLimit } from "../config/config-types.ts";
 import type { Timer, Timers } from "../host/timers.ts";
 import { type ErrorCode, OperationalError } from "../types/error.ts";
+import { backoffMs } from "../util/backoff.ts";
 import { TokenBucket } from "../util/token-bucket.ts";
 import { answerWeight } from "./answer-weight.ts";
 import type { Answer, CacheUse, QueryOptions } from "./answer.ts";
@@ -184,17 +185,16 @@ export class KeptAnswer<R> {
   async #follow(): Promise<void> {
     const { timers, now } = this.#host;
     this.#isFollowed = true;
-    let retryMs = RETRY_MIN_MS;
+    let retries = 0;
     while (!this.#isDropped && now() - this.#usedMs < FOLLOWED_MS) {
       try {
         const index = this.#hasFailed ? 0 : (this.#answer?.index ?? 0);
         const fingerprint = this.#answer?.shared.fingerprint;
         this.#take(await this.#askServers({ consistency: "default", index, fingerprint, waitMs: WAIT_MS, holdMs: 0 }));
-        retryMs = RETRY_MIN_MS;
+        retries = 0;
       } catch (error) {
         this.#failed(error);
-        await new Promise<void>((resolve) => void timers.after(retryMs, resolve));
-        retryMs = Math.min(2 * retryMs, RETRY_MAX_MS);
+        await timers.sleep(backoffMs(retries++, RETRY_MIN_MS, RETRY_MAX_MS));
       }
     }
     this.#trueAtMs = now() - this.#ageMs;
@@ -209,7 +209,7 @@ export class KeptAnswer<R> {
     if (this.#pace?.limit !== limit) this.#pace = { limit, bucket: new TokenBucket(limit.rate, limit.burst, now()) };
     const delayMs = this.#pace.bucket.reserve(now());
     if (delayMs === 0) return this.#question.ask(options);
-    return new Promise<void>((resolve) => void timers.after(delayMs, resolve)).then(() => this.#question.ask(options));
+    return timers.sleep(delayMs).then(() => this.#question.ask(options));
   }
 
   #take(answer: Answer<R>): void {

@@ -341,7 +341,7 @@ export class Route {
         if (elsewhere !== null && NOT_REACHED.has(error.code)) throw primaryNotReached(elsewhere.datacenter, error);
         if (error.code !== "not-primary" || now() >= until) throw error;
       }
-      await new Promise<void>((resolve) => void timers.after(PRIMARY_RETRY_MS, resolve));
+      await timers.sleep(PRIMARY_RETRY_MS);
     }
   }
 

@@ -1,6 +1,7 @@
 // Delivers a request within the datacenter: from a server to its leader, or from a client agent to a server.
 import type { Timer, Timers } from "../host/timers.ts";
 import { type ErrorCode, OperationalError } from "../types/error.ts";
+import { backoffMs } from "../util/backoff.ts";
 import type { Authority, Upstream } from "./authority.ts";
 import { isNotCaughtUp, noLeader, noServers } from "./errors.ts";
 import type { Peer } from "./peer-door.ts";
@@ -40,7 +41,7 @@ export class UpstreamLink<T> implements RetryLink<T> {
   readonly #delivery: Delivery<T>;
   readonly #here: (leader: Authority) => T | Promise<T>;
   #peer: Peer | null = null;
-  #backoffMs = BACKOFF_MIN_MS;
+  #retries = 0;
   /** A server has replied that it has not caught up. That says more than the silence of the others. */
   #isStarting = false;
 
@@ -71,10 +72,12 @@ export class UpstreamLink<T> implements RetryLink<T> {
 
   async pause(leftMs: number, hasFailed: boolean): Promise<void> {
     const { upstream } = this.#host;
-    await upstream.untilChange(hasFailed ? Math.min(leftMs, this.#backoffMs) : leftMs);
+    await upstream.untilChange(
+      hasFailed ? backoffMs(this.#retries, BACKOFF_MIN_MS, Math.min(leftMs, BACKOFF_MAX_MS)) : leftMs,
+    );
     // A new leader will be ready shortly, so reset the backoff.
     const isNew = upstream.peer?.id !== this.#peer?.id;
-    this.#backoffMs = isNew ? BACKOFF_MIN_MS : Math.min(this.#backoffMs * 2, BACKOFF_MAX_MS);
+    this.#retries = isNew ? 0 : this.#retries + 1;
   }
 
   exhausted(failure: OperationalError | null): OperationalError {

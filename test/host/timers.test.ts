@@ -114,3 +114,17 @@ test("the alarm stands for the first lasting timer, and for no other; a platform
   assert.equal(alarms.at(-1), 90);
   setUp().timers.after(1, () => {}, true);
 });
+
+test("a sleep ends when its time is over or its signal aborts, and leaves no timer", async () => {
+  const { clock, timers } = setUp();
+  const stop = new AbortController();
+  const ended: string[] = [];
+  const short = timers.sleep(10, stop.signal).then(() => ended.push("short"));
+  const long = timers.sleep(20, stop.signal).then(() => ended.push("long"));
+  clock.advance(10);
+  await short;
+  assert.deepEqual(ended, ["short"]);
+  stop.abort();
+  await Promise.all([long, timers.sleep(20, stop.signal)]);
+  assert.equal(timers.pending, 0);
+});

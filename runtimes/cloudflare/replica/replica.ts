@@ -2,6 +2,7 @@
 // changes (replica-sockets.ts). When disconnected, it keeps serving its cache and reports each answer's age, like a
 // Consul server without a leader. A replica cannot evaluate ACL rules, so it follows a query separately for each token.
 import type { Timers } from "../../../src/host/timers.ts";
+import { backoffMs } from "../../../src/util/backoff.ts";
 import type { Link, LinkListener } from "./replica-link.ts";
 import { SILENT_MS } from "./replica-link.ts";
 import {
@@ -102,7 +103,7 @@ export class RegionReplica {
   /** When the current connection attempt started; null if there is none. */
   #openingAtMs: number | null = null;
   #retryAtMs = 0;
-  #retryMs = RETRY_MIN_MS;
+  #failures = 0;
   #isBeating = false;
 
   constructor(options: ReplicaOptions) {
@@ -296,13 +297,12 @@ export class RegionReplica {
         if (this.#link !== null) return opened.close();
         this.#openingAtMs = null;
         this.#link = link = opened;
-        this.#retryMs = RETRY_MIN_MS;
+        this.#failures = 0;
         this.#askAll();
       },
       () => {
         this.#openingAtMs = null;
-        this.#retryAtMs = this.#options.now() + this.#retryMs;
-        this.#retryMs = Math.min(2 * this.#retryMs, RETRY_MAX_MS);
+        this.#retryAtMs = this.#options.now() + backoffMs(this.#failures++, RETRY_MIN_MS, RETRY_MAX_MS);
         // Waiting requests fall back to the datacenter object, which reports the error.
         for (const followed of this.#followed.values()) if (followed.kept === null) this.#forget(followed);
       },

@@ -175,7 +175,7 @@ export async function movePrimary(agent: Mover, to: string, isForced: boolean): 
   let isTaken = false;
   while (!isTaken && platform.now() < until) {
     isTaken = await hasTaken(agent, to, epoch);
-    if (!isTaken) await new Promise<void>((resolve) => void timers.after(POLL_MS, resolve));
+    if (!isTaken) await timers.sleep(POLL_MS);
   }
   return { plan, epoch, isTaken };
 }

@@ -97,8 +97,7 @@ export class AntiEntropy {
   /** Stops, and waits briefly for the sync in progress to finish. */
   async leave(): Promise<void> {
     this.stop();
-    const over = new Promise<void>((resolve) => void this.#options.timers.after(LEAVE_WAIT_MS, resolve));
-    await Promise.race([this.#current, over]);
+    await Promise.race([this.#current, this.#options.timers.sleep(LEAVE_WAIT_MS)]);
   }
 
   /** Called when the node's address or metadata has changed. */

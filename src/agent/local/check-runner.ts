@@ -12,6 +12,7 @@ import type { Platform } from "../../platform.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { CheckStatus } from "../../types/records.ts";
 import { unreachable } from "../../util/assert.ts";
+import { backoffMs } from "../../util/backoff.ts";
 import { formatDuration, nsPerMs } from "../../util/duration.ts";
 import type { Random } from "../../util/random.ts";
 import { reasonOf } from "../../util/reason-of.ts";
@@ -294,23 +295,8 @@ export class CheckRunner {
         failures += 1;
         // A single failure may just be a leader change.
         if (failures > 1) this.#host.dispatch({ type: "alias-failed", id, why: reasonOf(error) });
-        await this.#pause(Math.min(aliasRetryMaxMs, aliasRetryMs * 2 ** Math.min(failures - 1, 16)), signal);
+        await this.#options.timers.sleep(backoffMs(failures - 1, aliasRetryMs, aliasRetryMaxMs), signal);
       }
     }
-  }
-
-  #pause(ms: number, signal: AbortSignal): Promise<void> {
-    const { timers } = this.#options;
-    return new Promise((resolve) => {
-      const timer = timers.after(ms, () => {
-        signal.removeEventListener("abort", ended);
-        resolve();
-      });
-      const ended = (): void => {
-        timers.cancel(timer);
-        resolve();
-      };
-      signal.addEventListener("abort", ended, { once: true });
-    });
   }
 }

@@ -16,6 +16,7 @@ import { StoredTimes } from "../../host/stored-times.ts";
 import type { Timer, Timers } from "../../host/timers.ts";
 import type { Checkers, Platform, StoredTable } from "../../platform.ts";
 import type { CheckStatus } from "../../types/records.ts";
+import { backoffMs } from "../../util/backoff.ts";
 import { text, utf8 } from "../../util/bytes.ts";
 import type { Logger } from "../telemetry/logs.ts";
 
@@ -72,7 +73,7 @@ export class RemoteChecks {
   readonly #uneasy = new Set<string>();
   /** Consecutive failed calls, by region and shard. */
   readonly #failures = new Map<string, number>();
-  #retryMs = RETRY_MIN_MS;
+  #failedRounds = 0;
   #timer: Timer | null = null;
   #isWorking = false;
   #isStopped = false;
@@ -243,10 +244,9 @@ export class RemoteChecks {
       if (outcomes.includes(false)) isDone = false;
     }
     this.#isWorking = false;
-    if (isDone) this.#retryMs = RETRY_MIN_MS;
-    else this.#retryMs = Math.min(RETRY_MAX_MS, this.#retryMs * 2);
+    this.#failedRounds = isDone ? 0 : this.#failedRounds + 1;
     if (this.#rows.size === 0) this.#times.delete(POLL);
-    else if (!isDone) this.#schedule(this.#retryMs, false);
+    else if (!isDone) this.#schedule(backoffMs(this.#failedRounds, RETRY_MIN_MS, RETRY_MAX_MS), false);
     else this.#schedule(this.#hasOrders() ? 0 : null);
   }
 

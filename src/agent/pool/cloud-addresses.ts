@@ -3,6 +3,7 @@ import { type CloudQuery, hideJoinSecrets, isCloudEntry, parseCloudEntry } from 
 import type { RetryJoin } from "../../config/config-types.ts";
 import type { JoinFailure } from "../../gossip/types.ts";
 import type { Platform } from "../../platform.ts";
+import { backoffMs } from "../../util/backoff.ts";
 import type { Logger } from "../telemetry/logs.ts";
 
 /** The parts of the platform that lookups use. */
@@ -84,7 +85,7 @@ export class CloudAddresses {
   }
 
   #waitMs({ repeats }: Lookup): number {
-    return this.#intervalMs * Math.min(INTERVALS_MAX, 2 ** Math.max(0, repeats - STEADY_LOOKUPS));
+    return this.#intervalMs * backoffMs(Math.max(0, repeats - STEADY_LOOKUPS), 1, INTERVALS_MAX);
   }
 
   async #ask(lookup: Lookup): Promise<void> {

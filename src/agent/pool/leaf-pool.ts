@@ -8,6 +8,7 @@ import { PING_PATH } from "../../rpc/call.ts";
 import type { Peer, PeerClient } from "../../rpc/peer-door.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { UserMap } from "../../types/records.ts";
+import { backoffMs } from "../../util/backoff.ts";
 import { Random, seedOf } from "../../util/random.ts";
 import { byName, LAN_PATH, type LanPool, poolStatistics } from "./lan-pool.ts";
 import { LeafLink } from "./leaf-link.ts";
@@ -219,15 +220,16 @@ export class LeafPool implements LanPool {
       return listener.nameLost(anchor);
     }
     this.#log.warn("lost the connection to the anchor", { anchor, error: why });
-    this.#again(BACKOFF_MIN_MS);
+    this.#again(0);
   }
 
-  #again(backoffMs: number): void {
-    this.#timer = this.#options.timers.after(backoffMs * (1 + this.#random.float()), () => {
+  #again(retries: number): void {
+    const delayMs = backoffMs(retries, BACKOFF_MIN_MS, BACKOFF_MAX_MS);
+    this.#timer = this.#options.timers.after(delayMs * (1 + this.#random.float()), () => {
       void this.#attempt().then((why) => {
         if (why === "" || this.#isStopped) return;
         this.#log.warn("failed to reconnect to the anchor, will retry", { error: why });
-        this.#again(Math.min(backoffMs * 2, BACKOFF_MAX_MS));
+        this.#again(retries + 1);
       });
     });
   }

@@ -5,7 +5,7 @@ import { hideJoinSecrets } from "../../config/cloud-join.ts";
 import type { RetryJoin } from "../../config/config-types.ts";
 import { faultList } from "../../config/definitions/definition-decoder.ts";
 import type { FailureReason, JoinFailure, RefusalReason } from "../../gossip/types.ts";
-import type { Timer, Timers } from "../../host/timers.ts";
+import type { Timers } from "../../host/timers.ts";
 import { OperationalError } from "../../types/error.ts";
 import { formatDuration, nsPerMs } from "../../util/duration.ts";
 import type { Random } from "../../util/random.ts";
@@ -64,8 +64,7 @@ export interface JoinerOptions {
 /** Retries joins until they succeed or `stop` is called. */
 export class Joiner {
   readonly #options: JoinerOptions;
-  readonly #timers = new Set<Timer>();
-  #isStopped = false;
+  readonly #stop = new AbortController();
 
   constructor(options: JoinerOptions) {
     this.#options = options;
@@ -77,24 +76,24 @@ export class Joiner {
     const { kind, agentLog } = this.#options;
     const cluster = kind.toUpperCase();
     agentLog.info("Joining cluster...", { cluster });
-    for (let failed = 1; !this.#isStopped; failed += 1) {
+    for (let failed = 1; !this.#stop.signal.aborted; failed += 1) {
       agentLog.info(`(${cluster}) joining`, { [`${kind}_addresses`]: addresses.map(hideJoinSecrets) });
       const error = await this.#attempt(addresses, cluster);
-      if (error === null || this.#isStopped) return;
+      if (error === null || this.#stop.signal.aborted) return;
       if (attemptsMax > 0 && failed > attemptsMax) {
         agentLog.error("Retry join failed", { error: "agent: max join retry exhausted, exiting" });
         return exhausted();
       }
       const retry_interval = formatDuration(Math.round(intervalMs * nsPerMs));
       agentLog.warn("Join cluster failed, will retry", { cluster, retry_interval, error });
-      await this.#sleep(intervalMs);
+      await this.#options.timers.sleep(intervalMs, this.#stop.signal);
     }
   }
 
   /** Joins through the saved members, starting with those that were alive. Retries until another member is found. */
   async rejoin(members: PoolMemory["members"], intervalMs: number): Promise<void> {
     const { random, log, isInCompany } = this.#options;
-    const isWanted = (): boolean => !this.#isStopped && !isInCompany();
+    const isWanted = (): boolean => !this.#stop.signal.aborted && !isInCompany();
     while (members.length > 0 && isWanted()) {
       const alive = members.filter(({ isAlive }) => isAlive);
       const failed = members.filter(({ isAlive }) => !isAlive);
@@ -108,22 +107,20 @@ export class Joiner {
       }
       if (!isWanted()) return;
       log.warn("serf: Failed to re-join any previously known node");
-      await this.#sleep(intervalMs);
+      await this.#options.timers.sleep(intervalMs, this.#stop.signal);
     }
   }
 
   /** Cancels all retries. */
   stop(): void {
-    this.#isStopped = true;
-    for (const timer of this.#timers) this.#options.timers.cancel(timer);
-    this.#timers.clear();
+    this.#stop.abort();
   }
 
   /** Tries to join once. Returns null on success. */
   async #attempt(addresses: readonly string[], cluster: string): Promise<OperationalError | null> {
     const { agentLog } = this.#options;
     const { contacted, failures } = await this.#join(addresses);
-    if (this.#isStopped) return null;
+    if (this.#stop.signal.aborted) return null;
     if (contacted === 0 && failures.length > 0) {
       const error = joinError(failures);
       agentLog.warn(`(${cluster}) couldn't join`, { number_of_nodes: 0, error });
@@ -145,17 +142,5 @@ export class Joiner {
       this.stop();
       return { contacted: 0, failures: [], names: new Map() };
     }
-  }
-
-  /** Never resolves after `stop`. */
-  #sleep(ms: number): Promise<void> {
-    return new Promise((resolve) => {
-      if (this.#isStopped) return;
-      const timer = this.#options.timers.after(ms, () => {
-        this.#timers.delete(timer);
-        resolve();
-      });
-      this.#timers.add(timer);
-    });
   }
 }

@@ -156,7 +156,7 @@ export class ServerRole implements Role {
       .transfer(null)
       .catch((error: unknown) => this.#logger.warn("failed to transfer leadership", { error }));
     // Pending requests are answered during this pause.
-    await new Promise<void>((resolve) => void this.#agent.timers.after(LAST_ANSWERS_MS, resolve));
+    await this.#agent.timers.sleep(LAST_ANSWERS_MS);
   }
 
   close(): void {

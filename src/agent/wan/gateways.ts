@@ -6,6 +6,7 @@ import type { Timer, Timers } from "../../host/timers.ts";
 import { PING_PATH } from "../../rpc/call.ts";
 import type { Peer, PeerClient } from "../../rpc/peer-door.ts";
 import type { KnownDatacenter } from "../../rpc/datacenter-router.ts";
+import { backoffMs } from "../../util/backoff.ts";
 import type { Random } from "../../util/random.ts";
 import type { Logger } from "../telemetry/logs.ts";
 
@@ -44,7 +45,7 @@ interface Gateway {
   /** Why it is unreachable. */
   why: string;
   distanceMs: number | null;
-  backoffMs: number;
+  failures: number;
   timer: Timer | null;
 }
 
@@ -125,13 +126,12 @@ export class Gateways {
       await client.call(gateway.peer, PING_PATH, NOTHING, TIMEOUT_MS);
       if (this.#isStopped || gateway.isGone) return;
       this.#measured(gateway, now() - startedMs);
-      gateway.backoffMs = BACKOFF_MIN_MS;
+      gateway.failures = 0;
       nextMs = INTERVAL_MS;
       this.#setAlive(gateway, true, null);
     } catch (error) {
       if (this.#isStopped || gateway.isGone) return;
-      nextMs = gateway.backoffMs;
-      gateway.backoffMs = Math.min(BACKOFF_MAX_MS, gateway.backoffMs * 2);
+      nextMs = backoffMs(gateway.failures++, BACKOFF_MIN_MS, BACKOFF_MAX_MS);
       this.#setAlive(gateway, false, error);
     }
     gateway.timer = timers.after(nextMs * (1 + random.float() / 4), () => void this.#ping(gateway));
@@ -169,6 +169,6 @@ const fresh = ({ name, address, token, sleeps = false }: RemoteDatacenter): Gate
   isAlive: null,
   why: "",
   distanceMs: null,
-  backoffMs: BACKOFF_MIN_MS,
+  failures: 0,
   timer: null,
 });

@@ -3,7 +3,6 @@
 import { watch as changesOf } from "../../client/watch.ts";
 import { hidePasswords } from "../../config/definitions/definition-display.ts";
 import type { WatchDefinition, WatchHandler } from "../../config/definitions/watch-definition.ts";
-import type { Timers } from "../../host/timers.ts";
 import type { Uint64 } from "../../types/records.ts";
 import { stringifyJson } from "../../util/json.ts";
 import { reasonOf } from "../../util/reason-of.ts";
@@ -51,7 +50,7 @@ export class ConfiguredWatches {
     if (handler === null) return;
     const changes = changesOf(watchedRead(watch, source), {
       signal,
-      sleep: (ms) => pause(timers, ms, signal),
+      sleep: (ms) => timers.sleep(ms, signal),
       onError: (error, retryMs) =>
         logger.error("Watch errored", { type, error: reasonOf(error), retry: `${retryMs / MS_PER_SECOND}s` }),
     });
@@ -74,17 +73,4 @@ function nameOf(handler: WatchHandler): string {
   return hidePasswords(
     handler.type === "http" ? handler.path : handler.type === "shell" ? handler.command : handler.args.join(" "),
   );
-}
-
-function pause(timers: Timers, ms: number, signal: AbortSignal): Promise<void> {
-  return new Promise((resolve) => {
-    const done = (): void => {
-      timers.cancel(timer);
-      signal.removeEventListener("abort", done);
-      resolve();
-    };
-    const timer = timers.after(ms, done);
-    if (signal.aborted) done();
-    else signal.addEventListener("abort", done, { once: true });
-  });
 }

@@ -9,6 +9,7 @@ import { decodeReply } from "../../rpc/envelope.ts";
 import { ENROLL_PATH } from "../../rpc/tls-policy.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { UserMap } from "../../types/records.ts";
+import { backoffMs } from "../../util/backoff.ts";
 import { concat, equal, utf8 } from "../../util/bytes.ts";
 import { type Issued, newSigningRequest } from "./signing-request.ts";
 
@@ -90,4 +91,4 @@ export async function askInTurn<T>(addresses: readonly string[], ask: (address: 
 
 /** The pause after a number of consecutive failures. @param jitter from 0 to 1 */
 export const enrolmentPauseMs = (failures: number, jitter: number): number =>
-  Math.min(500 * 2 ** failures, 30_000) * (0.5 + jitter / 2);
+  backoffMs(failures, 500, 30_000) * (0.5 + jitter / 2);

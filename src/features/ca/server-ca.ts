@@ -9,6 +9,7 @@ import { CA_TOPIC } from "../../state/tables/ca.ts";
 import type { CaRecord } from "../../types/ca.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { UserMap } from "../../types/records.ts";
+import { backoffMs } from "../../util/backoff.ts";
 import { utf8, uuid } from "../../util/bytes.ts";
 import { TokenBucket } from "../../util/token-bucket.ts";
 import { requireAuthority, trustDomain, trustedRoots } from "./endpoints.ts";
@@ -251,7 +252,7 @@ export class ServerCa {
     } catch (error) {
       // A single failure is normal while the group changes.
       if (this.#failures > 0) log.error("failed to maintain the certificate authority", { error });
-      delayMs = Math.min(RETRY_MS * 2 ** this.#failures++, RETRY_MS_MAX);
+      delayMs = backoffMs(this.#failures++, RETRY_MS, RETRY_MS_MAX);
     }
     if (timer === this.#timer) this.#schedule(delayMs);
   }

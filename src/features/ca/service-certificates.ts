@@ -6,6 +6,7 @@ import { type Answer, ANY_AGE, type QueryOptions } from "../../rpc/answer.ts";
 import { askedBy, newRequest, type Origin, READ_NOW } from "../../rpc/request.ts";
 import type { CaRoots, LeafCertificate } from "../../types/ca.ts";
 import { OperationalError } from "../../types/error.ts";
+import { backoffMs } from "../../util/backoff.ts";
 import { quote } from "../../util/quote.ts";
 import { TwoGenerationCache } from "../../util/two-generation-cache.ts";
 import { caSign, readRoots } from "./actions.ts";
@@ -67,7 +68,7 @@ export class ServiceCertificates {
           return { leaf: entry.leaf, isCached: entry === cached };
         const waitMs = Math.max(1, Math.min(leftMs, entry.renewAtMs - platform.wall()));
         await this.#roots({ ...read, index: entry.rootsIndex, waitMs }).catch(() =>
-          this.#pause(Math.min(waitMs, RETRY_MS)),
+          this.#agent.timers.sleep(Math.min(waitMs, RETRY_MS)),
         );
       }
     } finally {
@@ -134,16 +135,12 @@ export class ServiceCertificates {
         const isLimited = error instanceof OperationalError && error.code === "rate-limited";
         if (!isLimited || attempt >= RATE_LIMIT_RETRIES) throw error;
       }
-      await this.#pause(100 * 2 ** attempt * random.float());
+      await this.#agent.timers.sleep(backoffMs(attempt, 100) * random.float());
     }
   }
 
   /** The roots are public, so all requests share one cached answer. */
   #roots(read: QueryOptions): Promise<Answer<CaRoots>> {
     return readRoots(this.#agent, askedBy(""), { ...read, consistency: "default", cache: ANY_AGE });
-  }
-
-  #pause(ms: number): Promise<void> {
-    return new Promise((resolve) => void this.#agent.timers.after(ms, resolve));
   }
 }

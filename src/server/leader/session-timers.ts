@@ -6,6 +6,7 @@ import { WorkSlicer } from "../../host/work-slicer.ts";
 import type { StoredTimes } from "../../host/stored-times.ts";
 import type { Timer, Timers } from "../../host/timers.ts";
 import type { Session } from "../../types/records.ts";
+import { backoffMs } from "../../util/backoff.ts";
 import { parseDuration } from "../../util/duration.ts";
 
 const NANOSECONDS_PER_MS = 1e6;
@@ -15,9 +16,9 @@ const TTL_FACTOR = 2;
  * most that much time when the server sleeps.
  */
 const WRITTEN_SHARE = 0.5;
-/** The first retry delay for a failed expiry, and how often it doubles. The locks stay held until it succeeds. */
+/** The first and the longest retry delay for a failed expiry. The locks stay held until it succeeds. */
 const RETRY_MS = 10_000;
-const DOUBLINGS_MAX = 6;
+const RETRY_MAX_MS = 640_000;
 /** Expiries per event loop turn. A new leader restarts all timers, so abandoned sessions expire together. */
 const ENDS_A_TURN = 64;
 
@@ -96,7 +97,7 @@ export class SessionTimers {
       if (this.#running.get(id) !== timer) return;
       void this.#expire(id).catch(() => {
         if (this.#running.get(id) !== timer) return;
-        this.#start(id, RETRY_MS * 2 ** Math.min(retries, DOUBLINGS_MAX), retries + 1);
+        this.#start(id, backoffMs(retries, RETRY_MS, RETRY_MAX_MS), retries + 1);
       });
     };
     const timer = this.#timers.after(delayMs, () => this.#ends.add(end), true);

@@ -77,7 +77,7 @@ export async function streamIntoTables(
     decoder.push(slice);
     if ((turnBytes += slice.length) < TURN_BYTES) continue;
     turnBytes = 0;
-    await new Promise<void>((resolve) => timers.after(0, resolve));
+    await timers.sleep(0);
   }
   return { mark: decoder.finish().store.mark(), fitsRecorder: loadedBytes <= RECORDED_BYTES_MAX };
 }

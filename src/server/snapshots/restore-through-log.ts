@@ -168,7 +168,7 @@ export class RestoreWriter {
         await this.#host.write({ type: "server.restore", offset: 0, isLast: false, data: new Uint8Array(0) });
         return;
       } catch {
-        await new Promise<void>((resolve) => this.#host.timers.after(CALL_OFF_MS, resolve));
+        await this.#host.timers.sleep(CALL_OFF_MS);
       }
     }
   }

@@ -119,7 +119,7 @@ export class SnapshotSender {
             if (failures >= FAILURES_MAX || this.#stopped) throw error;
             if ((error as OperationalError).code === "timeout")
               timeoutMs = Math.min(2 * timeoutMs, PART_TIMEOUT_MS.max);
-            await this.#pause();
+            await this.#options.timers.sleep(RETRY_MS);
           }
         }
         const next = offset + data.length;
@@ -147,10 +147,6 @@ export class SnapshotSender {
     if (!Number.isSafeInteger(offset) || offset < 0)
       throw new OperationalError("invalid-request", "a snapshot's receiver returned an invalid offset");
     return offset;
-  }
-
-  #pause(): Promise<void> {
-    return new Promise((resolve) => this.#options.timers.after(RETRY_MS, resolve));
   }
 }
 

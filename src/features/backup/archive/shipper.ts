@@ -1,6 +1,7 @@
 // The machine that decides what a leader writes to the archive next. It queues applied entries and gives its host one
 // job at a time. Nothing waits for it: if the queue fills up, it drops entries and starts again from a snapshot.
 import { unreachable } from "../../../util/assert.ts";
+import { backoffMs } from "../../../util/backoff.ts";
 import type { Position } from "./format.ts";
 import { OBJECT_BYTES } from "./run-writer.ts";
 
@@ -158,7 +159,7 @@ export class Shipper {
         break;
       case "failed":
         this.#isBusy = false;
-        this.#notBeforeMs = nowMs + Math.min(RETRY_MS_MAX, RETRY_MS * 2 ** this.#failures++);
+        this.#notBeforeMs = nowMs + backoffMs(this.#failures++, RETRY_MS, RETRY_MS_MAX);
         if (input.isLost) this.#startOver();
         break;
       case "timeout":

@@ -104,7 +104,7 @@ export class ContinuousBackup implements ServerPart {
     const untilMs = this.#options.platform.now() + limitMs;
     this.flush();
     while (this.#tenure?.parts?.shipping.isBusy === true && this.#options.platform.now() < untilMs)
-      await this.#pause(DRAIN_STEP_MS);
+      await this.#options.timers.sleep(DRAIN_STEP_MS);
   }
 
   serve(door: PeerDoor): void {
@@ -194,7 +194,7 @@ export class ContinuousBackup implements ServerPart {
         await server.write({ type: "timeline.start", id: hex(platform.random(6)) });
       } catch (error) {
         tenure.error = messageOf(error);
-        await this.#pause(RETRY_MS);
+        await this.#options.timers.sleep(RETRY_MS);
       }
       if (this.#tenure !== tenure) return;
     }
@@ -240,9 +240,5 @@ export class ContinuousBackup implements ServerPart {
     this.#options.timers.cancel(tenure.timer);
     tenure.parts?.shipping.stop();
     tenure.parts?.upkeep.stop();
-  }
-
-  #pause(ms: number): Promise<void> {
-    return new Promise((resolve) => void this.#options.timers.after(ms, resolve));
   }
 }

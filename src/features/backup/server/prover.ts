@@ -35,7 +35,7 @@ export class Prover {
     const { server, timers } = this.#host;
     door.serve(PATH, async (from) => {
       if (from.id !== server.leader) throw new OperationalError("refused", "only the leader asks for a proof");
-      const waited = new Promise<null>((resolve) => void timers.after(WAIT_MS, () => resolve(null)));
+      const waited = timers.sleep(WAIT_MS).then(() => null);
       return encode((await Promise.race([this.#proveHere(), waited])) satisfies Progress);
     });
   }

@@ -1,6 +1,7 @@
 // The leader's care for its archive, after each snapshot and once an hour: it has new snapshots proven, replaces a
 // damaged one, deletes what has expired and looks for other datacenters that write there.
 import type { Timer } from "../../../host/timers.ts";
+import { backoffMs } from "../../../util/backoff.ts";
 import { holeInNewest } from "../archive/path.ts";
 import { unproven } from "../archive/proof.ts";
 import { expire } from "../archive/retention.ts";
@@ -55,7 +56,7 @@ export class Upkeep {
     const failed = (error: unknown): number => {
       log("warn", "failed to prove or expire backups", { error: messageOf(error) });
       countFailure();
-      return Math.min(HOUR_MS, RETRY_MS * 2 ** this.#failures++);
+      return backoffMs(this.#failures++, RETRY_MS, HOUR_MS);
     };
     void this.#round()
       .catch(failed)

@@ -5,6 +5,7 @@ import type { Timer } from "../../../host/timers.ts";
 import { malformedCall } from "../../../rpc/legacy-calls.ts";
 import type { Peer, PeerClient, PeerDoor } from "../../../rpc/peer-door.ts";
 import { OperationalError } from "../../../types/error.ts";
+import { backoffMs } from "../../../util/backoff.ts";
 import { concat } from "../../../util/bytes.ts";
 import type { JournalHost } from "./host.ts";
 import type { GapFiller, Journal } from "./journal.ts";
@@ -35,7 +36,7 @@ export class JournalTransfer implements GapFiller {
   readonly #journal: Journal;
   #timer: Timer | null = null;
   #isRunning = false;
-  #retryMs = RETRY_MIN_MS;
+  #failures = 0;
 
   constructor(host: TransferHost, journal: Journal) {
     this.#host = host;
@@ -72,7 +73,7 @@ export class JournalTransfer implements GapFiller {
   search(): void {
     if (this.#journal.mark.from.index === 0) return;
     this.isSearching = true;
-    this.#retryMs = RETRY_MIN_MS;
+    this.#failures = 0;
     if (!this.#isRunning) this.#schedule();
   }
 
@@ -82,7 +83,8 @@ export class JournalTransfer implements GapFiller {
 
   #schedule(): void {
     this.stop();
-    if (!this.#journal.files.isStopped) this.#timer = this.#host.timers.after(this.#retryMs, () => void this.#run());
+    const delayMs = backoffMs(this.#failures, RETRY_MIN_MS, RETRY_MAX_MS);
+    if (!this.#journal.files.isStopped) this.#timer = this.#host.timers.after(delayMs, () => void this.#run());
   }
 
   async #run(): Promise<void> {
@@ -98,7 +100,7 @@ export class JournalTransfer implements GapFiller {
       this.isSearching = false;
     } catch (error) {
       this.#host.log("debug", "failed to fetch the journal from other servers; will retry", { error });
-      this.#retryMs = Math.min(RETRY_MAX_MS, this.#retryMs * 2);
+      this.#failures += 1;
       this.#schedule();
     }
     this.#isRunning = false;

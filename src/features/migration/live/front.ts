@@ -14,7 +14,6 @@ import {
 import { indexOf } from "./consul.ts";
 import { forSession } from "./session-body.ts";
 import { Target } from "./target.ts";
-import { sleep } from "./waiting.ts";
 
 /** The pause while the servers that were asked disagree about the phase. */
 const RETRY_MS = 20;
@@ -73,7 +72,7 @@ class Passage<T> {
       } catch (error) {
         const isUnknown = error instanceof OperationalError && error.code === "no-path-to-datacenter";
         if (this.isGone || timers.now > limitMs || !(isMigrating(error) || (isUnknown && via === null))) throw error;
-        if (via !== null) await sleep(timers, RETRY_MS);
+        if (via !== null) await timers.sleep(RETRY_MS);
         via = isLocal || isUnknown ? "" : request.datacenter;
       }
     }

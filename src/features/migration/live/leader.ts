@@ -1,5 +1,6 @@
 // The leader's background work: it ends abandoned holds, refreshes the copy, and reports stray writes.
 import { ChangeSignal } from "../../../rpc/change-signal.ts";
+import { backoffMs } from "../../../util/backoff.ts";
 import { reasonOf } from "../../../util/reason-of.ts";
 import { AclCopy } from "./acl-copy.ts";
 import { CALL_TIMEOUT_MS, indexOf } from "./consul.ts";
@@ -99,24 +100,24 @@ export class MigrationLeader {
     const { task } = this;
     const { timers, config, log } = task.agent;
     const intervalMs = config.migration?.copyIntervalMs ?? WATCH_MS;
-    for (let retryMs = REST_MIN_MS; !task.signal.aborted;) {
+    for (let failures = 0; !task.signal.aborted;) {
       let [startedMs, served] = [0, [] as (() => void)[]];
       try {
         await this.alone(() => {
           [startedMs, served] = [timers.now, this.#waiting.splice(0)];
           return this.#round();
         });
-        [this.error, retryMs] = ["", REST_MIN_MS];
+        [this.error, failures] = ["", 0];
       } catch (error) {
         if (!task.signal.aborted && this.error !== reasonOf(error)) log.warn("failed to follow Consul", { error });
         this.error = reasonOf(error);
-        retryMs = Math.min(2 * retryMs, intervalMs);
+        failures += 1;
       }
       for (const resolve of served) resolve();
       // Resting as long as the round took limits the load on Consul.
       await task.sleep(Math.max(REST_MIN_MS, this.error === "" ? timers.now - startedMs : 0));
       if (this.#waiting.length === 0 && !task.signal.aborted)
-        await this.#wake.untilChange(this.error === "" ? intervalMs : retryMs);
+        await this.#wake.untilChange(this.error === "" ? intervalMs : backoffMs(failures, REST_MIN_MS, intervalMs));
     }
   }
 

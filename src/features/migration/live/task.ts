@@ -6,7 +6,7 @@ import { isFrozen } from "../../../state/fence.ts";
 import { OperationalError } from "../../../types/error.ts";
 import type { Migration } from "../../../types/migration.ts";
 import { ConsulAdmin, type ConsulLink } from "./consul.ts";
-import { pauseWork, sleep } from "./waiting.ts";
+import { pauseWork } from "./waiting.ts";
 
 /** The record before any migration. */
 export const NO_MIGRATION: Migration = {
@@ -52,7 +52,7 @@ export class Task {
   }
 
   sleep(ms: number): Promise<void> {
-    return sleep(this.agent.timers, ms, this.signal);
+    return this.agent.timers.sleep(ms, this.signal);
   }
 
   /** Changes the record. A new phase starts a new epoch. */

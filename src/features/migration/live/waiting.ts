@@ -3,20 +3,6 @@ import type { Timers } from "../../../host/timers.ts";
 
 const AT_ONCE = 16;
 
-/** Resolves after `ms`, or as soon as the signal aborts. */
-export function sleep(timers: Timers, ms: number, signal?: AbortSignal): Promise<void> {
-  return new Promise((resolve) => {
-    const done = (): void => {
-      timers.cancel(timer);
-      signal?.removeEventListener("abort", done);
-      resolve();
-    };
-    const timer = timers.after(ms, done);
-    if (signal?.aborted === true) done();
-    else signal?.addEventListener("abort", done);
-  });
-}
-
 /** Resolves with the promise's value, or with null after `ms`. */
 export function within<T>(timers: Timers, ms: number, promise: Promise<T>): Promise<T | null> {
   return new Promise((resolve, reject) => {
@@ -26,7 +12,7 @@ export function within<T>(timers: Timers, ms: number, promise: Promise<T>): Prom
 }
 
 /** A pause in long work. A heartbeat needs several turns of the event loop, so yielding for one is not enough. */
-export const pauseWork = (timers: Timers): Promise<void> => sleep(timers, 2);
+export const pauseWork = (timers: Timers): Promise<void> => timers.sleep(2);
 
 /** Works on a few items at a time. One that fails does not stop the others. @throws the first error. */
 export async function each<T>(items: readonly T[], work: (item: T) => Promise<void>): Promise<void> {
