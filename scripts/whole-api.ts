@@ -2,10 +2,10 @@
 import { coreEndpoints } from "../src/agent/actions/registry.ts";
 import { features } from "../src/features/all.ts";
 import type { RouteRow } from "../src/http/route-table.ts";
-import { coreRoutes } from "../src/http/routes.ts";
+import { routesWith } from "../src/http/routes.ts";
 import type { AnyEndpoint } from "../src/rpc/request.ts";
 
-export const routes: readonly RouteRow[] = [...coreRoutes, ...features.flatMap((each) => each.routes ?? [])];
+export const routes: readonly RouteRow[] = routesWith(features);
 
 export const callableEndpoints: ReadonlyMap<string, AnyEndpoint> = new Map(
   [...coreEndpoints, ...features.flatMap((each) => each.endpoints ?? [])].map((each) => [each.name, each]),

@@ -2,14 +2,14 @@
 // asker's summaries are computed from the part of the catalog that it may see.
 import type { Rights } from "../acl/rights.ts";
 import { type GatewayLink, gatewayLinks } from "../features/mesh/endpoints/gateways.ts";
-import { joined, proxied } from "../features/page/service-summary.ts";
 import type { CatalogSnapshot } from "../state/catalog-snapshot.ts";
-import type { InstanceHealth, Read } from "../state/read.ts";
+import { type InstanceHealth, joined, type Read } from "../state/read.ts";
 import type { StateStore } from "../state/store.ts";
 import { CHECKS_TOPIC } from "../state/tables/checks.ts";
 import { NODES_TOPIC } from "../state/tables/nodes.ts";
 import { INSTANCES_TOPIC, SERVICES_TOPIC } from "../state/tables/services.ts";
 import type { Work } from "../util/work.ts";
+import { proxied } from "./shape.ts";
 import { seesInstance, seesService } from "./visible.ts";
 import { type Shown, shownRows } from "./wide.ts";
 

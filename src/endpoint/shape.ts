@@ -64,3 +64,9 @@ export function nodeServiceShape(service: NodeService): Record<string, unknown> 
     ModifyIndex: service.ModifyIndex,
   };
 }
+
+/** The destination service of a proxy instance, or "" if it is not a proxy. */
+export function proxied({ Kind, Proxy: proxy }: Pick<NodeService, "Kind" | "Proxy">): string {
+  const target = proxy["DestinationServiceName"];
+  return Kind === "connect-proxy" && typeof target === "string" ? target : "";
+}

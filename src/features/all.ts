@@ -13,4 +13,4 @@ import { page } from "./page/index.ts";
 export interface AgentOptions extends CoreOptions, BackupOptions, CaOptions, MigrationOptions {}
 
 /** A later feature wraps a route around an earlier one. */
-export const features: readonly Feature<AgentOptions>[] = [ca, login, page, mesh, migration, backup, history];
+export const features: readonly Feature<AgentOptions>[] = [login, ca, mesh, page, migration, backup, history];

@@ -5,10 +5,12 @@ import type { AnyEndpoint } from "../rpc/request.ts";
 import type { Reply } from "./reply.ts";
 import type { HttpRequest } from "./request.ts";
 import type { RouteRow } from "./route-table.ts";
+import type { Watch } from "./watch.ts";
 
 /** An optional part of the product. `O` holds the options of `createAgent` that only it reads. */
 export interface Feature<O = object> {
   readonly routes?: readonly RouteRow[];
+  readonly watches?: readonly Watch[];
   /** The queries, commands and actions that other agents may call by name. */
   readonly endpoints?: readonly AnyEndpoint[];
   /**

@@ -8,6 +8,7 @@ import { catalogRoutes } from "./catalog.ts";
 import { coordinateRoutes } from "./coordinate.ts";
 import { diagnosticRoutes } from "./diagnostics.ts";
 import { eventRoutes } from "./event.ts";
+import type { Feature } from "./feature.ts";
 import { federationRoutes } from "./federation.ts";
 import { healthRoutes } from "./health.ts";
 import { internalRoutes } from "./internal.ts";
@@ -21,10 +22,10 @@ import { sessionRoutes } from "./session.ts";
 import { snapshotRoutes } from "./snapshot.ts";
 import { statusRoutes } from "./status.ts";
 import { txnRoutes } from "./txn.ts";
-import { watchRoutes } from "./watch.ts";
+import { coreWatches, watchRoutes } from "./watch.ts";
 
-/** Features add theirs. */
-export const coreRoutes: readonly RouteRow[] = [
+/** The core's routes, and then those of the features. */
+export const routesWith = (features: readonly Feature<never>[]): RouteRow[] => [
   ...agentRoutes,
   ...agentServiceRoutes,
   ...agentCheckRoutes,
@@ -34,7 +35,7 @@ export const coreRoutes: readonly RouteRow[] = [
   ...healthRoutes,
   ...sessionRoutes,
   ...txnRoutes,
-  ...watchRoutes,
+  ...watchRoutes([...coreWatches, ...features.flatMap(({ watches = [] }) => watches)]),
   ...eventRoutes,
   ...coordinateRoutes,
   ...queryRoutes,
@@ -47,4 +48,5 @@ export const coreRoutes: readonly RouteRow[] = [
   ...aclRoutes,
   ...aclRightsRoutes,
   ...openApiRoutes,
+  ...features.flatMap(({ routes = [] }) => routes),
 ];

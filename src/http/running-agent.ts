@@ -16,7 +16,7 @@ import type { Feature, FeaturePart } from "./feature.ts";
 import { gatewayGuard } from "./gateway-guard.ts";
 import type { Reply } from "./reply.ts";
 import type { HttpRequest } from "./request.ts";
-import { coreRoutes } from "./routes.ts";
+import { routesWith } from "./routes.ts";
 
 /** A started agent, as a runtime sees it. */
 export interface RunningAgent {
@@ -96,7 +96,7 @@ export async function startAgent<O>(
     if (part) parts.push(part);
   }
   for (const part of parts) agent.add(part);
-  const app = new HttpApp(agent, [...coreRoutes, ...features.flatMap(({ routes = [] }) => routes)], parts);
+  const app = new HttpApp(agent, routesWith(features), parts);
   await agent.start();
   return {
     agent,

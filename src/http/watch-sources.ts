@@ -6,10 +6,6 @@ import { healthService, healthShape, healthState } from "../endpoint/health.ts";
 import { kvSince } from "../endpoint/kv-feed.ts";
 import { sessionList } from "../endpoint/session.ts";
 import { journalSince } from "../features/history/endpoints/journal.ts";
-import { flatCatalog } from "../features/page/flat-catalog.ts";
-import { uiLocks } from "../features/page/key-views.ts";
-import { summaryShape } from "../features/page/service-summary.ts";
-import { nodeInfoShape, uiNodes, uiServices } from "../features/page/views.ts";
 import type { Answer } from "../rpc/answer.ts";
 import { identityOf, type KVChange } from "../state/kv-since.ts";
 import type { InstanceHealth } from "../state/read.ts";
@@ -82,8 +78,10 @@ function* delivered(work: SharedWork<Difference>): Work<Difference> {
   return difference;
 }
 
+type RowsOf<T> = (items: Iterable<T>) => Iterable<Row>;
+
 /** Makes the row of each item only when it is needed. */
-const each = <T>(keyAndText: (item: T) => readonly [string, string]) =>
+export const eachRow = <T>(keyAndText: (item: T) => readonly [string, string]): RowsOf<T> =>
   function* rows(items: Iterable<T>): Generator<Row> {
     for (const item of items) yield rowOf(...keyAndText(item));
   };
@@ -92,7 +90,7 @@ const each = <T>(keyAndText: (item: T) => readonly [string, string]) =>
  * Watches a list by diffing consecutive answers. Old answers are not stored, so a watch can resume from a position only
  * if the list has not changed since.
  */
-function list<A, R>(
+export function followList<A, R>(
   c: Context,
   endpoint: QueryEndpoint<A, R>,
   args: A,
@@ -183,11 +181,11 @@ function list<A, R>(
 
 /** The instances of a service. */
 export const instancesOf = (c: Context): Followed =>
-  list(
+  followList(
     c,
     healthService,
     healthArgs(c, false),
-    each((stored: InstanceHealth) => {
+    eachRow((stored: InstanceHealth) => {
       const instance = c.agent.config.translateWanAddrs ? instancesSeenFrom([stored], c.agent.datacenter)[0]! : stored;
       return [`${instance.Node.Node}/${instance.Service.ID}`, stringifyJson(healthShape(instance), false)];
     }),
@@ -195,11 +193,11 @@ export const instancesOf = (c: Context): Followed =>
 
 /** The nodes. */
 export const nodesOf = (c: Context): Followed =>
-  list(
+  followList(
     c,
     catalogNodes,
     narrowingOf(c),
-    each((node: Node) => [
+    eachRow((node: Node) => [
       node.Node,
       stringifyJson(c.agent.config.translateWanAddrs ? nodesSeenFrom([node], c.agent.datacenter)[0] : node, false),
     ]),
@@ -207,58 +205,31 @@ export const nodesOf = (c: Context): Followed =>
 
 /** The names of services, with their tags. */
 export const servicesOf = (c: Context): Followed =>
-  list(
+  followList(
     c,
     catalogServices,
     narrowingOf(c),
-    each(([name, tags]) => [name, stringifyJson(tags, false)]),
+    eachRow(([name, tags]) => [name, stringifyJson(tags, false)]),
   );
 
-const keyedBy = <T>(keyOf: (item: T) => string) => each((item: T) => [keyOf(item), stringifyJson(item, false)]);
+/** Rows that hold the items as they are. */
+export const keyedBy = <T>(keyOf: (item: T) => string): RowsOf<T> =>
+  eachRow((item: T) => [keyOf(item), stringifyJson(item, false)]);
 
 const checkRows = keyedBy((check: { Node: string; CheckID: string }) => `${check.Node}/${check.CheckID}`);
 
 /** The checks in a state. */
 export const checksOf = (c: Context): Followed =>
-  list(c, healthState, { of: c.requireTail("Missing check state").toLowerCase(), ...narrowingOf(c) }, checkRows);
+  followList(c, healthState, { of: c.requireTail("Missing check state").toLowerCase(), ...narrowingOf(c) }, checkRows);
 
 /** The checks that do not pass, and since when. */
-export const failingChecksOf = (c: Context): Followed => list(c, journalSince, null, checkRows);
+export const failingChecksOf = (c: Context): Followed => followList(c, journalSince, null, checkRows);
 
 /** The sessions. */
 export const sessionsOf = (c: Context): Followed =>
-  list(
+  followList(
     c,
     sessionList,
     null,
     keyedBy(({ ID }) => ID),
   );
-
-/** The locked keys. */
-export const locksOf = (c: Context): Followed =>
-  list(
-    c,
-    uiLocks,
-    null,
-    keyedBy(({ Key }) => Key),
-  );
-
-/** The services with counts of their checks. */
-export const serviceSummariesOf = (c: Context): Followed =>
-  list(
-    c,
-    uiServices,
-    c.query.get("filter") ?? "",
-    each((service) => [service.Name, stringifyJson(summaryShape(service), false)]),
-  );
-
-/** The nodes with their services and checks. */
-export const nodeSummariesOf = (c: Context): Followed =>
-  c.query.has("flat")
-    ? list(c, uiNodes, c.query.get("filter") ?? "", flatCatalog, "flat-rows")
-    : list(
-        c,
-        uiNodes,
-        c.query.get("filter") ?? "",
-        each((node) => [node.Node.Node, stringifyJson(nodeInfoShape(node), false)]),
-      );

@@ -13,22 +13,12 @@ import type { Reply } from "./reply.ts";
 import type { RouteRow } from "./route-table.ts";
 import { decodeTail } from "./target.ts";
 import { caughtUp } from "./watch-once.ts";
-import {
-  checksOf,
-  failingChecksOf,
-  instancesOf,
-  keysOf,
-  locksOf,
-  nodesOf,
-  nodeSummariesOf,
-  servicesOf,
-  serviceSummariesOf,
-  sessionsOf,
-} from "./watch-sources.ts";
+import { checksOf, failingChecksOf, instancesOf, keysOf, nodesOf, servicesOf, sessionsOf } from "./watch-sources.ts";
 
 const WATCH_PATH = "/v1/watch/";
 const WATCHES_MAX = 16;
-const PARAMS: readonly string[] = ["since", "stale", "consistent", "max_stale"];
+/** The parameters that every watch takes. */
+export const WATCH_PARAMS: readonly string[] = ["since", "stale", "consistent", "max_stale"];
 const NARROWING: readonly string[] = ["filter", "node-meta"];
 /** Read parameters that do not apply to streams, each with the reason. */
 const REFUSED: readonly (readonly [string, string])[] = [
@@ -38,87 +28,71 @@ const REFUSED: readonly (readonly [string, string])[] = [
   ["raw", "a stream always sends whole entries"],
 ];
 
-interface Watch extends Omit<RouteRow, "method" | "handle"> {
+/** A route below /v1/watch/. Its stream can also be one of several in `/v1/watch?of=`. */
+export interface Watch extends Omit<RouteRow, "method" | "handle"> {
   /** @throws OperationalError for invalid parameters. */
   follow(c: Context): Followed;
 }
 
-const WATCHES: readonly Watch[] = [
+/** Features add theirs. */
+export const coreWatches: readonly Watch[] = [
   {
     path: "/v1/watch/kv/*",
     tail: "key",
-    params: ["recurse", ...PARAMS],
+    params: ["recurse", ...WATCH_PARAMS],
     summary: "Streams a key, or the keys below a prefix, followed by every change; not in Consul",
     follow: keysOf,
   },
   {
     path: "/v1/watch/health/service/*",
     tail: "service",
-    params: ["passing", "tag", ...NARROWING, ...PARAMS],
+    params: ["passing", "tag", ...NARROWING, ...WATCH_PARAMS],
     summary: "Streams the instances of a service with their checks, followed by every change; not in Consul",
     follow: instancesOf,
   },
   {
     path: "/v1/watch/catalog/nodes",
-    params: [...NARROWING, ...PARAMS],
+    params: [...NARROWING, ...WATCH_PARAMS],
     summary: "Streams the nodes, followed by every change; not in Consul",
     follow: nodesOf,
   },
   {
     path: "/v1/watch/catalog/services",
-    params: [...NARROWING, ...PARAMS],
+    params: [...NARROWING, ...WATCH_PARAMS],
     summary: "Streams the names of services with their tags, followed by every change; not in Consul",
     follow: servicesOf,
   },
   {
     path: "/v1/watch/health/state/*",
     tail: "state",
-    params: [...NARROWING, ...PARAMS],
+    params: [...NARROWING, ...WATCH_PARAMS],
     summary: "Streams the checks in a state, followed by every change; not in Consul",
     follow: checksOf,
   },
   {
     path: "/v1/watch/health/since",
-    params: PARAMS,
+    params: WATCH_PARAMS,
     summary:
       "Streams the failing checks with the time of their last status change, followed by every change; not in Consul",
     follow: failingChecksOf,
   },
   {
     path: "/v1/watch/session/list",
-    params: PARAMS,
+    params: WATCH_PARAMS,
     summary: "Streams the sessions, followed by every change; not in Consul",
     follow: sessionsOf,
   },
   {
-    path: "/v1/watch/internal/ui/locks",
-    params: PARAMS,
-    summary: "Streams the locked keys, followed by every change; not in Consul",
-    follow: locksOf,
-  },
-  {
-    path: "/v1/watch/internal/ui/services",
-    params: ["filter", ...PARAMS],
-    summary: "Streams the services with counts of their checks, followed by every change; not in Consul",
-    follow: serviceSummariesOf,
-  },
-  {
-    path: "/v1/watch/internal/ui/nodes",
-    params: ["filter", "flat", ...PARAMS],
-    summary: "Streams the nodes with their services and checks, followed by every change; not in Consul",
-    follow: nodeSummariesOf,
-  },
-  {
     path: "/v1/watch/changes",
-    params: ["kind", "prefix", "limit", ...PARAMS],
+    params: ["kind", "prefix", "limit", ...WATCH_PARAMS],
     summary: "Streams the journal of recent changes, followed by every change; not in Consul",
     follow: (c) => new FollowedJournal(c),
   },
 ];
 
-/** The watch routes. */
-export const watchRoutes: readonly RouteRow[] = [
-  ...WATCHES.map(({ follow, ...row }): RouteRow => ({
+/** A route for each watch, and the route that merges them. */
+export const watchRoutes = (watches: readonly Watch[]): RouteRow[] => [
+  ...watches.map(({ follow, ...row }): RouteRow => ({
     ...row,
     method: "GET",
     handle: (c) =>
@@ -127,9 +101,10 @@ export const watchRoutes: readonly RouteRow[] = [
   {
     method: "GET",
     path: "/v1/watch",
-    params: ["of", "once", ...PARAMS],
+    params: ["of", "once", ...WATCH_PARAMS],
     summary: "Streams several watches in one reply; not in Consul",
-    handle: (c) => streamed(c, (since, signal) => mergedFeed(watchesOf(c), since, signal), c.query.has("once")),
+    handle: (c) =>
+      streamed(c, (since, signal) => mergedFeed(watchesOf(c, watches), since, signal), c.query.has("once")),
   },
 ];
 
@@ -140,19 +115,19 @@ function checkParams(query: QueryString): void {
   for (const [name, why] of REFUSED) if (query.has(name)) throw invalid(`${name}: ${why}`);
 }
 
-function watchesOf(c: Context): NamedWatch[] {
+function watchesOf(c: Context, watches: readonly Watch[]): NamedWatch[] {
   const names = c.query.all("of");
   if (names.length === 0 || names.length > WATCHES_MAX || new Set(names).size < names.length)
     throw invalid(`of: name 1 to ${WATCHES_MAX} different watches, such as ?of=health/state/any&of=kv/config/`);
-  return names.map((name) => namedWatch(c, name));
+  return names.map((name) => namedWatch(c, name, watches));
 }
 
 /** @param name the part after /v1/watch/ in the URL that would request this watch on its own. */
-function namedWatch(c: Context, name: string): NamedWatch {
+function namedWatch(c: Context, name: string, watches: readonly Watch[]): NamedWatch {
   const [encoded = ""] = name.split("?", 1);
   const own = new QueryString(name.slice(encoded.length + 1));
   const path = WATCH_PATH + decodeTail(encoded);
-  const watch = WATCHES.find((each) =>
+  const watch = watches.find((each) =>
     each.tail === undefined ? path === each.path : path.startsWith(each.path.slice(0, -1)),
   );
   if (watch === undefined) throw invalid(`of: ${JSON.stringify(encoded)} is not a path below ${WATCH_PATH}`);

@@ -70,3 +70,12 @@ export interface Usage {
   queries: number;
   configEntries: ReadonlyMap<string, number>;
 }
+
+/** Combines several reads into one, with their highest index and all of their topics. */
+export function joined<T>(value: T, ...reads: readonly Read<unknown>[]): Read<T> {
+  return {
+    value,
+    index: Math.max(...reads.map(({ index }) => index)),
+    topics: [...new Set(reads.flatMap(({ topics }) => topics))],
+  };
+}

@@ -3,11 +3,12 @@ import type { AgentConfig } from "../../config/config-types.ts";
 import { DnsService } from "../../dns/service.ts";
 import type { QueryOptions } from "../../rpc/answer.ts";
 import { dnsConfig, dnsQueryOptions } from "./dns-settings.ts";
-import { type DnsAgent, dnsSource } from "./dns-source.ts";
+import { type DnsAgent, dnsSource, type ExtraLookups } from "./dns-source.ts";
 import { DnsTiming } from "./dns-timing.ts";
 
 /** The DNS interface of one agent. */
 export class AgentDns {
+  readonly extra: ExtraLookups = {};
   readonly #service: DnsService;
   readonly #timing: DnsTiming;
   #read: QueryOptions;
@@ -22,7 +23,7 @@ export class AgentDns {
       domain,
       altDomain,
       datacenter,
-      source: dnsSource(agent, () => this.#read),
+      source: dnsSource(agent, () => this.#read, this.extra),
       random,
       wall: () => platform.wall(),
       // `rpc_rate` protects the servers, so it does not apply to a client agent that answers from its cache.

@@ -1,18 +1,21 @@
 // Implements the DNS interface's lookups as queries through `Route`, using the agent's DNS settings.
 import type { Asker } from "../../acl/rights.ts";
 import type { AgentConfig } from "../../config/config-types.ts";
-import type { DnsSource, InstancesResult, PreparedQueryResult, Result } from "../../dns/source.ts";
+import type {
+  DnsSource,
+  InstancesResult,
+  PreparedQueryResult,
+  Result,
+  VirtualAddressResult,
+} from "../../dns/source.ts";
 import { catalogNode, catalogNodeByAddress, catalogServiceByAddress } from "../../endpoint/catalog.ts";
 import type { QueryEndpoint } from "../../endpoint/endpoint.ts";
 import { healthService } from "../../endpoint/health.ts";
 import { queryExecute, type QueryExecution } from "../../endpoint/query.ts";
-import { virtualIpEnsure } from "../../features/mesh/actions/virtual-ips.ts";
-import { healthIngress } from "../../features/mesh/endpoints/gateways.ts";
-import { virtualIpGet } from "../../features/mesh/endpoints/virtual-ip.ts";
 import type { Timers } from "../../host/timers.ts";
 import type { Platform } from "../../platform.ts";
 import type { Answer, QueryOptions } from "../../rpc/answer.ts";
-import { askedBy, newRequest } from "../../rpc/request.ts";
+import { newRequest } from "../../rpc/request.ts";
 import type { Route } from "../../rpc/route.ts";
 import { OperationalError } from "../../types/error.ts";
 import { nsPerMs, parseDuration } from "../../util/duration.ts";
@@ -27,10 +30,30 @@ const LOOKUP_TIMEOUT_MS = 4500;
 const STALE_MS = 5000;
 const NO_INSTANCES: InstancesResult = { instances: [] };
 
+/** How a lookup asks the servers. */
+export interface DnsQueries {
+  /** Runs a query. `make` turns its value into the fields of a cacheable result. */
+  ask<A, R, T extends object>(
+    endpoint: QueryEndpoint<A, R>,
+    args: A,
+    datacenter: string,
+    make: (value: R) => T,
+  ): T | Promise<T>;
+  /** Fails before a resolver would give up. */
+  inTime<T>(answer: Promise<T>): Promise<T>;
+}
+
+/** The lookups that the catalog alone cannot answer. They find nothing unless a feature sets them. */
+export interface ExtraLookups {
+  ingress?: typeof healthService;
+  virtualAddress?(service: string, queries: DnsQueries): Promise<VirtualAddressResult>;
+}
+
 /** @param options the current read options. */
 export function dnsSource(
   { route, platform, timers, tokens, config, metrics }: DnsAgent,
   options: () => QueryOptions,
+  extra: ExtraLookups,
 ): DnsSource {
   const stale = metrics.counter("dns.stale_queries", "Counts lookups that were more than five seconds out of date");
   const resultOf = ({ shared, lastContactMs }: Answer<unknown>, asker: Asker): Result => {
@@ -47,23 +70,19 @@ export function dnsSource(
       const timer = timers.after(LOOKUP_TIMEOUT_MS, late);
       answer.then(resolve, reject).finally(() => timers.cancel(timer));
     });
-  /** Runs a query. `make` turns its value into the fields of a cacheable result. */
-  const ask = <A, R, T extends object>(
-    endpoint: QueryEndpoint<A, R>,
-    args: A,
-    datacenter: string,
-    make: (value: R) => T,
-  ): T | Promise<T> => {
+  const ask: DnsQueries["ask"] = (endpoint, args, datacenter, make) => {
     const asker = tokens.dns;
-    const made = (answer: Answer<R>): T => Object.assign(make(answer.shared.read.value), resultOf(answer, asker));
+    const made = (answer: Answer<Parameters<typeof make>[0]>): ReturnType<typeof make> =>
+      Object.assign(make(answer.shared.read.value), resultOf(answer, asker));
     const answer = route.query(newRequest(endpoint, args, { asker, datacenter }, options()));
     return answer instanceof Promise ? inTime(answer).then(made) : made(answer);
   };
   const { dns } = platform;
   return {
     serviceInstances({ kind, service, tag, datacenter, peer }) {
+      const endpoint = kind === "ingress" ? extra.ingress : healthService;
       // Cluster peering is not implemented.
-      if (peer !== "") return NO_INSTANCES;
+      if (peer !== "" || endpoint === undefined) return NO_INSTANCES;
       const args = {
         service,
         tags: tag === "" ? [] : [tag],
@@ -73,7 +92,6 @@ export function dnsSource(
         filter: "",
         near: "",
       };
-      const endpoint = kind === "ingress" ? healthIngress : healthService;
       return ask(endpoint, args, datacenter, (instances) => ({ instances }));
     },
     node(name, { datacenter, peer }) {
@@ -88,22 +106,10 @@ export function dnsSource(
       ask(catalogServiceByAddress, address, "", (service) => ({
         service: service === null ? null : { Name: service.Service, Datacenter: route.topology.datacenter },
       })),
-    async virtualAddress(service, peer) {
-      if (peer !== "") return { address: "" };
-      try {
-        const found = await ask(virtualIpGet, service, "", (value) => ({ ...value }));
-        if (!found.isAwaited) return found;
-        const origin = askedBy(tokens.dns);
-        await inTime(Promise.resolve(route.act(newRequest(virtualIpEnsure, service, origin))));
-        // Ask the leader, because this server may not have the new address yet.
-        const { shared } = await inTime(Promise.resolve(route.query(newRequest(virtualIpGet, service, origin))));
-        return shared.read.value;
-      } catch (error) {
-        // Servers of version 0.1.0 have no virtual IPs.
-        if (error instanceof OperationalError && error.code === "unsupported") return { address: "" };
-        throw error;
-      }
-    },
+    virtualAddress: (service, peer) =>
+      peer !== "" || extra.virtualAddress === undefined
+        ? { address: "" }
+        : extra.virtualAddress(service, { ask, inTime }),
     preparedQuery(nameOrId, { datacenter, from }) {
       const where = datacenter === "" ? route.topology.datacenter : datacenter;
       const args = { idOrName: nameOrId, near: "", agent: config.nodeName, connect: false };

@@ -1,10 +1,12 @@
 // The web page's files, and the routes that exist for it. The page itself is in the top folder `page`.
 import type { Feature } from "../../http/feature.ts";
 import { isPagePath, pageReply, pageRoutes } from "./routes.ts";
+import { pageWatches } from "./watches.ts";
 
 /** The feature. */
 export const page: Feature = {
   routes: pageRoutes,
+  watches: pageWatches,
   attach: ({ config: { uiConfig }, platform }) => ({
     answer: (request, path) => (isPagePath(uiConfig, path) ? pageReply(uiConfig, platform, request, path) : null),
   }),

@@ -1,16 +1,8 @@
 // Service summaries for the web UI: instances grouped by service, with check counts.
-import type { InstanceHealth, Read } from "../../state/read.ts";
-import type { HealthCheck, NodeService } from "../../types/records.ts";
+import { proxied } from "../../endpoint/shape.ts";
+import type { InstanceHealth } from "../../state/read.ts";
+import type { HealthCheck } from "../../types/records.ts";
 import { sorted, type Work } from "../../util/work.ts";
-
-/** Combines several reads into one, with their highest index and all of their topics. */
-export function joined<T>(value: T, ...reads: readonly Read<unknown>[]): Read<T> {
-  return {
-    value,
-    index: Math.max(...reads.map(({ index }) => index)),
-    topics: [...new Set(reads.flatMap(({ topics }) => topics))],
-  };
-}
 
 /** A service in a list. */
 export interface ServiceSummary {
@@ -125,9 +117,3 @@ export class Summaries {
 }
 
 const distinct = (list: readonly string[]): string[] => [...new Set(list)];
-
-/** The destination service of a proxy instance, or "" if it is not a proxy. */
-export function proxied({ Kind, Proxy: proxy }: Pick<NodeService, "Kind" | "Proxy">): string {
-  const target = proxy["DestinationServiceName"];
-  return Kind === "connect-proxy" && typeof target === "string" ? target : "";
-}

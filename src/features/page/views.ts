@@ -12,11 +12,11 @@ import type { FieldSet } from "../../filter/field.ts";
 import { checkServiceNodeFields, nodeInfoFields } from "../../filter/fields.ts";
 import { compileFilter } from "../../filter/filter.ts";
 import type { CatalogSnapshot } from "../../state/catalog-snapshot.ts";
-import type { InstanceHealth } from "../../state/read.ts";
+import { type InstanceHealth, joined } from "../../state/read.ts";
 import { SERVICES_TOPIC } from "../../state/tables/services.ts";
 import type { HealthCheck, Node, NodeService } from "../../types/records.ts";
 import { sorted, type Work } from "../../util/work.ts";
-import { joined, type ServiceSummary, Summaries } from "./service-summary.ts";
+import { type ServiceSummary, Summaries } from "./service-summary.ts";
 
 /** A node with its services and checks. */
 export interface NodeInfo {
@@ -98,6 +98,7 @@ export const uiNode: QueryEndpoint<string, NodeInfo | null> = {
 
 // -------------------------------------------------------------------------------------------------------- services
 
+/** A service, and how the mesh reaches it. */
 export interface ListedService extends ServiceSummary {
   ConnectedWithProxy: boolean;
   ConnectedWithGateway: boolean;
@@ -149,6 +150,7 @@ function* listServices(
 
 // -------------------------------------------------------------------------------------------------------- overview
 
+/** Counts by health status. */
 export interface HealthSummary {
   Name?: string;
   Total: number;
@@ -156,6 +158,7 @@ export interface HealthSummary {
   Warning: number;
   Critical: number;
 }
+/** The health of all nodes, of each service, and of the checks of each name. */
 export interface CatalogOverview {
   Nodes: HealthSummary[];
   Services: HealthSummary[];

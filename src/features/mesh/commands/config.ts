@@ -152,4 +152,5 @@ function entryName(entry: RawObject): { kind: string; name: string } {
   return { kind, name: String(name) };
 }
 
+/** The subcommands of `config`. */
 export const configEntries: readonly Command[] = [write, read, list, remove];

@@ -1,8 +1,7 @@
 // Reads the central defaults of proxies, for `?merge-central-config` and `enable_central_service_config`.
 import { everything, keyOf, type QueryEndpoint } from "../../../endpoint/endpoint.ts";
-import type { Read, ServiceInstance } from "../../../state/read.ts";
+import { joined, type Read, type ServiceInstance } from "../../../state/read.ts";
 import type { StateStore } from "../../../state/store.ts";
-import { joined } from "../../page/service-summary.ts";
 import { storedEntryNeeds } from "../config-entry/needs.ts";
 import {
   MergeBudget,

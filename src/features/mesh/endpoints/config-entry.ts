@@ -121,6 +121,7 @@ function structuredCopy<T>(value: T): T {
   return copy as T;
 }
 
+/** Identifies an entry. */
 export interface ConfigEntryName {
   kind: string;
   name: string;
@@ -156,6 +157,7 @@ export const configEntryGet: QueryEndpoint<ConfigEntryName, ConfigEntry | null> 
   key: ({ kind, name }) => keyOf("config-entry.get", kind, name),
 };
 
+/** Selects entries. */
 export interface ConfigEntriesArgs {
   /** "" for all kinds. */
   kind: string;

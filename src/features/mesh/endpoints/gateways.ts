@@ -6,9 +6,8 @@ import { healthService, type HealthServiceArgs } from "../../../endpoint/health.
 import { byDistance } from "../../../endpoint/narrowing.ts";
 import { keep, seesInstance, seesService, visibleAmong } from "../../../endpoint/visible.ts";
 import { fold } from "../../../state/key.ts";
-import type { InstanceHealth, Read } from "../../../state/read.ts";
+import { type InstanceHealth, joined, type Read } from "../../../state/read.ts";
 import type { StateStore } from "../../../state/store.ts";
-import { joined } from "../../page/service-summary.ts";
 
 /** A service that a gateway's configuration entry lists, by name or through `*`. */
 export interface GatewayLink {

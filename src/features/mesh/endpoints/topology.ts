@@ -3,16 +3,19 @@
 import { ALL_RIGHTS, type Rights, toRead } from "../../../acl/rights.ts";
 import { catalogRows, CatalogView } from "../../../endpoint/catalog-view.ts";
 import { keyOf, type QueryEndpoint } from "../../../endpoint/endpoint.ts";
+import { proxied } from "../../../endpoint/shape.ts";
 import { keep, seesService } from "../../../endpoint/visible.ts";
 import { type Shown, wideQuery } from "../../../endpoint/wide.ts";
 import { sameData } from "../../../state/equal.ts";
+import { joined } from "../../../state/read.ts";
 import type { Intention } from "../../../types/intention.ts";
 import type { NodeService, UserMap } from "../../../types/records.ts";
 import type { Work } from "../../../util/work.ts";
-import { joined, proxied, type ServiceSummary, Summaries } from "../../page/service-summary.ts";
+import { type ServiceSummary, Summaries } from "../../page/service-summary.ts";
 import { type GatewayLink, gatewayLinks } from "./gateways.ts";
 import { allIntentions, decidingIntention, seesIntention } from "./intention.ts";
 
+/** A gateway's links, and the services that they lead to. */
 export interface GatewayServices {
   links: readonly GatewayLink[];
   services: readonly ServiceSummary[];
@@ -72,6 +75,7 @@ export const uiGatewayIntentions: QueryEndpoint<string, readonly Intention[]> = 
   key: (gateway) => keyOf("ui.gateway-intentions", gateway),
 };
 
+/** An upstream or a downstream of a service. */
 export interface TopologyService extends ServiceSummary {
   Source: string;
   Intention: {
@@ -84,6 +88,7 @@ export interface TopologyService extends ServiceSummary {
     HasExact: boolean;
   };
 }
+/** The neighbours of a service. */
 export interface ServiceTopology {
   Protocol: string;
   TransparentProxy: boolean;

@@ -8,10 +8,10 @@ import {
   type QueryEndpoint,
 } from "../../../endpoint/endpoint.ts";
 import type { ManualVirtualIps, VirtualIpAssign } from "../../../state/command.ts";
+import { joined } from "../../../state/read.ts";
 import { OperationalError } from "../../../types/error.ts";
 import { formatIp, networkContains, parseCidr, parseIp } from "../../../util/ip-address.ts";
 import { quote } from "../../../util/quote.ts";
-import { joined } from "../../page/service-summary.ts";
 
 const MANUAL_IPS_MAX = 8;
 

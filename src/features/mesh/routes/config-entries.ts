@@ -18,6 +18,7 @@ import {
   requireKind,
 } from "../endpoints/config-entry.ts";
 
+/** The routes of /v1/config. */
 export const configRoutes: readonly RouteRow[] = [
   {
     method: "PUT",

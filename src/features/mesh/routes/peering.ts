@@ -9,6 +9,7 @@ import { importedServices, peeringList } from "../endpoints/peering.ts";
 
 const ABSENT = { params: [], summary: "Cluster peering (not supported)", handle: refuse };
 
+/** The routes for peerings. */
 export const peeringRoutes: readonly RouteRow[] = [
   {
     method: "GET",
