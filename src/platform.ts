@@ -7,10 +7,9 @@ import type { RotatedFileOptions } from "./config/audit.ts";
 import type { BackupConfig } from "./config/backup.ts";
 import type { CloudQuery } from "./config/cloud-join.ts";
 import type { StatsdAddress } from "./config/config-types.ts";
-import type { ArchiveAccess } from "./features/backup/archive/archive.ts";
-import type { ArchiveKey } from "./features/backup/archive/keys.ts";
 import type { Entry, HardState } from "./raft/types.ts";
 import type { TableStorage } from "./state/stored-tables.ts";
+import type { ArchiveAccess, ArchiveKey } from "./types/object-storage.ts";
 
 export type { RotatedFileOptions } from "./config/audit.ts";
 export type { StoredTable, TableStorage } from "./state/stored-tables.ts";
@@ -91,7 +90,7 @@ export interface Platform {
   webSocket?(url: string, headers: Readonly<Record<string, string>>, listener: SocketListener): Socket;
   /** The WebSockets of leaves, which stay open while this agent sleeps. Absent if the agent uses gossip. */
   readonly anchor?: Anchor;
-  /** Compresses the journal's files. If absent, they are stored as they are. */
+  /** Compresses files that the agent keeps for long. If absent, they are stored as they are. */
   readonly compression?: Compression;
   /** Encrypts traffic between agents (`encrypt`). Absent if the runtime has no AES. */
   readonly cipher?: Cipher;

@@ -1,5 +1,5 @@
 // Compresses the objects of an archive. Compression streams exist in every runtime.
-import type { ArchiveAccess } from "../../src/features/backup/archive/archive.ts";
+import type { ArchiveAccess } from "../../src/types/object-storage.ts";
 
 async function through(bytes: Uint8Array, stream: CompressionStream | DecompressionStream): Promise<Uint8Array> {
   const source = new Blob([bytes as Uint8Array<ArrayBuffer>]).stream();

@@ -5,8 +5,8 @@ import type { CheckSpec } from "../check/spec.ts";
 import type { ClientStorage } from "../client/storage.ts";
 import type { InterfaceAddress } from "../config/address-template/network-interface.ts";
 import type { AgentConfig } from "../config/config-types.ts";
-import type { ArchiveAccess } from "../features/backup/archive/archive.ts";
 import type { StateStore } from "../state/store.ts";
+import type { ArchiveAccess } from "../types/object-storage.ts";
 
 /** The subset of `fetch` that we use: an absolute URL and the usual options. */
 export type Fetch = (url: string, init?: RequestInit) => Promise<Response>;

@@ -1,7 +1,6 @@
 // The meaning of a request, however it arrived. A query reads the store, a command becomes one entry of the log, and an
 // action works on an agent. Each has a name, so that it can be forwarded, and declares the permissions that it needs.
 import type { Asker, Need, Rights } from "../acl/rights.ts";
-import type { JournalView } from "../features/history/journal/rows.ts";
 import type { Author, Command, CommandResult, WriteName } from "../state/command.ts";
 import type { Read } from "../state/read.ts";
 import type { StateStore } from "../state/store.ts";
@@ -63,24 +62,9 @@ export interface QueryEndpoint<A, R> extends Guarded<A, R, StateStore> {
   lazy?(state: StateStore, args: A, rights: Rights): Read<LazyList<R>> | null;
   /** The cache key: requests with equal keys share one answer. Null if the answer should not be cached. */
   key(args: A): string | null;
-  /** Reads the journal, in place of `run`. See `onlySearches`. */
-  readonly search?: {
-    /** For a short read, which need not queue: the index above which it needs rows. */
-    after?(args: A): number;
-    /** @param rights only for deciding where a page ends. `visible` still filters the result. */
-    run(journal: JournalView, args: A, state: StateStore, rights: Rights): Promise<R>;
-    /** The result without the deleted and overwritten values of keys that the asker may not write. */
-    withoutOldValues(value: R, rights: Rights, state: StateStore): R;
-  };
+  /** The server's `PastReader` answers it in place of `run`. Without `after`, that may take long. */
+  readonly search?: { after?(args: A): number };
 }
-
-/** The `run` and `key` of a query that has a `search`. */
-export const onlySearches: { run(): never; key(): null } = {
-  run() {
-    throw new Error("this query reads the journal, not the store");
-  },
-  key: () => null,
-};
 
 /** Changes the replicated store through the log. Runs on the leader. */
 export interface CommandEndpoint<A, R> extends Guarded<A, R, StateStore> {

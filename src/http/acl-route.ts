@@ -47,7 +47,7 @@ export function aclReadRoute(
         : error;
     }
   };
-  // Tokens and auth methods hold secrets, so the journal cannot rebuild them.
+  // Tokens and auth methods hold secrets, so their past is not kept.
   const hasPast = !/token|auth-method/.test(path);
   return aclRoute(`GET ${path}`, summary, read, [...params, ...(hasPast ? READ_PARAMS : PRESENT_PARAMS)]);
 }

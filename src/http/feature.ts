@@ -2,13 +2,14 @@
 import type { Agent } from "../agent/agent.ts";
 import type { Part } from "../agent/part.ts";
 import type { AnyEndpoint } from "../rpc/request.ts";
+import type { GuardedFeature } from "./gateway-guard.ts";
 import type { Reply } from "./reply.ts";
 import type { HttpRequest } from "./request.ts";
 import type { RouteRow } from "./route-table.ts";
 import type { Watch } from "./watch.ts";
 
 /** An optional part of the product. `O` holds the options of `createAgent` that only it reads. */
-export interface Feature<O = object> {
+export interface Feature<O = object> extends GuardedFeature {
   readonly routes?: readonly RouteRow[];
   readonly watches?: readonly Watch[];
   /** The queries, commands and actions that other agents may call by name. */

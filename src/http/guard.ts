@@ -6,6 +6,7 @@
 // - A request over loopback must use one of this machine's names. This stops DNS rebinding, where an attacker points a
 //   name at 127.0.0.1 so that the page and the agent share an origin.
 import type { AgentConfig } from "../config/agent-config.ts";
+import { OperationalError } from "../types/error.ts";
 import { type IpNetwork, networkContains, parseIp } from "../util/ip-address.ts";
 import { type Reply, textReply } from "./reply.ts";
 import type { HttpRequest } from "./request.ts";
@@ -106,4 +107,10 @@ export function mayWriteFrom(writers: readonly IpNetwork[], address: string): bo
   if (writers.length === 0) return true;
   const ip = parseIp(address.replace(/^::ffff:/i, ""));
   return ip !== null && writers.some((network) => networkContains(network, ip));
+}
+
+/** @throws OperationalError if the path is blocked. With `isPrefix`, also if a path that starts with it is. */
+export function refuseBlocked(blocked: readonly string[], path: string, isPrefix: boolean): void {
+  if (blocked.some((each) => path.startsWith(each) || (isPrefix && each.startsWith(path))))
+    throw new OperationalError("permission-denied", BLOCKED);
 }

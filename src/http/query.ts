@@ -1,9 +1,7 @@
 // /v1/query: https://developer.hashicorp.com/consul/api-docs/query.
 import { executeQuery } from "../agent/serving/prepared-queries.ts";
 import { healthShape } from "../endpoint/health.ts";
-import { hasFailover } from "../endpoint/query-failover.ts";
 import {
-  type ExecuteArgs,
   queryCreate,
   queryDelete,
   type QueryDraft,
@@ -14,9 +12,6 @@ import {
   queryList,
   queryUpdate,
 } from "../endpoint/query.ts";
-import { noPast } from "../features/history/endpoints/past.ts";
-import { notKept } from "../features/history/journal/rows.ts";
-import type { Answer, QueryOptions } from "../rpc/answer.ts";
 import { newRequest } from "../rpc/request.ts";
 import { OperationalError } from "../types/error.ts";
 import type { PreparedQuery } from "../types/records.ts";
@@ -155,7 +150,7 @@ function execute(c: Context, idOrName: string): Reply | Promise<Reply> {
   return c.readFrom(
     (options) =>
       c.query.has("at")
-        ? executeAt(c, args, options)
+        ? c.ask(queryExecute, args, options)
         : executeQuery(c.agent.route, newRequest(queryExecute, args, c, options), clientAddress(c)),
     withWanAddresses<QueryExecution>(
       c,
@@ -172,17 +167,6 @@ function execute(c: Context, idOrName: string): Reply | Promise<Reply> {
       (execution, datacenter) => ({ ...execution, nodes: instancesSeenFrom(execution.nodes, datacenter) }),
     ),
     { ...CATALOG, shared: false, cacheControl: true },
-  );
-}
-
-/** Failover and distances are not in the journal, so a query that needs them is refused. */
-async function executeAt(c: Context, args: ExecuteArgs, options: QueryOptions): Promise<Answer<QueryExecution>> {
-  const answer = await c.ask(queryExecute, args, options);
-  const { query, nodes } = answer.shared.read.value;
-  if ((args.near || query.Service.Near) === "_ip") throw noPast();
-  if (nodes.length > 0 || !hasFailover(query.Service.Failover)) return answer;
-  throw notKept(
-    "The query had no instances in this datacenter then, and the journal does not know where it failed over",
   );
 }
 

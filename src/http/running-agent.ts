@@ -87,7 +87,7 @@ export async function startAgent<O>(
       source: { route, tokens, waitMs: config.defaultQueryTimeMs },
     }),
   );
-  network.gateway.guard = gatewayGuard(config);
+  network.gateway.guard = gatewayGuard(config, features);
   for (const endpoint of [...coreEndpoints, ...features.flatMap(({ endpoints = [] }) => endpoints)])
     agent.endpoints.set(endpoint.name, endpoint);
   const parts: FeaturePart[] = [];

@@ -1,7 +1,7 @@
 // Watches as change streams: /v1/watch/<path> follows the read at /v1/<path>. See docs/watching.md. Consul has no
 // equivalent: its clients repeat a blocking query, receive everything on each change, and must infer deletions.
-import { noPast } from "../features/history/endpoints/past.ts";
 import { FollowedJournal } from "../features/history/routes/watch-changes.ts";
+import { noPast } from "../rpc/errors.ts";
 import { OperationalError } from "../types/error.ts";
 import { changeFeed, type Feed, type Followed, parsePlace } from "./change-feed.ts";
 import type { Context } from "./context.ts";

@@ -22,7 +22,7 @@ export const PING_PATH = "/rpc/1/ping";
 
 /** How long a query may take, in addition to its wait and to the time that a server may hold it. */
 const QUERY_TIMEOUT_MS = 10_000;
-/** A query about the past may have to read the whole journal. */
+/** A query about the past may have to read all that the server has kept. */
 const SEARCH_TIMEOUT_MS = 60_000;
 /** Added to the name of a query with `at`. An older server then refuses it, instead of answering for the present. */
 export const PAST_SUFFIX = "@past";

@@ -15,7 +15,7 @@ export interface Origin {
   readonly source?: Source | undefined;
 }
 
-/** Where a request started, for the journal. It is reported by other agents, so no decision may depend on it. */
+/** Where a request started, for the record. It is reported by other agents, so no decision may depend on it. */
 export interface Source {
   /** The address of the HTTP client, or "". */
   readonly remoteAddress: string;

@@ -84,3 +84,6 @@ export function* sorted<T>(rows: readonly T[], compare: (a: T, b: T) => number):
   }
   return merged.concat(left.slice(l), right.slice(r));
 }
+
+/** Awaited between slices of work, so that a server can go on answering. */
+export type Pause = () => Promise<void>;

@@ -1,6 +1,7 @@
 // The gateway refuses what the HTTP port refuses.
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
+import { features } from "../../src/features/all.ts";
 import { gatewayGuard, routeOf } from "../../src/http/gateway-guard.ts";
 import { callableEndpoints, routes } from "../../scripts/whole-api.ts";
 import { askedBy, newRequest } from "../../src/rpc/request.ts";
@@ -79,7 +80,10 @@ test("the gateway obeys its own limits on sizes, not the sender's", async (t) =>
 });
 
 test("a field that the endpoint ignores does not hide a blocked name", () => {
-  const guard = gatewayGuard(testConfig({ settings: { http_config: { block_endpoints: ["/v1/kv/secret"] } } }));
+  const guard = gatewayGuard(
+    testConfig({ settings: { http_config: { block_endpoints: ["/v1/kv/secret"] } } }),
+    features,
+  );
   for (const [name, args] of [
     ["kv.keys", { key: "a", prefix: "secret" }],
     ["kv.put", { key: "secret", prefix: "a" }],
@@ -93,11 +97,14 @@ test("every endpoint has a route that exists, or is only for agents", () => {
   const paths = new Set(routes.map(({ path }) => path));
   const exists = (path: string): boolean => paths.has(path);
   const names = [...callableEndpoints.keys()];
+  // These two relay any route.
+  const pathOf = (name: string) =>
+    /^migration\.(?:read|write)$/.test(name) ? null : (routeOf(features, name)?.route ?? null);
   assert.deepEqual(
-    names.map(routeOf).filter((path) => path !== null && !exists(path)),
+    names.map(pathOf).filter((path) => path !== null && !exists(path)),
     [],
   );
-  assert.deepEqual(names.filter((name) => routeOf(name) === null).sort(), [
+  assert.deepEqual(names.filter((name) => pathOf(name) === null).sort(), [
     "acl.resolve",
     "ca.ensure",
     "ca.first-trust-domain",

@@ -1,7 +1,7 @@
 // An archive in a directory. Each object is a file that appears whole and synced, or not at all.
 import { link, mkdir, open, readdir, readFile, rename, rm, rmdir, stat } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import type { ObjectStorage } from "../../../src/features/backup/archive/archive.ts";
+import type { ObjectStorage } from "../../../src/types/object-storage.ts";
 
 const codeOf = (error: unknown): string | undefined => (error as NodeJS.ErrnoException).code;
 

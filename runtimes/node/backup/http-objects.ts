@@ -1,6 +1,6 @@
 // An archive on a web server or in an S3 bucket. Both need only GET, HEAD, PUT and DELETE. Only a bucket lists.
 import { Buffer } from "node:buffer";
-import type { ObjectStorage } from "../../../src/features/backup/archive/archive.ts";
+import type { ObjectStorage } from "../../../src/types/object-storage.ts";
 import { equal } from "../../../src/util/bytes.ts";
 import { escapePath } from "../../cloud/signature-v4.ts";
 import { elementsAt, parseXml, textAt } from "../../cloud/xml.ts";

@@ -2,13 +2,10 @@
 // Both need `acl:write`, because a snapshot holds the secrets of tokens.
 import { toWrite } from "../../acl/rights.ts";
 import { malformedCall } from "../../rpc/legacy-calls.ts";
-import { checkConsulSize } from "../../server/snapshots/restore-into-tables.ts";
 import type { LeftOut } from "../../types/left-out.ts";
 import type { Chunks } from "../../util/chunks.ts";
-import { isConsulState } from "../../util/snapshot-tar.ts";
 import { BACKUP_TIMEOUT_MS, type BackupOffer, type OpenBackup, pulledBackup } from "../serving/snapshot-downloads.ts";
 import type { AgentAction } from "./action.ts";
-import { commonLevel } from "./autopilot.ts";
 
 /** How long a forwarded restore may take. */
 export const RESTORE_TIMEOUT_MS: number = 10 * 60_000;
@@ -30,7 +27,7 @@ export const snapshotSave: AgentAction<{ stale: boolean }, OpenBackup> = {
 };
 
 /**
- * Replaces the store with the state of a snapshot. For a snapshot of Consul, it reports what was left out. A stream
+ * Replaces the store with the state of a snapshot. For a foreign snapshot, it reports what was left out. A stream
  * must be in our format, and cannot be forwarded.
  */
 export const snapshotRestore: AgentAction<Chunks, { LeftOut: LeftOut[] } | void> = {
@@ -41,18 +38,10 @@ export const snapshotRestore: AgentAction<Chunks, { LeftOut: LeftOut[] } | void>
   needs: () => [toWrite("acl")],
   timeoutMs: RESTORE_TIMEOUT_MS,
   async run(agent, snapshot, origin) {
-    const { serverRole, log, platform } = agent;
+    const { serverRole } = agent;
     const isWhole = snapshot instanceof Uint8Array;
     if (!isWhole && snapshot?.[Symbol.asyncIterator] === undefined) throw malformedCall();
-    if (!isWhole || !isConsulState(snapshot)) return serverRole.restore(snapshot, origin);
-    if (platform.tables !== undefined) checkConsulSize(snapshot.length);
-    const { convertConsulState } = await import("../../features/migration/consul/snapshot-file.ts");
-    const converted = await convertConsulState(serverRole.server.timers, snapshot, commonLevel(agent));
-    await serverRole.restore(converted.snapshot, origin);
-    // Consul's own command line ignores the reply.
-    for (const { What, Count } of converted.leftOut)
-      log.warn("left out of the restored Consul snapshot", { what: What, count: Count });
-    return { LeftOut: converted.leftOut };
+    return (isWhole ? serverRole.restoreForeign?.(snapshot, origin) : null) ?? serverRole.restore(snapshot, origin);
   },
 };
 

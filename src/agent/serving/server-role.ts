@@ -11,6 +11,7 @@ import type { ServerPart } from "../../server/part.ts";
 import type { ServerOptions } from "../../server/server-options.ts";
 import { Server } from "../../server/server.ts";
 import { discardStaleBackups } from "../../server/snapshots/staged-snapshot.ts";
+import type { LeftOut } from "../../types/left-out.ts";
 import type { UserMap } from "../../types/records.ts";
 import type { Chunks } from "../../util/chunks.ts";
 import type { Random } from "../../util/random.ts";
@@ -60,6 +61,8 @@ export class ServerRole implements Role {
   readonly forming: GroupForming;
   readonly backups: Backups;
   readonly failover: Failover;
+  /** Set by a feature. Restores a snapshot in another format, and says what was left out. Null if it is not one. */
+  restoreForeign: ((snapshot: Uint8Array, origin: Origin) => Promise<{ LeftOut: LeftOut[] }> | null) | null = null;
   readonly #agent: ServingAgent;
   readonly #logger: Logger;
   readonly #reconciler: MemberReconciler;

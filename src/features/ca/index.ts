@@ -21,6 +21,11 @@ const loadServer = lazy(() => import("./server.ts"));
 export const ca: Feature<CaOptions> = {
   routes: caRoutes,
   endpoints: [caRoots, caConfigGet, caConfigSet, caEnsure, caFirstTrustDomain, caIntroduce, caSign],
+  gatewayRoutes: [
+    [/^ca\.roots$/, "connect/ca/roots"],
+    [/^ca\.config-.*/, "connect/ca/configuration"],
+    [/^ca\.sign$/, "agent/connect/ca/leaf/*"],
+  ],
   async attach(agent, { introToken }) {
     const { config, platform, network } = agent;
     if (config.enrolment.mode === "auto_config" && introToken === undefined)

@@ -8,6 +8,7 @@ import * as keptKeys from "./endpoints/kept-keys.ts";
 import { handleAt } from "./routes/at.ts";
 import { historyRoutes } from "./routes/history.ts";
 import { restoreUndo } from "./undo-restore.ts";
+import { checkAtGateway } from "./routes/selection.ts";
 
 const loadServer = lazy(() => import("./server.ts"));
 
@@ -15,6 +16,14 @@ const loadServer = lazy(() => import("./server.ts"));
 export const history: Feature = {
   routes: historyRoutes,
   endpoints: [...endpointsIn(searches, journal, keptKeys), restoreUndo],
+  gatewayRoutes: [
+    [/^history\.undo-restore$/, "history/undo/restore"],
+    [/^history\.undo$/, "history/undo/kv/*"],
+    [/^history\.(forget|kept-keys)$/, "history/kv/*"],
+    [/^history\.read$/, "history"],
+    [/^journal\..*/, "watch/changes"],
+  ],
+  checkAtGateway,
   async attach(agent) {
     if (agent.config.server) (await loadServer()).attachJournal(agent);
     return { wrap: (row) => (c) => (c.query.text !== "" && c.query.has("at") ? handleAt(row, c) : row.handle(c)) };

@@ -8,9 +8,11 @@ import { meshDataRoutes } from "./routes/chains-and-exports.ts";
 import { configRoutes } from "./routes/config-entries.ts";
 import { intentionRoutes } from "./routes/intentions.ts";
 import { peeringRoutes } from "./routes/peering.ts";
+import { gatewayRoutes } from "./gateway-routes.ts";
 
 /** The feature. */
 export const mesh: Feature = {
+  gatewayRoutes,
   routes: [...configRoutes, ...intentionRoutes, ...meshDataRoutes, ...peeringRoutes],
   endpoints: [meshSettings, virtualIpEnsure],
   attach(agent) {

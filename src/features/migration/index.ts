@@ -1,8 +1,10 @@
 // The move from a running Consul, and back. Most of its code is loaded on demand. See DESIGN.md.
 import type { Feature } from "../../http/feature.ts";
+import { lazy } from "../../util/lazy.ts";
+import { isConsulState } from "../../util/snapshot-tar.ts";
 import { migrationRead, migrationRestoring, migrationStatus, migrationStep, migrationWrite } from "./actions.ts";
 import { AgentMigration, type MigrationLoader, migrations } from "./link.ts";
-import { migrationRoutes, relaying } from "./routes.ts";
+import { migrationRoutes, relayedPath, relaying } from "./routes.ts";
 
 /** The options of `createAgent` that this feature reads. */
 export interface MigrationOptions {
@@ -10,14 +12,24 @@ export interface MigrationOptions {
   migration?: MigrationLoader | undefined;
 }
 
+const loadRestore = lazy(() => import("./restore.ts"));
+
 /** The feature. */
 export const migration: Feature<MigrationOptions> = {
   routes: migrationRoutes,
   endpoints: [migrationRead, migrationRestoring, migrationStatus, migrationStep, migrationWrite],
+  gatewayRoutes: [
+    // These relay whole HTTP requests.
+    [/^migration\.(?:read|write)$/, relayedPath],
+    [/^migration\.(?:status|step)$/, "operator/migration"],
+  ],
   attach(agent, options) {
     const link = new AgentMigration(agent, options.migration);
     migrations.set(agent, link);
     if (link.isSupported) agent.route.detour = link;
+    if (agent.config.server)
+      agent.serverRole.restoreForeign = (state, origin) =>
+        isConsulState(state) ? loadRestore().then((code) => code.restoreConsulState(agent, state, origin)) : null;
     return { start: () => link.start(), stop: () => link.stop(), wrap: (row) => relaying(agent, row) };
   },
 };

@@ -7,6 +7,12 @@ import { pageWatches } from "./watches.ts";
 export const page: Feature = {
   routes: pageRoutes,
   watches: pageWatches,
+  gatewayRoutes: [
+    [/^session\.(expiry)$/, "internal/ui/session-$1"],
+    [/^ui\.gateway-services$/, "internal/ui/gateway-services-nodes/*"],
+    [/^ui\.(node|gateway-intentions|service-topology)$/, "internal/ui/$1/*"],
+    [/^ui\.(.*)/, "internal/ui/$1"],
+  ],
   attach: ({ config: { uiConfig }, platform }) => ({
     answer: (request, path) => (isPagePath(uiConfig, path) ? pageReply(uiConfig, platform, request, path) : null),
   }),

@@ -1,6 +1,5 @@
 // Packs and unpacks a snapshot file: the archive of util/snapshot-tar.ts, compressed by gzip.
 import { sha256 } from "@noble/hashes/sha2.js";
-import type { Pause } from "../../features/migration/consul/records.ts";
 import { OperationalError } from "../../types/error.ts";
 import { concat } from "../../util/bytes.ts";
 import { type Chunks, gathered, slicesOf } from "../../util/chunks.ts";
@@ -10,6 +9,7 @@ import {
   SnapshotArchiveReader,
   type SnapshotMeta,
 } from "../../util/snapshot-tar.ts";
+import type { Pause } from "../../util/work.ts";
 import { gunzipChunks, gzipChunks } from "./gzip-chunks.ts";
 
 /** The size limit for the decompressed state, which guards against decompression bombs. */

@@ -1,17 +1,13 @@
 // An archive in memory, and servers and commands that use it.
 import { cipher } from "../../../runtimes/node/cipher.ts";
 import type { BackupConfig } from "../../../src/config/backup.ts";
-import {
-  Archive,
-  type ArchiveAccess,
-  childrenOf,
-  type ObjectStorage,
-} from "../../../src/features/backup/archive/archive.ts";
+import { Archive, childrenOf } from "../../../src/features/backup/archive/archive.ts";
 import { parseKeys } from "../../../src/features/backup/archive/keys.ts";
 import { proveNew } from "../../../src/features/backup/archive/proof.ts";
 import { runsOf, survey } from "../../../src/features/backup/archive/survey.ts";
 import type { ArchivePlace } from "../../../src/platform.ts";
 import type { StateStore } from "../../../src/state/store.ts";
+import type { ArchiveAccess, ObjectStorage } from "../../../src/types/object-storage.ts";
 import { encodeBase64 } from "../../../src/util/base64.ts";
 import { text } from "../../../src/util/bytes.ts";
 import { Random } from "../../../src/util/random.ts";

@@ -1,9 +1,10 @@
 // The object storage of a run with --backup, and its faults.
 import type { BackupConfig } from "../../../src/config/backup.ts";
-import { childrenOf, type ObjectStorage } from "../../../src/features/backup/archive/archive.ts";
+import { childrenOf } from "../../../src/features/backup/archive/archive.ts";
 import { RunWriter } from "../../../src/features/backup/archive/run-writer.ts";
 import type { ArchivePlace } from "../../../src/platform.ts";
 import { StateStore } from "../../../src/state/store.ts";
+import type { ObjectStorage } from "../../../src/types/object-storage.ts";
 import type { Random } from "../../../src/util/random.ts";
 import { BACKUP, MemoryObjects } from "../../features/backup/support.ts";
 import type { FaultKind } from "../faults/fault-kind.ts";

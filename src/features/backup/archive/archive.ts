@@ -3,25 +3,9 @@
 import { sha256 } from "@noble/hashes/sha2.js";
 import { decode, encode } from "../../../codec/value.ts";
 import { OperationalError } from "../../../types/error.ts";
+import type { ArchiveAccess } from "../../../types/object-storage.ts";
 import { concat, equal, hex, utf8 } from "../../../util/bytes.ts";
 import { ArchiveDamaged } from "./format.ts";
-import type { ArchiveKey } from "./keys.ts";
-
-/** Named byte strings. Writes are atomic. Every method rejects with a readable message. */
-export interface ObjectStorage {
-  get(name: string): Promise<Uint8Array | null>;
-  has(name: string): Promise<boolean>;
-  set(name: string, bytes: Uint8Array): Promise<void>;
-  /** Writes only if the name is free, and otherwise returns false. */
-  create(name: string, bytes: Uint8Array): Promise<boolean>;
-  /** Deletes in the given order, or all at once. Missing objects are no error. */
-  delete(names: readonly string[]): Promise<void>;
-  /**
-   * Names what lies directly in a folder such as "dc1/runs/", in any order and without the folder's own name. The names
-   * of folders end in a slash. The answer may be out of date. Null, or no such method, if the storage cannot list.
-   */
-  list?(folder: string): Promise<string[] | null>;
-}
 
 /** What `ObjectStorage.list` returns, for a storage that has only whole names. */
 export function childrenOf(folder: string, names: Iterable<string>): string[] {
@@ -30,16 +14,6 @@ export function childrenOf(folder: string, names: Iterable<string>): string[] {
     if (name.startsWith(folder))
       children.add(name.slice(folder.length, name.indexOf("/", folder.length) + 1 || undefined));
   return [...children];
-}
-
-/** What a runtime supplies to reach an archive. */
-export interface ArchiveAccess {
-  readonly storage: ObjectStorage;
-  /** Empty if the archive is not encrypted. */
-  readonly keys: readonly ArchiveKey[];
-  /** Without it, objects are written uncompressed. */
-  readonly gzip?: Record<"compress" | "decompress", (bytes: Uint8Array) => Promise<Uint8Array>>;
-  random(length: number): Uint8Array;
 }
 
 /** An object that is ready to be written. */

@@ -2,20 +2,9 @@
 import { hmac } from "@noble/hashes/hmac.js";
 import { sha256 } from "@noble/hashes/sha2.js";
 import { OperationalError } from "../../../types/error.ts";
+import type { Aead, ArchiveKey } from "../../../types/object-storage.ts";
 import { decodeBase64 } from "../../../util/base64.ts";
 import { hex, utf8 } from "../../../util/bytes.ts";
-
-/** AES-256-GCM with one key, as the platform's cipher provides it. */
-interface Aead {
-  seal(nonce: Uint8Array, aad: Uint8Array, plain: Uint8Array, headBytes: number): Uint8Array | Promise<Uint8Array>;
-  open(nonce: Uint8Array, aad: Uint8Array, sealed: Uint8Array): Uint8Array | null | Promise<Uint8Array | null>;
-}
-
-/** One key. Its id is stored in each object and reveals nothing about the key. */
-export interface ArchiveKey {
-  readonly id: string;
-  readonly aead: Aead;
-}
 
 /** Parses a key file. @param source names it in errors. @throws OperationalError, which never quotes a key. */
 export function parseKeys(text: string, source: string, cipher: { key(bytes: Uint8Array): Aead }): ArchiveKey[] {

@@ -1,6 +1,6 @@
 // Searches the journal, undoes changes to keys, and forgets their values (docs/history.md).
 import { type Need, toList, toRead, toWrite } from "../../../acl/rights.ts";
-import { type CommandEndpoint, onlySearches, type QueryEndpoint } from "../../../endpoint/endpoint.ts";
+import type { CommandEndpoint } from "../../../endpoint/endpoint.ts";
 import { copyProblem } from "../../../endpoint/kv.ts";
 import { redactEach, withFields } from "../../../endpoint/visible.ts";
 import type { KeyRange, TxnOperation, TxnOutcome } from "../../../state/command.ts";
@@ -13,6 +13,7 @@ import { bytes, flag, integer, list, nullable, record, text, uint64 } from "../.
 import { beforeJournal, inRange, type JournalHead, type JournalPoint } from "../journal/rows.ts";
 import { kindOf, mayBeVisible, RowCollector, rowOf, visibleRow, withoutOldValues } from "./journal-rows.ts";
 import { keyRange } from "./past.ts";
+import { onlySearches, type SearchEndpoint } from "./search.ts";
 
 /** Larger values are withheld from a history. */
 export const HISTORY_VALUE_BYTES_MAX: number = 64 * 1024;
@@ -119,7 +120,7 @@ const field = (side: JournalRow["After"], name: string): string => fold((side?.[
 const namesKey = ({ of, recurse }: HistorySelection): boolean => of === "kv" && !recurse;
 
 /** One page of a subject's history. */
-export const historyRead: QueryEndpoint<HistoryArgs, HistoryPage> = {
+export const historyRead: SearchEndpoint<HistoryArgs, HistoryPage> = {
   kind: "query",
   name: "history.read",
   needs(args) {

@@ -1,6 +1,6 @@
 // The journal as the source of a stream, and how long checks have been failing.
 import type { Rights } from "../../../acl/rights.ts";
-import { anyToken, keyOf, onlySearches, type QueryEndpoint } from "../../../endpoint/endpoint.ts";
+import { anyToken, keyOf, type QueryEndpoint } from "../../../endpoint/endpoint.ts";
 import { redactEach, seesCheck, withFields } from "../../../endpoint/visible.ts";
 import { type Shown, wideQuery } from "../../../endpoint/wide.ts";
 import { identityOf } from "../../../state/kv-since.ts";
@@ -13,6 +13,7 @@ import type { HealthCheck } from "../../../types/records.ts";
 import type { Work } from "../../../util/work.ts";
 import type { JournalPoint, JournalView } from "../journal/rows.ts";
 import { kindOf, RowCollector, rowOf, timeOf, visibleRow, withoutOldValues } from "./journal-rows.ts";
+import { onlySearches, type SearchEndpoint } from "./search.ts";
 
 const VALUE_BYTES_MAX = 4096;
 /** A page ends with the write that reaches this size. */
@@ -36,7 +37,7 @@ export interface JournalPage {
  * The newest page within a range of indexes. It takes no filter, because the page boundaries would reveal that hidden
  * rows match.
  */
-export const journalPage: QueryEndpoint<{ after: number; until: number }, JournalPage> = {
+export const journalPage: SearchEndpoint<{ after: number; until: number }, JournalPage> = {
   kind: "query",
   name: "journal.page",
   needs: anyToken,

@@ -3,6 +3,7 @@ import { kvGet, kvKeys, type KvKeysArgs, kvList } from "../../../endpoint/kv.ts"
 import { operatorUsage } from "../../../endpoint/operator.ts";
 import { checkTxnLength } from "../../../endpoint/txn-needs.ts";
 import { txnRead } from "../../../endpoint/txn.ts";
+import { noPast } from "../../../rpc/errors.ts";
 import type { KeyRange, TxnOperation } from "../../../state/command.ts";
 import { OperationalError } from "../../../types/error.ts";
 import { uiKeyCounts, uiLocks } from "../../page/key-views.ts";
@@ -55,13 +56,6 @@ function withoutOverlaps(ranges: readonly KeyRange[]): KeyRange[] {
   for (const range of widestFirst) if (!kept.some((wider) => inRange(wider, range.key))) kept.push(range);
   return kept;
 }
-
-/** The error for a request that cannot be answered for an earlier moment. */
-export const noPast = (): OperationalError =>
-  new OperationalError(
-    "invalid-request",
-    "This request cannot take ?at=: it is not a read of data that the journal keeps",
-  );
 
 /** Checks a range that may come from another agent. @throws OperationalError `invalid-request` */
 export function keyRange(key: unknown, recurse: unknown): KeyRange {

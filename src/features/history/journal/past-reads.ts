@@ -19,6 +19,7 @@ import { OperationalError } from "../../../types/error.ts";
 import { filtered, type Work } from "../../../util/work.ts";
 import { isGuarded } from "../endpoints/journal-rows.ts";
 import { type PastRead, pastReadOf } from "../endpoints/past.ts";
+import type { SearchEndpoint } from "../endpoints/search.ts";
 import { heldBytesMax, type JournalHost, pause, turnRows } from "./host.ts";
 import type { Journal } from "./journal.ts";
 import { PastStore } from "./past-store.ts";
@@ -78,7 +79,7 @@ export class PastReads {
   async #rows<A, R>(request: QueryRequest<A, R>): Promise<Answer<R>> {
     const server = this.#server;
     const { endpoint, args } = request;
-    const search = endpoint.search!;
+    const { search } = endpoint as SearchEndpoint<A, R>;
     const answer = await this.#admit(request, endpoint.needs);
     if (isFromLeader<R>(answer)) return answer;
     const after = search.after?.(args) ?? 0;

@@ -1,16 +1,21 @@
 // `?at=`: runs a route for an earlier moment. A reply must never pass off the present as the past, so a route that did
 // not read the past is refused.
+import { hasFailover } from "../../../endpoint/query-failover.ts";
+import { type ExecuteArgs, queryExecute, type QueryExecution } from "../../../endpoint/query.ts";
 import type { Context } from "../../../http/context.ts";
 import { explainOldServer, HttpError } from "../../../http/errors.ts";
+import { refuseBlocked } from "../../../http/guard.ts";
 import type { Reply } from "../../../http/reply.ts";
 import type { RouteRow } from "../../../http/route-table.ts";
 import type { Answer } from "../../../rpc/answer.ts";
+import { noPast } from "../../../rpc/errors.ts";
 import type { QueryRequest } from "../../../rpc/request.ts";
 import type { Route } from "../../../rpc/route.ts";
 import { OperationalError } from "../../../types/error.ts";
 import { parseMoment } from "../../../util/moment.ts";
-import { noPast, pastReadOf } from "../endpoints/past.ts";
-import { blockedHistories, refuseBlocked } from "./selection.ts";
+import { pastReadOf } from "../endpoints/past.ts";
+import { notKept } from "../journal/rows.ts";
+import { blockedHistories } from "./selection.ts";
 
 /** Says which index answered. Clients check it, because Consul and version 0.1.0 ignore `?at=`. */
 const AT_HEADER = "X-Proconsul-At";
@@ -40,8 +45,19 @@ class PastRequest {
     const { cache: _cache, ...read } = request.read;
     const answer = await this.#route.query({ ...request, read: { ...read, at: String(this.index ?? this.#moment) } });
     this.index = answer.index;
+    if ((request.endpoint as unknown) === queryExecute)
+      checkExecution(request.args as ExecuteArgs, answer.shared.read.value as QueryExecution);
     return answer;
   }
+}
+
+/** Failover and distances are not in the journal, so a prepared query that needs them is refused. */
+function checkExecution(args: ExecuteArgs, { query, nodes }: QueryExecution): void {
+  if ((args.near || query.Service.Near) === "_ip") throw noPast();
+  if (nodes.length === 0 && hasFailover(query.Service.Failover))
+    throw notKept(
+      "The query had no instances in this datacenter then, and the journal does not know where it failed over",
+    );
 }
 
 /** Handles a request that has `?at=`. */

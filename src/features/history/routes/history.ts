@@ -4,6 +4,7 @@ import { soon } from "../../../host/soon.ts";
 import { turnsOf } from "../../../host/turns.ts";
 import type { Context } from "../../../http/context.ts";
 import { explainOldServer } from "../../../http/errors.ts";
+import { refuseBlocked } from "../../../http/guard.ts";
 import { listReply } from "../../../http/long-list.ts";
 import { type Reply, TRUE } from "../../../http/reply.ts";
 import type { RouteRow } from "../../../http/route-table.ts";
@@ -19,9 +20,9 @@ import { equal } from "../../../util/bytes.ts";
 import type { Work } from "../../../util/work.ts";
 import { hasNewHolder, historyForget, historyRead, historyUndo, type KeyWrite } from "../endpoints/history.ts";
 import { timeOf } from "../endpoints/journal-rows.ts";
-import { type KeptKeys, keptKeys, skipTest } from "../endpoints/kept-keys.ts";
+import { keptKeys, type KeptKeys, skipTest } from "../endpoints/kept-keys.ts";
 import { restoreUndo } from "../undo-restore.ts";
-import { blockedPaths, isUnblocked, kindsOf, limitOf, refuseBlocked } from "./selection.ts";
+import { blockedPaths, isUnblocked, kindsOf, limitOf } from "./selection.ts";
 
 const LIMIT_DEFAULT = 100;
 /** An undo is one log entry, which blocks every server while it is applied. */

@@ -1,6 +1,9 @@
 // Selects the journal's rows by a request's parameters and by `block_endpoints`.
+import type { AgentConfig } from "../../../config/config-types.ts";
 import type { Context } from "../../../http/context.ts";
-import { BLOCKED } from "../../../http/guard.ts";
+import type { CallArgs } from "../../../http/gateway-guard.ts";
+import { refuseBlocked } from "../../../http/guard.ts";
+import type { AnyRequest } from "../../../rpc/request.ts";
 import { OperationalError } from "../../../types/error.ts";
 import type { JournalKind, JournalRow } from "../../../types/journal.ts";
 
@@ -8,7 +11,7 @@ const LIMIT_MAX = 10_000;
 const HISTORY = "/v1/history/";
 
 /** Where the API shows each kind, for `block_endpoints`. */
-export const AREAS: Readonly<Record<JournalKind, string>> = {
+const AREAS: Readonly<Record<JournalKind, string>> = {
   kv: "/v1/kv/",
   node: "/v1/catalog/node",
   service: "/v1/catalog/service",
@@ -57,10 +60,21 @@ export function blockedHistories({ agent }: Configured): string[] {
   return agent.config.httpConfig.blockEndpoints.flatMap((path) => pastOf(path) ?? []);
 }
 
-/** @throws OperationalError if the path is blocked. With `isPrefix`, also if a path that starts with it is. */
-export function refuseBlocked(blocked: readonly string[], path: string, isPrefix: boolean): void {
-  if (blocked.some((each) => path.startsWith(each) || (isPrefix && each.startsWith(path))))
-    throw new OperationalError("permission-denied", BLOCKED);
+/** Refuses a call at the gateway that could reveal a blocked past. @throws OperationalError */
+export function checkAtGateway(
+  config: AgentConfig,
+  { endpoint, args, read }: AnyRequest,
+  route: string,
+  path: string,
+): void {
+  const asked = { agent: { config } };
+  if (read.at !== undefined) refuseBlocked(blockedHistories(asked), path === "/v1/txn" ? "/v1/" : path, true);
+  if (!/^(?:history|journal)\./.test(endpoint.name)) return;
+  // The HTTP port leaves the blocked rows out. Here the rows pass unseen, so a call that may touch one is refused.
+  const { of, name } = Object(args) as CallArgs;
+  const isOfKeys = endpoint.name === "history.read" && of === "kv";
+  const areas = isOfKeys ? [AREAS.kv + String(name)] : route.includes("/kv/") ? [AREAS.kv] : Object.values(AREAS);
+  for (const area of areas) refuseBlocked(blockedPaths(asked), area, true);
 }
 
 /** Builds a test for the rows that no blocked path hides. */

@@ -6,6 +6,7 @@ import { ENTERPRISE_LEVEL, enterpriseSettings } from "../../../state/tables/auto
 import type { Indexed } from "../../../types/records.ts";
 import { isUtf8 } from "../../../util/bytes.ts";
 import { decode, DecodeError, type Decoder, list, object, string } from "../../../util/decode.ts";
+import type { Pause } from "../../../util/work.ts";
 import { LEVELS } from "../../../version.ts";
 import { isConfigEntryKind } from "../../mesh/config-entry/kinds.ts";
 import { authMethodRow, bindingRuleRow, policyRow, roleRow, tokenRow } from "./acl-rows.ts";
@@ -14,7 +15,7 @@ import { isEmpty, isMap, lostFields, raftIndex } from "./fields.ts";
 import { IntentionEntries } from "./intentions.ts";
 import { type LeftOut, Losses } from "./left-out.ts";
 import { Unpacker } from "./msgpack.ts";
-import { type ConsulRecord, type Pause, TYPE, visitRecords } from "./records.ts";
+import { type ConsulRecord, TYPE, visitRecords } from "./records.ts";
 import { dropOrphans, reportUnusable } from "./review.ts";
 import { RowSet } from "./row-set.ts";
 import {

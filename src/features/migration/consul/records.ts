@@ -1,6 +1,7 @@
 // The layout of Consul's `state.bin`: a header, then for each record a type byte and a MessagePack value.
 import { OperationalError } from "../../../types/error.ts";
 import { decode, DecodeError, object } from "../../../util/decode.ts";
+import type { Pause } from "../../../util/work.ts";
 import { raftIndex } from "./fields.ts";
 import { type BinaryFields, Unpacker } from "./msgpack.ts";
 
@@ -55,9 +56,6 @@ export interface ConsulRecord {
   /** The encoded record, including its type. A view into the state. */
   readonly bytes: Uint8Array;
 }
-
-/** Awaited between slices of work, so that a server can go on answering. */
-export type Pause = () => Promise<void>;
 
 /** The number of records between two pauses: a few milliseconds of work. */
 export const SLICE_RECORDS = 500;

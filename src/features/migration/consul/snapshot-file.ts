@@ -6,8 +6,8 @@ import { encodeSnapshot } from "../../../server/snapshots/snapshot-store.ts";
 import { OperationalError } from "../../../types/error.ts";
 import type { LeftOut } from "../../../types/left-out.ts";
 import { isConsulState } from "../../../util/snapshot-tar.ts";
+import type { Pause } from "../../../util/work.ts";
 import { type ConsulState, readConsulState } from "./read.ts";
-import type { Pause } from "./records.ts";
 import { type RowSource, writeConsulState, type WriteReport } from "./write.ts";
 
 /** @throws OperationalError if the file is damaged or is not Consul's. */

@@ -1,0 +1,23 @@
+// Restores a snapshot that Consul wrote.
+import { commonLevel } from "../../agent/actions/autopilot.ts";
+import type { Agent } from "../../agent/agent.ts";
+import type { Origin } from "../../rpc/request.ts";
+import { checkConsulSize } from "../../server/snapshots/restore-into-tables.ts";
+import type { LeftOut } from "../../types/left-out.ts";
+import { convertConsulState } from "./consul/snapshot-file.ts";
+
+/** Runs on the leader. @throws OperationalError if the snapshot is malformed or too large. */
+export async function restoreConsulState(
+  agent: Agent,
+  state: Uint8Array,
+  origin: Origin,
+): Promise<{ LeftOut: LeftOut[] }> {
+  const { serverRole, log, platform, timers } = agent;
+  if (platform.tables !== undefined) checkConsulSize(state.length);
+  const { snapshot, leftOut } = await convertConsulState(timers, state, commonLevel(agent));
+  await serverRole.restore(snapshot, origin);
+  // Consul's own command line ignores the reply.
+  for (const { What, Count } of leftOut)
+    log.warn("left out of the restored Consul snapshot", { what: What, count: Count });
+  return { LeftOut: leftOut };
+}
