@@ -5,7 +5,6 @@ import { federationGet } from "../endpoint/federation.ts";
 import { healthService, healthShape, healthState } from "../endpoint/health.ts";
 import { kvSince } from "../endpoint/kv-feed.ts";
 import { sessionList } from "../endpoint/session.ts";
-import { journalSince } from "../features/history/endpoints/journal.ts";
 import type { Answer } from "../rpc/answer.ts";
 import { identityOf, type KVChange } from "../state/kv-since.ts";
 import type { InstanceHealth } from "../state/read.ts";
@@ -216,14 +215,14 @@ export const servicesOf = (c: Context): Followed =>
 export const keyedBy = <T>(keyOf: (item: T) => string): RowsOf<T> =>
   eachRow((item: T) => [keyOf(item), stringifyJson(item, false)]);
 
-const checkRows = keyedBy((check: { Node: string; CheckID: string }) => `${check.Node}/${check.CheckID}`);
+/** The rows of a list of checks. */
+export const checkRows: RowsOf<{ Node: string; CheckID: string }> = keyedBy(
+  (check) => `${check.Node}/${check.CheckID}`,
+);
 
 /** The checks in a state. */
 export const checksOf = (c: Context): Followed =>
   followList(c, healthState, { of: c.requireTail("Missing check state").toLowerCase(), ...narrowingOf(c) }, checkRows);
-
-/** The checks that do not pass, and since when. */
-export const failingChecksOf = (c: Context): Followed => followList(c, journalSince, null, checkRows);
 
 /** The sessions. */
 export const sessionsOf = (c: Context): Followed =>

@@ -1,6 +1,5 @@
 // Watches as change streams: /v1/watch/<path> follows the read at /v1/<path>. See docs/watching.md. Consul has no
 // equivalent: its clients repeat a blocking query, receive everything on each change, and must infer deletions.
-import { FollowedJournal } from "../features/history/routes/watch-changes.ts";
 import { noPast } from "../rpc/errors.ts";
 import { OperationalError } from "../types/error.ts";
 import { changeFeed, type Feed, type Followed, parsePlace } from "./change-feed.ts";
@@ -13,7 +12,7 @@ import type { Reply } from "./reply.ts";
 import type { RouteRow } from "./route-table.ts";
 import { decodeTail } from "./target.ts";
 import { caughtUp } from "./watch-once.ts";
-import { checksOf, failingChecksOf, instancesOf, keysOf, nodesOf, servicesOf, sessionsOf } from "./watch-sources.ts";
+import { checksOf, instancesOf, keysOf, nodesOf, servicesOf, sessionsOf } from "./watch-sources.ts";
 
 const WATCH_PATH = "/v1/watch/";
 const WATCHES_MAX = 16;
@@ -70,23 +69,10 @@ export const coreWatches: readonly Watch[] = [
     follow: checksOf,
   },
   {
-    path: "/v1/watch/health/since",
-    params: WATCH_PARAMS,
-    summary:
-      "Streams the failing checks with the time of their last status change, followed by every change; not in Consul",
-    follow: failingChecksOf,
-  },
-  {
     path: "/v1/watch/session/list",
     params: WATCH_PARAMS,
     summary: "Streams the sessions, followed by every change; not in Consul",
     follow: sessionsOf,
-  },
-  {
-    path: "/v1/watch/changes",
-    params: ["kind", "prefix", "limit", ...WATCH_PARAMS],
-    summary: "Streams the journal of recent changes, followed by every change; not in Consul",
-    follow: (c) => new FollowedJournal(c),
   },
 ];
 

@@ -9,12 +9,14 @@ import { handleAt } from "./routes/at.ts";
 import { historyRoutes } from "./routes/history.ts";
 import { restoreUndo } from "./undo-restore.ts";
 import { checkAtGateway } from "./routes/selection.ts";
+import { historyWatches } from "./routes/watches.ts";
 
 const loadServer = lazy(() => import("./server.ts"));
 
 /** The feature. */
 export const history: Feature = {
   routes: historyRoutes,
+  watches: historyWatches,
   endpoints: [...endpointsIn(searches, journal, keptKeys), restoreUndo],
   gatewayRoutes: [
     [/^history\.undo-restore$/, "history/undo/restore"],
