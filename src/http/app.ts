@@ -1,6 +1,5 @@
-// The HTTP API: a Hono app built from the route table. `handle` maps a plain request to a plain reply, and is
+// The HTTP API: an app built from the route table. `handle` maps a plain request to a plain reply, and is
 // synchronous unless it has to wait. `fetch` does the same for a web `Request`.
-import { Hono } from "hono";
 import type { Agent } from "../agent/agent.ts";
 import { turnsOf } from "../host/turns.ts";
 import { OperationalError } from "../types/error.ts";
@@ -29,6 +28,7 @@ import {
 import type { HttpRequest } from "./request.ts";
 import { RouteMetrics } from "./route-metrics.ts";
 import type { Method, RouteRow } from "./route-table.ts";
+import { routerOf } from "./router.ts";
 import { canonicalTarget, collapsedTarget, decodeTail, redacted, Retargeted } from "./target.ts";
 import { WebRequest } from "./web-request.ts";
 
@@ -37,7 +37,7 @@ const UNLIMITED = /^\/(?:debug|v1\/(?:agent|status|operator\/(?:raft|autopilot))
 
 export class HttpApp {
   readonly #agent: Agent;
-  readonly #hono: Hono;
+  readonly #find: (path: string) => Serve | undefined;
   readonly #cache: HttpReplyCache;
   readonly #guard: Guard;
   /** The headers that the configuration adds to every reply. */
@@ -62,19 +62,10 @@ export class HttpApp {
       ...this.#cors.headers,
       ...(agent.config.translateWanAddrs ? ["X-Consul-Translate-Addresses", "true"] : []),
     ];
-    this.#hono = new Hono({ getPath: (request) => pathOf((request as unknown as HttpRequest).target) });
     const wrapped = rows.map((row) =>
       parts.reduce((inner, part) => ({ ...inner, handle: part.wrap?.(inner) ?? inner.handle }), row),
     );
-    for (const [path, servers] of this.#groups(wrapped)) {
-      const serve =
-        servers.length === 1
-          ? (servers[0] as PathServer).serve
-          : longestMatch(servers, (request) => this.#dress(notFound(request)));
-      // The casts are safe because Hono passes the request and the reply through untouched.
-      this.#hono.all(path, (c) => serve(c.req.raw as unknown as HttpRequest) as unknown as Response);
-    }
-    this.#hono.notFound((c) => this.#dress(notFound(c.req.raw as unknown as HttpRequest)) as unknown as Response);
+    this.#find = routerOf(new Map([...byPath(wrapped)].map(([path, methods]) => [path, this.#server(path, methods)])));
   }
 
   /** Closes the audit log. */
@@ -149,29 +140,13 @@ export class HttpApp {
       const answer = part.answer?.(asked, path);
       if (answer) return answer.catch((error) => errorReply(error, () => {})).then((late) => this.#dress(late));
     }
-    // Consul's routes do not allow HEAD, but Hono would treat it as a GET.
+    // Consul's routes do not allow HEAD.
     if (method === "HEAD") return this.#dress(textReply(405, "method HEAD not allowed"));
-    return this.#hono.fetch(asked as unknown as Request) as unknown as Reply | Promise<Reply>;
+    return this.#find(path)?.(asked) ?? this.#dress(notFound(asked));
   }
 
   async fetch(request: Request, remoteAddress = ""): Promise<Response> {
     return toResponse(await this.handle(new WebRequest(request, () => remoteAddress)));
-  }
-
-  /**
-   * Groups the routes under paths that do not overlap. Hono calls a single matching handler directly, but runs several
-   * matches as a chain.
-   */
-  #groups(rows: readonly RouteRow[]): Map<string, PathServer[]> {
-    const groups = new Map<string, PathServer[]>();
-    // A wildcard sorts before the paths it covers.
-    for (const [path, methods] of [...byPath(rows)].sort(([a], [b]) => (stem(a) < stem(b) ? -1 : 1))) {
-      const server: PathServer = { path, serve: this.#server(path, methods) };
-      const root = [...groups.keys()].find((group) => group.endsWith("/*") && path.startsWith(stem(group)));
-      const group = groups.get(root ?? path) ?? [];
-      groups.set(root ?? path, [...group, server]);
-    }
-    return groups;
   }
 
   #server(path: string, methods: ReadonlyMap<string, RouteRow>): Serve {
@@ -257,27 +232,6 @@ export class HttpApp {
 }
 
 type Serve = (request: HttpRequest) => Reply | Promise<Reply>;
-interface PathServer {
-  readonly path: string;
-  readonly serve: Serve;
-}
-
-/** Strips a trailing wildcard but keeps the slash before it. */
-const stem = (path: string): string => (path.endsWith("/*") ? path.slice(0, -1) : path);
-
-/** Prefers an exact path, then the longest wildcard, as Go's mux does. */
-function longestMatch(servers: readonly PathServer[], otherwise: Serve): Serve {
-  const exact = new Map(servers.filter(({ path }) => !path.endsWith("/*")).map(({ path, serve }) => [path, serve]));
-  const wildcards = servers
-    .filter(({ path }) => path.endsWith("/*"))
-    .map(({ path, serve }) => ({ prefix: stem(path), serve }))
-    .sort((a, b) => b.prefix.length - a.prefix.length);
-  return (request) => {
-    const path = pathOf(request.target);
-    const found = exact.get(path) ?? wildcards.find(({ prefix }) => path.startsWith(prefix))?.serve;
-    return (found ?? otherwise)(request);
-  };
-}
 
 const pathOf = (target: string): string => {
   const question = target.indexOf("?");

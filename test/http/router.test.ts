@@ -1,0 +1,21 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { routerOf } from "../../src/http/router.ts";
+
+const PATHS = ["/kv/*", "/query/*", "/query", "/role/*", "/role/self", "/role/name/*"];
+const find = routerOf(new Map(PATHS.map((path) => [path, path])));
+
+test("router: an exact path wins, and then the longest wildcard", () => {
+  assert.equal(find("/query"), "/query");
+  assert.equal(find("/query/"), "/query/*");
+  assert.equal(find("/role/self"), "/role/self");
+  assert.equal(find("/role/self/x"), "/role/*");
+  assert.equal(find("/role/name/x"), "/role/name/*");
+  assert.equal(find("/kvx"), undefined);
+});
+
+test("router: a wildcard needs its slash only if it overlaps with another route", () => {
+  assert.equal(find("/kv"), "/kv/*");
+  assert.equal(find("/role"), undefined);
+  assert.equal(find("/role/name"), "/role/*");
+});
